@@ -107,15 +107,15 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
     const share = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
     const megabytes = (share * count * bytes) / 1e6
     console.log(
-      `${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB came to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`,
+      `${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB streamed to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`,
     )
     console.log(
-      `CPU time: ${(source / 1e6).toFixed(1)} s of those that had it, ${(receiver / 1e6).toFixed(1)} s of the new node, its start included`,
+      `CPU time: ${(source / 1e6).toFixed(1)} s on the existing nodes, ${(receiver / 1e6).toFixed(1)} s on the new node, including its startup`,
     )
     const after = await during
     before.forEach((quiet, index) =>
       console.log(
-        `${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms while it joined`,
+        `${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms during the join`,
       ),
     )
   } finally {

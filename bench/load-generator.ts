@@ -176,7 +176,7 @@ function tellError(body: Buffer): void {
   try {
     console.error(errorText(body))
   } catch {
-    console.error("an error that came in pieces")
+    console.error("an error response was split across reads and could not be decoded")
   }
 }
 function fail(error: Error): void {

@@ -31,7 +31,7 @@ export async function benchStart(args: readonly string[]): Promise<StartFigures[
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
     console.log(
-      `${run === 0 ? "first" : `run ${run}`}: first answer after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`,
+      `${run === 0 ? "first" : `run ${run}`}: first response after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`,
     )
     if (run > 0) figures.push(result)
   }

@@ -7,11 +7,11 @@ import { type ReadOptions, readChanges } from "../node/cdc/change-reader.ts"
 /** Runs the command. Sets the exit code to 1 for a usage error, and to 2 if the changes cannot be read or printed. */
 export async function runCdcCommand(words: readonly string[]): Promise<void> {
   await new Command("cdc")
-    .description("print what was written to tables WITH cdc = true on one node, as JSON lines")
+    .description("print one node's writes to tables WITH cdc = true, as JSON lines")
     .argument("[directory]", "the node's data directory", directoryPath, ".belvedere/node1")
-    .option("--after <position>", "go on behind the change with this position")
-    .option("-f, --follow", "wait for more")
-    .option("--consume", "remove segments that are printed, so that the node has room for new ones")
+    .option("--after <position>", "resume after the change at this position")
+    .option("-f, --follow", "keep running and print new changes")
+    .option("--consume", "delete segments once they are printed, to free space for new ones")
     .action((directory: string, options: ReadOptions) => run(() => print(directory, options)))
     .parseAsync(words, { from: "user" })
 }

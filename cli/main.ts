@@ -15,13 +15,13 @@ import { type StorageWords, addStorageOptions, storageSettings } from "../node/s
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
   const program = new Command("belvedere")
-    .description("A distributed wide-column store with Cassandra's language")
+    .description("A distributed wide-column store that is compatible with Cassandra")
     .showHelpAfterError("(--help lists the options)")
     .enablePositionalOptions()
     .version(ownVersion())
   addStart(program)
   addNode(program)
-  addWords(program, "cqlsh", "run cqlsh with the words given", async (words: string[]) => {
+  addWords(program, "cqlsh", "run cqlsh with the given arguments", async (words: string[]) => {
     process.exitCode = await (await import("./shell/cqlsh.ts")).runCqlsh(words)
   })
   addWords(program, "shell", "run CQL statements without the real cqlsh: shell --help", async (words: string[]) => {
@@ -31,7 +31,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   addWords(
     program,
     "view",
-    "verify and repair materialized views, and steer their jobs: view --help",
+    "verify and repair materialized views, and control their jobs: view --help",
     async (words: string[]) => {
       await (await import("./view-command.ts")).runViewCommand(words)
     },
@@ -43,8 +43,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   program
     .command("sstabledump")
     .description("print an SSTable as JSON")
-    .argument("<file>", "of a node's data directory or of a snapshot")
-    .option("-e", "only the keys of its partitions", false)
+    .argument("<file>", "an SSTable in a node's data directory or in a snapshot")
+    .option("-e", "print only the partition keys", false)
     .action(async (file: string, options: { e: boolean }) => {
       process.exitCode = await (await import("./sstable-dump.ts")).runSSTableDump(file, { keysOnly: options.e })
     })
@@ -56,7 +56,7 @@ function addTestingCommands(program: Command): void {
   addWords(
     program,
     "cluster",
-    "command a local cluster that runs in another terminal: cluster --help",
+    "control a local cluster that is running in another terminal: cluster --help",
     async (words: string[]) => {
       await (await import("./local/cluster-command.ts")).runClusterCommand(words)
     },
@@ -64,7 +64,7 @@ function addTestingCommands(program: Command): void {
   addWords(
     program,
     "fault",
-    "break a local cluster that runs in another terminal: fault --help",
+    "inject faults into a local cluster that is running in another terminal: fault --help",
     async (words: string[]) => {
       await (await import("./local/fault-command.ts")).runFaultCommand(words)
     },
@@ -72,7 +72,7 @@ function addTestingCommands(program: Command): void {
   addWords(
     program,
     "simulate",
-    "run a whole cluster under one seed, with load and faults: simulate --help",
+    "simulate a cluster under load and faults, deterministically from a seed: simulate --help",
     async (words: string[]) => {
       await (await import("./simulate/simulate-command.ts")).runSimulateCommand(words)
     },
@@ -87,19 +87,24 @@ function addTestingCommands(program: Command): void {
   )
   program
     .command("watch")
-    .description("show a local cluster that runs in another terminal, live")
-    .option("--data <directory>", "where the cluster keeps its data", directoryPath, ".belvedere")
-    .option("--once", "show it once and end", false)
+    .description("show a live view of a local cluster that is running in another terminal")
+    .option("--data <directory>", "the cluster's data directory", directoryPath, ".belvedere")
+    .option("--once", "print once and exit", false)
     .action(async (options: { data: string; once: boolean }) => {
       await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)
     })
 }
 
 function addDataCommands(program: Command): void {
-  addWords(program, "backup", "copy a whole cluster at one moment: backup --help", async (words: string[]) => {
-    await (await import("./backup/backup-command.ts")).runBackupCommand(words)
-  })
-  addWords(program, "restore", "bring a backup into a new cluster: restore --help", async (words: string[]) => {
+  addWords(
+    program,
+    "backup",
+    "take a point-in-time backup of a whole cluster: backup --help",
+    async (words: string[]) => {
+      await (await import("./backup/backup-command.ts")).runBackupCommand(words)
+    },
+  )
+  addWords(program, "restore", "restore a backup into a new cluster: restore --help", async (words: string[]) => {
     await (await import("./backup/backup-command.ts")).runRestoreCommand(words)
   })
   addWords(program, "cdc", "print a node's captured changes as JSON lines: cdc --help", async (words: string[]) => {
@@ -112,7 +117,7 @@ function addWords(program: Command, name: string, description: string, run: (wor
   program
     .command(name)
     .description(description)
-    .argument("[words...]")
+    .argument("[args...]")
     .allowUnknownOption()
     .passThroughOptions()
     .helpOption(false)
@@ -148,19 +153,24 @@ async function withConfig(argv: readonly string[]): Promise<string[]> {
 function addStart(program: Command): void {
   program
     .command("start")
-    .description("start a local cluster in the foreground, with the cities of the world loaded unless --empty")
-    .argument("[options...]", "behind --: options for every node, those of `belvedere node`", nodeWord)
-    .option("--nodes <count>", "how many nodes", integer(1, 100), 3)
-    .option("--data-centers <count>", "nodes take turns among datacenter1, datacenter2 …", integer(1, 100))
-    .option("--racks <count>", "the nodes of a data centre take turns among rack1, rack2 …", integer(1, 100))
-    .option("--data <directory>", "where the nodes keep their data", directoryPath, ".belvedere")
-    .option("--empty", "without the data set", false)
+    .description("start a local cluster in the foreground, and load a sample data set unless --empty is given")
+    .argument("[options...]", "options of `belvedere node` for every node, given after --", nodeWord)
+    .option("--nodes <count>", "number of nodes", integer(1, 100), 3)
+    .option("--data-centers <count>", "assign nodes round-robin to datacenter1, datacenter2 …", integer(1, 100))
+    .option("--racks <count>", "assign the nodes of each data centre round-robin to rack1, rack2 …", integer(1, 100))
+    .option("--data <directory>", "directory for the nodes' data", directoryPath, ".belvedere")
+    .option("--empty", "do not load the sample data set", false)
     .option("--json", "print one JSON object when the cluster is ready, and nothing else", false)
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
-    .option("--listen-port <port>", "port between nodes", integer(1, 65535), DEFAULTS.listenPort)
+    .option("--listen-port <port>", "internode port", integer(1, 65535), DEFAULTS.listenPort)
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
-    .option("--first-address <address>", "loopback address of the first node; the others follow it", ipv4, "127.0.0.1")
-    .option("--testing", "accept faults on the nodes' admin ports, as a local cluster always does")
+    .option(
+      "--first-address <address>",
+      "loopback address of the first node; the others get the next addresses",
+      ipv4,
+      "127.0.0.1",
+    )
+    .option("--testing", "accept injected faults on the nodes' admin ports (always on in a local cluster)")
     .option("--exit-on-node-failure", "stop all nodes and exit with code 1 when a node exits unexpectedly", false)
     .option("--verbose", "print the nodes' logs to standard error", false)
     .action(async (nodeArguments: string[], options) => {
@@ -233,9 +243,9 @@ async function runNodes(options: NodeOptions, words: readonly string[]): Promise
   const { data, nodes, addresses } = options
   const isOwn = nodes === 1 && existsSync(`${data}/metadata`)
   if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`))
-    throw new Error(`${data} has the data of more nodes than ${nodes}: --nodes says how many`)
+    throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
   if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, words)
-  if (addresses?.includes(config.address) === false) throw new Error("--addresses is for several --nodes")
+  if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)
 }
 
@@ -290,6 +300,6 @@ function nodeConfig(options: NodeOptions): NodeConfig {
  */
 function nodeWord(word: string, before: string[] | undefined): string[] {
   if (before === undefined && !word.startsWith("-"))
-    throw new InvalidArgumentError("With npm, options stand behind --, as in `npm start -- --nodes 5`.")
+    throw new InvalidArgumentError("With npm, put options after --, as in `npm start -- --nodes 5`.")
   return [...(before ?? []), word]
 }

@@ -72,7 +72,8 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
         },
         onEnd: ({ code, signal }) => {
           // Exit code 0 is not an error: Ctrl-C also reaches the nodes, possibly before it reaches this process.
-          if (code !== 0) log.error(`node${index + 1} has ended (${signal ?? `code ${code}`}): the others are stopped`)
+          if (code !== 0)
+            log.error(`node${index + 1} has exited (${signal ?? `code ${code}`}): stopping the other nodes`)
           void stop(code ?? 1)
         },
       }),
@@ -85,13 +86,17 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
 function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Place[] {
   const { dataDirectory } = config
   if (config.replace !== undefined)
-    throw new Error("--replace is for one node: start that one alone, with its directory and ports")
+    throw new Error("--replace applies to a single node: start that node on its own, with its directory and ports")
   if (existsSync(`${dataDirectory}/metadata`))
-    throw new Error(`${dataDirectory} is the directory of one node: move what is in it to node1 below it`)
+    throw new Error(
+      `${dataDirectory} is the data directory of a single node: move its contents into the subdirectory node1`,
+    )
   if (addresses !== undefined && new Set(addresses).size !== nodes)
-    throw new Error(`--addresses must name ${nodes} different ones`)
+    throw new Error(`--addresses must name ${nodes} different addresses`)
   if (addresses !== undefined && config.broadcastNativeAddress !== undefined)
-    throw new Error("nodes with --addresses tell clients those")
+    throw new Error(
+      "--broadcast-native-address cannot be combined with --addresses: each node advertises its own address",
+    )
   return Array.from({ length: nodes }, (_, index) => {
     const own = addresses?.[index]
     const shift = own === undefined ? index : 0

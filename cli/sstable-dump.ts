@@ -113,7 +113,7 @@ function findTable(disk: RealDisk, path: string): TableDescriptor {
   const table = schema?.keyspaces.flatMap(({ tables }) => tables).find((each) => each.id === id)
   if (table === undefined)
     throw new UnknownTableError(
-      `${path} lies neither in a node's data directory nor in a snapshot: its table's columns are not known`,
+      `${path} is neither in a node's data directory nor in a snapshot, so its table's schema is unknown`,
     )
   return table
 }

@@ -12,9 +12,9 @@ import { DEFAULT_DATA } from "./local/command-text.ts"
 
 const EXIT = { equal: 0, different: 1, trouble: 2 } as const
 const STEERING = {
-  pause: "stop a job where it is",
-  resume: "let a paused job go on",
-  cancel: "end a job; what it has mended stays",
+  pause: "pause a job",
+  resume: "resume a paused job",
+  cancel: "cancel a job; the repairs that it has made are kept",
 }
 
 interface Place {
@@ -41,9 +41,9 @@ export async function runViewCommand(words: readonly string[]): Promise<void> {
 
 function viewCommand(): Command {
   const tool = new Command("belvedere view")
-    .description("verify and repair materialized views, and steer their jobs")
-    .option("--data <directory>", "where a local cluster keeps its data", DEFAULT_DATA)
-    .option("--host <host>", "admin address of any node, in place of a local cluster; may end with :PORT")
+    .description("verify and repair materialized views, and control their jobs")
+    .option("--data <directory>", "data directory of a local cluster", DEFAULT_DATA)
+    .option("--host <host>", "admin address of any node, instead of a local cluster; may end with :PORT")
     .option("--port <port>", `admin port of that node, or of one at 127.0.0.1 (default: ${DEFAULTS.adminPort})`)
     .configureHelp({ showGlobalOptions: true })
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.trouble))
@@ -54,7 +54,7 @@ function viewCommand(): Command {
     tool
       .command(`${verb} <keyspace.view>`)
       .description(description)
-      .option("--rate <rows>", "rows a second on each node; 0: no limit", "0")
+      .option("--rate <rows>", "rows per second on each node; 0 means no limit", "0")
       .action(async (view: string, { rate, dryRun }: { rate: string; dryRun?: true }) => {
         const { job } = await ask(verb, [
           ["view", view],
@@ -70,7 +70,7 @@ function viewCommand(): Command {
   )
   tool
     .command("follow <job>")
-    .description("wait for a job that was started before, and print what it finds")
+    .description("wait for an existing job, and print its findings")
     .action(async (job: string) => {
       process.exitCode = await follow(ask, job)
     })
@@ -90,7 +90,7 @@ function viewCommand(): Command {
   }
   tool
     .command("rate <job> <rows>")
-    .description("limit a job to so many rows a second on each node; 0: no limit")
+    .description("limit a job to this many rows per second on each node; 0 means no limit")
     .action(
       async (job: string, rate: string) =>
         void (await ask("rate", [
@@ -142,7 +142,7 @@ function conclude(job: JobStatus, printed: number): number {
     `${job.job_id} ${job.state}: ${job.checked} comparisons; ${missing} missing, ${ghost} ghost, ${stale} stale, ${hiding} hiding`,
   )
   if (unsettled > 0)
-    console.error(`${unsettled} entries are unsettled: their rows kept changing, or a replica did not answer`)
+    console.error(`${unsettled} entries are unsettled: their rows kept changing, or a replica did not respond`)
   if (!job.dry_run || differing === 0) return job.state === "done" ? EXIT.equal : EXIT.trouble
   if (printed < differing)
     console.error(`${differing - printed} more rows differ than the nodes have kept for printing`)

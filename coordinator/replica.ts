@@ -47,7 +47,7 @@ interface Asker {
 const VOIDED = new Refusal(FAILURE.voided)
 const TOO_LARGE = new Refusal(READ_SIZE)
 const OVERLOADED = new Refusal(FAILURE.overloaded)
-const TOO_LATE = "Nobody waits for the answer any more"
+const TOO_LATE = "Dropping the response because the requester has timed out"
 
 /**
  * Sends each node one message that acknowledges all its writes, because a message costs as much as all the other work
@@ -316,9 +316,9 @@ export class Replica {
     const code = failureCodeOf(
       error,
       reportBug,
-      `a ${verb === VERB.readFailed ? "read" : "write"} that node ${asker.from} asked for`,
+      `a ${verb === VERB.readFailed ? "read" : "write"} requested by node ${asker.from}`,
     )
-    endTrace(asker, "Refusing the request")
+    endTrace(asker, "Rejecting the request")
     router.begin(verb, 0, asker.requestId).uint16(code)
     router.send(asker.from)
   }

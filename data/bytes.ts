@@ -185,7 +185,7 @@ export class ByteWriter {
   #enlarge(needed: number): void {
     if (needed > this.#mostBytes)
       throw new TooLargeError(
-        `An answer may have ${this.#mostBytes} bytes at most: ask for fewer rows or columns, or for smaller pages`,
+        `A response is limited to ${this.#mostBytes} bytes: request fewer rows or columns, or smaller pages`,
       )
     let capacity = this.buffer.length * 2
     while (capacity < needed) capacity *= 2

@@ -152,7 +152,7 @@ export function resolveSchema(
     const known = keyspaces.get(keyspace.name)
     assert(
       known === undefined || (system.includes(known) && keyspace.tables.length === 0),
-      `keyspace ${keyspace.name} is there once`,
+      `keyspace ${keyspace.name} appears only once`,
     )
     const { replication, durableWrites } = keyspace
     keyspaces.set(

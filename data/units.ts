@@ -17,6 +17,7 @@ export function inUnit(
 ): number {
   const [, digits = "", unit = ""] = /^(\d+)\s*([A-Za-z]+)$/.exec(String(value)) ?? []
   const factor = units[unit]
-  if (factor === undefined) throw new Error(`${setting}: ${String(value)} is no number with a unit, as in ${example}`)
+  if (factor === undefined)
+    throw new Error(`${setting}: ${String(value)} is not a number with a unit, as in ${example}`)
   return Number(digits) * factor
 }

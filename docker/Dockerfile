@@ -6,12 +6,12 @@ COPY node_modules /opt/belvedere/node_modules/
 COPY dist /opt/belvedere/dist/
 COPY docker/address.mjs docker/entrypoint.sh docker/init-scripts.sh docker/ready.mjs /opt/belvedere/docker/
 COPY docker/bin /usr/local/bin/
-# A new volume takes over the owner of the directory that it is mounted on.
+# A new volume inherits the owner of the directory that it is mounted on.
 COPY --chown=999:999 empty /var/lib/cassandra/
 USER 999:999
 ENV NODE_COMPILE_CACHE=/tmp/belvedere-compile-cache
 VOLUME /var/lib/cassandra
-# 7000 between nodes, 9042 native protocol. Admin HTTP (7199) is on loopback: whoever waits for every port that is told here would wait for ever.
+# 7000 internode, 9042 native protocol. Admin HTTP (7199) listens on loopback and is left out, because tools that wait for every exposed port would hang.
 EXPOSE 7000 9042
 HEALTHCHECK --interval=1s --timeout=2s --retries=60 CMD ["node", "/opt/belvedere/docker/ready.mjs"]
 ENTRYPOINT ["/opt/belvedere/docker/entrypoint.sh"]

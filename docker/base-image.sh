@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Makes a base image for docker/Dockerfile from this machine's own files, where no public image can be pulled: the Node.js
+# Makes a base image for docker/Dockerfile from this machine's own files, for when no public image can be pulled: the Node.js
 # that npm installed, its shared libraries, a shell and a few tools. Users build on the public image instead.
 #   docker/base-image.sh [TAG]          default: belvedere-base
-# CONTAINER_CLI: docker or podman (default: docker when it answers, else podman).
+# CONTAINER_CLI: docker or podman (default: docker if it responds, otherwise podman).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tag=${1:-belvedere-base}
@@ -14,7 +14,7 @@ trap 'rm -rf "$root"' EXIT
 mkdir -p "$root"/{bin,etc,tmp,proc,sys,dev,var/lib,usr/local/bin}
 ln -s bin "$root/sbin"
 chmod 1777 "$root/tmp"
-add() { # file: copied with the shared libraries it needs, to the path given
+add() { # Copies file $1 to path $2, with the shared libraries that it needs.
   cp -L "$1" "$root$2"
   ldd "$1" 2>/dev/null | grep -o '/[^ )]*' | while read -r library; do
     mkdir -p "$root$(dirname "$library")"
@@ -26,7 +26,7 @@ for tool in sh bash cat grep awk sed ls mkdir hostname id env sleep true rm cp c
   path=$(type -P "$tool") || continue
   add "$(readlink -f "$path")" "/bin/$tool"
 done
-# Names are resolved through the first three; binary packages of npm are linked with the rest of glibc.
+# The first three are needed for name resolution; native npm packages link against the rest.
 for library in /lib/*/lib{nss_files.so.2,nss_dns.so.2,resolv.so.2,rt.so.1,pthread.so.0,dl.so.2,m.so.6,gcc_s.so.1}; do
   [ -e "$library" ] && mkdir -p "$root$(dirname "$library")" && cp -L "$library" "$root$library"
 done

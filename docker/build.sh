@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image from this checkout.
 #   docker/build.sh [--base IMAGE] [--tag NAME]       default: --base node:24-slim --tag belvedere
-# CONTAINER_CLI: docker or podman (default: docker when it answers, else podman).
+# CONTAINER_CLI: docker or podman (default: docker if it responds, otherwise podman).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 base=node:24-slim tag=belvedere
@@ -18,8 +18,8 @@ trap 'rm -rf "$stage"' EXIT
 npm run --silent build >&2
 mkdir "$stage/empty"
 cp -R dist package.json package-lock.json LICENSE docker toolchain "$stage/"
-# The packages of the image's platform, whatever this machine is.
+# Install packages for the image's platform, which may differ from this machine's.
 (cd "$stage" && npm ci --omit=dev --ignore-scripts --prefer-offline --loglevel=error --os=linux --libc=glibc)
 rm -rf "$stage/node_modules/.bin"
-# Podman keeps the health check only in this format; Docker knows no other.
+# Podman keeps the health check only in the docker format; Docker ignores the variable.
 BUILDAH_FORMAT=docker "$cli" build --quiet --build-arg "BASE=$base" --tag "$tag" --file docker/Dockerfile "$stage"

@@ -3,12 +3,12 @@ services:
   node1: &node
     image: belvedere
     environment:
-      # All of them: a node that has lost its disk finds the others, and a new cluster begins at the first when all are empty.
+      # All nodes are seeds, so a node that has lost its disk finds the others. If all are empty, the first starts a new cluster.
       CASSANDRA_SEEDS: node1,node2,node3
       CASSANDRA_CLUSTER_NAME: compose
     networks: [belvedere]
     volumes: ["data1:/var/lib/cassandra"]
-    # For this machine only: nobody is asked for a password.
+    # Published on loopback only, because authentication is disabled.
     ports: ["127.0.0.1:9042:9042"]
   node2:
     <<: *node

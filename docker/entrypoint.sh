@@ -1,9 +1,9 @@
 #!/bin/sh
-# Starts a node as Cassandra's image does: its environment variables become options, further words are passed on, and a first word that is
-# no option is a command to run instead. /etc/cassandra/cassandra.yaml is read if it is there; the variables win over it.
+# Starts a node as Cassandra's image does: its environment variables become options, further arguments are passed on, and a first argument that
+# is not an option is a command to run instead. /etc/cassandra/cassandra.yaml is read if it exists; the variables override it.
 #
 # Scripts in /docker-entrypoint-initdb.d run once, in the order of their names, before port 9042 opens: on a node whose data directory is
-# empty and that begins the cluster. It serves them on another port of loopback, is stopped, and started as it is meant to be.
+# empty and that starts the cluster. The node runs them on a temporary loopback port, and then restarts with its real settings.
 set -eu
 case "${1:-}" in
   cassandra | -f) shift; [ "${1:-}" = -f ] && shift ;;
@@ -25,7 +25,7 @@ seeds=${CASSANDRA_SEEDS:-$broadcast}
 [ -n "${CASSANDRA_RACK:-}" ] && set -- --rack "$CASSANDRA_RACK" "$@"
 [ -n "${CASSANDRA_DC:-}" ] && set -- --data-center "$CASSANDRA_DC" "$@"
 [ -n "${CASSANDRA_CLUSTER_NAME:-}" ] && set -- --cluster-name "$CASSANDRA_CLUSTER_NAME" "$@"
-# Of the options for Java only this one says something about the node.
+# replace_address is the only JVM option that applies to the node.
 for option in ${JVM_OPTS:-} ${JVM_EXTRA_OPTS:-}; do
   case "$option" in -Dcassandra.replace_address=* | -Dcassandra.replace_address_first_boot=*) set -- --replace "${option#*=}" "$@" ;; esac
 done
@@ -36,14 +36,14 @@ set -- --data "$data" --address "$address" --broadcast-address "$broadcast" --se
 scripts=/docker-entrypoint-initdb.d
 pending=$data/init-scripts.pending
 if [ -d "$scripts" ] && [ -n "$(ls "$scripts")" ]; then
-  # The first of the seeds begins a new cluster; it may be a name. What a container that was stopped meanwhile has left undone begins anew.
+  # The first seed, which may be a host name, starts a new cluster. If an earlier run was interrupted, the scripts run again.
   first=${seeds%%,*}
   first=$(node -e 'require("node:dns").lookup(process.argv[1], 4, (_, address = "") => process.stdout.write(address))' "${first%%:*}")
   if [ -e "$pending" ] || { { [ "$first" = "$address" ] || [ "$first" = "$broadcast" ]; } && [ -z "$(ls "$data" | grep -vx lost+found)" ]; }; then
     : > "$pending"
     /opt/belvedere/docker/init-scripts.sh "$scripts" "$@" &
     running=$!
-    # The first process of a container ignores what it has no handler for.
+    # PID 1 in a container ignores signals that it has no handler for.
     trap 'kill "$running"; wait "$running"; exit 143' TERM INT
     wait "$running"
     trap - TERM INT

@@ -1,11 +1,11 @@
 #!/bin/sh
-# init-scripts.sh DIRECTORY OPTIONS...: runs *.cql, *.cql.gz and *.sh of the directory against a node with these options that nobody else
-# can reach. Ends with an error at the first script that fails.
+# init-scripts.sh DIRECTORY OPTIONS...: runs *.cql, *.cql.gz and *.sh of the directory against a node with these options that other clients
+# cannot reach. Exits with an error at the first script that fails.
 set -eu
 scripts=$1
 shift
 export CQLSH_HOST=127.0.0.1 CQLSH_PORT=19042 NODETOOL_PORT=17199
-# Where clients log in, scripts run as the first role.
+# With authentication enabled, scripts run as the initial superuser.
 if [ -n "${CASSANDRA_SUPERUSER_PASSWORD:-}" ]; then export CQLSH_USERNAME=cassandra CQLSH_PASSWORD="$CASSANDRA_SUPERUSER_PASSWORD"; fi
 node /opt/belvedere/dist/node/launch.mjs node "$@" --native-address 127.0.0.1 --native-port "$CQLSH_PORT" --admin-address 127.0.0.1 --admin-port "$NODETOOL_PORT" &
 server=$!

@@ -6,7 +6,7 @@ metadata:
   name: belvedere
   labels: { app: belvedere }
 spec:
-  # Headless: each pod has a name of its own, also before it is ready, since nodes look for each other by then.
+  # Headless: each pod has its own DNS name even before it is ready, because nodes discover each other during startup.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: belvedere }
@@ -43,7 +43,7 @@ spec:
           resources:
             requests: { cpu: 500m, memory: 512Mi }
             limits: { memory: 1Gi }
-          # The admin port is open on loopback alone, so that probes run inside.
+          # The admin port listens only on loopback, so the probes run inside the container.
           startupProbe:
             exec: { command: [node, /opt/belvedere/docker/ready.mjs] }
             periodSeconds: 2

@@ -18,13 +18,13 @@ afterAll(async () => {
   await cluster.stop()
 })
 
-test("in a partition an order is taken at ONE, and not at ALL", async () => {
+test("in a partition an order succeeds at ONE and fails at ALL", async () => {
   await cluster.partition("node1", ["node2", "node3"])
   await client.execute(ORDER, [], { consistency: types.consistencies.one })
   await expect(client.execute(ORDER, [], { consistency: types.consistencies.all })).rejects.toThrow()
 }, 30_000)
 
-test("the next test begins with a whole cluster and empty tables", async () => {
+test("the next test starts with a healthy cluster and empty tables", async () => {
   const { rows } = await client.execute("SELECT * FROM shop.orders", [], { consistency: types.consistencies.all })
   expect(rows).toEqual([])
 })

@@ -72,11 +72,11 @@ test("user errors print one sentence, not a stack trace", () => {
   expect(belvedere("start", "5")).toMatchObject({
     status: 1,
     stdout: "",
-    stderr: expect.stringContaining("With npm, options stand behind --"),
+    stderr: expect.stringContaining("With npm, put options after --"),
   })
   expect(belvedere("sstabledump", file)).toMatchObject({
     status: 2,
     stdout: "",
-    stderr: expect.stringMatching(/^error: [^\n]* lies neither in a node's data directory nor in a snapshot[^\n]*\n$/),
+    stderr: expect.stringMatching(/^error: [^\n]* is neither in a node's data directory nor in a snapshot[^\n]*\n$/),
   })
 })

@@ -20,7 +20,7 @@ export type ReportBug = (error: unknown, doing: string) => void
 export class SharedStateError extends Error {
   override readonly name = "SharedStateError"
   constructor(cause: unknown) {
-    super(`state that requests share may be half changed: ${String(cause)}`, { cause })
+    super(`shared state may be inconsistent: ${String(cause)}`, { cause })
   }
 }
 

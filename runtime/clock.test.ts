@@ -219,7 +219,7 @@ describe("movable clock", () => {
     clock.move(0, 7_200_002)
     await clock.sleep(20)
     expect(called).toEqual(["minute", "hour", "two hours"])
-    expect(() => clock.move(0, 1)).toThrow("time does not go back")
+    expect(() => clock.move(0, 1)).toThrow("time never moves backwards")
   })
 })
 

@@ -110,7 +110,7 @@ describe("clients", () => {
       })
     expect(await nameOf()).toBe("server")
     certificates.renew(keystore, "renewed")
-    await until("read anew", () => log.some((line) => line.endsWith("are read anew")))
+    await until("were reloaded", () => log.some((line) => line.endsWith("were reloaded")))
     expect(await nameOf()).toBe("renewed")
     writeFileSync(keystore, "-----BEGIN nothing")
     await until("refused", () => log.some((line) => line.startsWith("The new certificates are not used")))

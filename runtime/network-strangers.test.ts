@@ -68,7 +68,7 @@ test.each<ClientOptions>([
 ])("a browser is refused before the upgrade: %j", async (options) => {
   const { port, log } = await listening()
   expect(await respondsTo(port, encodeHandshake(PEER), options)).toBe("Unexpected server response: 403")
-  expect(log).toEqual([expect.stringContaining("refused: web pages may not use the internode port")])
+  expect(log).toEqual([expect.stringContaining("rejected: web pages may not use the internode port")])
   expect(await respondsTo(port, encodeHandshake(PEER))).toBe("accepted")
 })
 

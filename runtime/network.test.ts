@@ -203,7 +203,7 @@ describe.each(kinds)("%s network", (_name, create) => {
     void ask(cluster.nodes[0]!.port)
     void ask(1)
     await cluster.until(() => failures.length === 2)
-    for (const failure of failures) expect(failure).toMatch(/^request to .+: (no answer in time|ECONNREFUSED)$/)
+    for (const failure of failures) expect(failure).toMatch(/^request to .+: (no response in time|ECONNREFUSED)$/)
     await outsider.network.stop()
   })
 })
@@ -216,8 +216,8 @@ describe("WebSocket network", () => {
     other.start({ message: () => {}, link: () => expect.fail("no link") })
     await cluster.until(() => cluster.log.length >= 2)
     expect(cluster.log.toSorted().map((line) => line.replaceAll(/\d{4,}/g, "PORT"))).toEqual([
-      'connection from 127.0.0.1:PORT refused: cluster name "other", ours is "test"',
-      'link to node 1 at 127.0.0.1:PORT: refused by the other side: cluster name "other", ours is "test"',
+      'connection from 127.0.0.1:PORT rejected: cluster name "other", ours is "test"',
+      'link to node 1 at 127.0.0.1:PORT: rejected by the other side: cluster name "other", ours is "test"',
     ])
   })
 
@@ -238,10 +238,10 @@ describe("WebSocket network", () => {
       [stranger, double, deceived].every((network) => (network.linkFigures()[0]?.outgoing.attempts ?? 0) >= 3),
     )
     expect(cluster.log.map((line) => line.replaceAll(/:\d{4,}/g, "")).toSorted()).toEqual([
-      "connection from 127.0.0.1 refused: cluster id cluster-two, ours is cluster-one",
-      "connection from 127.0.0.1 refused: node 2 has host id host-2",
-      "link to node 1 at 127.0.0.1: refused by the other side: cluster id cluster-two, ours is cluster-one",
-      "link to node 1 at 127.0.0.1: refused by the other side: node 2 has host id host-2",
+      "connection from 127.0.0.1 rejected: cluster id cluster-two, ours is cluster-one",
+      "connection from 127.0.0.1 rejected: node 2 has host id host-2",
+      "link to node 1 at 127.0.0.1: rejected by the other side: cluster id cluster-two, ours is cluster-one",
+      "link to node 1 at 127.0.0.1: rejected by the other side: node 2 has host id host-2",
       "link to node 1 at 127.0.0.1: the node there has host id host-1, not host-y",
     ])
     expect(cluster.nodes[0]!.isUp(2)).toBe(true)
@@ -277,7 +277,7 @@ describe("WebSocket network", () => {
     const old = cluster.create(2)
     old.setPeers([first])
     old.start({ message: () => {}, link: () => expect.fail("no link") })
-    await cluster.until(() => cluster.log.some((line) => line.includes("has been started anew")))
+    await cluster.until(() => cluster.log.some((line) => line.includes("has restarted")))
     expect(one.network.peerAddress(2)).toMatchObject({ port })
   })
 
@@ -303,7 +303,7 @@ describe("WebSocket network", () => {
     const older = cluster.create(2, { incarnation: 1_735_689_600_000_455 })
     older.setPeers(peers)
     older.start({ message: () => {}, link: () => expect.fail("no link") })
-    await cluster.until(() => cluster.log.some((line) => line.includes("has been started anew")))
+    await cluster.until(() => cluster.log.some((line) => line.includes("has restarted")))
   })
 
   it("connects again when a peer comes back, at the same or another address", async () => {
@@ -392,7 +392,7 @@ describe("WebSocket network", () => {
     node.start()
     await cluster.until(() => dials === 2)
     expect(node.links.slice(0, 2)).toEqual(["2 up", "2 down"])
-    expect(cluster.log.join()).toContain("no answer to 2 pings")
+    expect(cluster.log.join()).toContain("no response to 2 pings")
     await node.network.stop()
     await new Promise((resolve) => server.close(resolve))
   })

@@ -104,7 +104,7 @@ export class StoreOperations implements FileDigests {
     const table = this.#table(id)
     assert(
       table.schema.views.length === 0 && table.schema.indexes.length === 0,
-      "nothing follows from rows that are ingested",
+      "a table that ingests rows has no views or indexes",
     )
     await this.#files.ingest(table, rows)
   }
@@ -209,7 +209,7 @@ export class StoreOperations implements FileDigests {
     ])
     if (!isTold)
       throw new SnapshotError(
-        `views of ${schema.keyspace}.${schema.name} are being told of a large deletion: take the snapshot later`,
+        `views of ${schema.keyspace}.${schema.name} are still being updated for a large deletion: take the snapshot later`,
       )
   }
 
@@ -251,7 +251,7 @@ export class StoreOperations implements FileDigests {
     if (info === null) throw new SnapshotError(`Snapshot [${name}] does not exist`)
     if (schema.kind === "view")
       throw new SnapshotError(
-        `${schema.keyspace}.${schema.name} is a view: what its base table gets back comes to it by itself`,
+        `${schema.keyspace}.${schema.name} is a view: import its base table, which updates the view automatically`,
       )
     checkColumns(info.table, schema.descriptor)
     let rows = 0

@@ -93,7 +93,9 @@ export class Store implements LocalStore {
     this.#nearestReader = new NearestReader(state)
     this.#writes = new DerivedWrites(state, files, this.#failures)
     this.operations = new StoreOperations(state, files)
-    this.entries = new ObservedEntries(state, this.#failures, (view) => this.#table(view, "a read of figures"))
+    this.entries = new ObservedEntries(state, this.#failures, (view) =>
+      this.#table(view, "a read of partial aggregates"),
+    )
     this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null), this.#writes.contexts)
   }
 

@@ -58,7 +58,7 @@ export class StoreRig {
   }
 
   get store(): Store {
-    if (this.#store === null) throw new Error("the store is open")
+    if (this.#store === null) throw new Error("the store is not open")
     return this.#store
   }
   get nowSeconds(): number {

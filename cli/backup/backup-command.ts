@@ -20,16 +20,16 @@ const PARTIAL_EXIT_CODE = { nodesMissing: 3, rangesIncomplete: 4 } as const
 const EXIT_CODES_HELP = `
 Exit codes:
   0  the backup is complete
-  1  wrong usage
+  1  usage error
   2  no backup was taken
   3  nodes are down; the backup has every write at QUORUM or LOCAL_QUORUM
   4  nodes are down; the backup is incomplete in the token ranges that it names`
 
 export async function runBackupCommand(words: readonly string[]): Promise<void> {
-  await commandOf("backup", "copy a whole cluster, as it is at one moment, into a new directory")
+  await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory")
     .option(
       "--hosts <list>",
-      "address:port of the admin ports of all nodes, where they are not the nodes' addresses with one port",
+      "admin address:port of every node, comma separated (default: each node's address, with --port)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
     .action((directory: string, options: Target & { hosts?: string }) =>
@@ -47,14 +47,14 @@ export async function runBackupCommand(words: readonly string[]): Promise<void> 
 }
 
 export async function runRestoreCommand(words: readonly string[]): Promise<void> {
-  await commandOf("restore", "bring a backup into a new cluster of any size")
-    .option("--replication-factor <count>", "of every keyspace, in each data centre; as in the backup unless given")
+  await commandOf("restore", "restore a backup into a new cluster of any size")
+    .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
     .action((directory: string, options: Target & { replicationFactor?: string }) =>
       run(async () => {
         const { gaps } = readManifest(directory)
         if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
         const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
-        console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, each replica's copy counted`)
+        console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, counting each replica's copy`)
         for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
       }),
     )
@@ -65,9 +65,9 @@ function commandOf(name: string, description: string): Command {
   return new Command(name)
     .description(description)
     .helpOption("--help")
-    .argument("<directory>", "of the backup, on this machine", directoryPath)
+    .argument("<directory>", "backup directory on this machine", directoryPath)
     .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
-    .option("-p, --port <port>", "its admin port", String(DEFAULTS.adminPort))
+    .option("-p, --port <port>", "admin port of that node", String(DEFAULTS.adminPort))
 }
 
 /** Returns the admin endpoints of all nodes: those in `--hosts`, or else each member's address with `--port`. */

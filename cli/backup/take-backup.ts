@@ -102,7 +102,7 @@ function agreedRing(parts: readonly NodeBackup[]): BackupRing {
   const [ring, ...others] = parts.flatMap((part) => part.ring ?? [])
   if (ring === undefined) throw new Error("A backup with nodes down requires at least one upgraded node that is up")
   if (others.some((other) => canonicalJson(other) !== canonicalJson(ring))) {
-    throw new Error("The nodes disagree about who owns which ranges: try again")
+    throw new Error("The nodes disagree about range ownership: try again")
   }
   return ring
 }

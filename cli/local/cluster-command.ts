@@ -17,27 +17,29 @@ const STATUS_TIMEOUT_MS = 10_000
 const COMMAND_TIMEOUT_MS = 120_000
 
 const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
-  start: "start nodes that are stopped, and wait until they serve clients",
+  start: "start stopped nodes and wait until they accept clients",
   stop: "drain and stop nodes",
-  kill: "end nodes at once, as kill -9 does",
+  kill: "kill nodes immediately, like kill -9",
   restart: "drain, stop and start nodes",
-  replace: "kill nodes, throw their data away, and let others take their place",
-  remove: "let nodes hand over what they have, and end them",
+  replace: "kill nodes, delete their data and start empty replacements",
+  remove: "remove nodes from the ring and delete their data directories",
 }
 
 /** Runs the command with the arguments that follow `cluster`, and sets the exit code. */
 export async function runClusterCommand(words: readonly string[]): Promise<void> {
-  const tool = new Command("belvedere cluster").description("command a local cluster that runs in another terminal")
+  const tool = new Command("belvedere cluster").description(
+    "control a local cluster that is running in another terminal",
+  )
   const add = (usage: string, description: string): Command =>
     tool
       .command(usage)
       .description(description)
-      .option("--data <directory>", "where the cluster keeps its data", directoryPath, DEFAULT_DATA)
-  add("status", "show the nodes").action(({ data }: { data: string }) => run(() => showStatus(data)))
+      .option("--data <directory>", "the cluster's data directory", directoryPath, DEFAULT_DATA)
+  add("status", "show the state of each node").action(({ data }: { data: string }) => run(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
-    const command = add(`${verb} <nodes...>`, `${description}: node1 is the first address`)
+    const command = add(`${verb} <nodes...>`, `${description} (node1 has the first address)`)
     if (verb === "start" || verb === "restart") {
-      const help = "for this start, if the cluster refuses the data directory: stream the data again, or serve from it"
+      const help = "if the cluster rejects the node's data as stale on this start: stream it again, or keep it"
       command.addOption(new Option("--on-stale-data <action>", help).choices(["replace", "keep"]))
     }
     command.action(async (names: string[], { data, onStaleData }: { data: string; onStaleData?: string }) => {
@@ -46,21 +48,21 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
       await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
     })
   }
-  add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) =>
+  add("add", "add a node and wait until it has bootstrapped").action(({ data }: { data: string }) =>
     run(() => tell(data, "/nodes")),
   )
-  add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(
+  add("reset", "clear all faults, delete all data and restart with the same number of nodes").action(
     ({ data }: { data: string }) => run(() => tell(data, "/reset")),
   )
-  add("snapshot <name>", "copy the data of all nodes as they are now").action(
+  add("snapshot <name>", "take a point-in-time copy of the data of all nodes").action(
     (name: string, { data }: { data: string }) => run(() => snapshot(name, data)),
   )
-  add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
-    .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given", directoryPath)
-    .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
+  add("fork <name>", "start a second cluster from a snapshot, in the foreground")
+    .option("--into <directory>", "data directory of the second cluster (default: DATA-NAME)", directoryPath)
+    .option("--first-address <address>", "loopback address of its first node (default: a free one)", ipv4)
     .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
-  add("logs [nodes...]", "show what the nodes have printed")
-    .option("-f, --follow", "and go on with what they print", false)
+  add("logs [nodes...]", "show the nodes' log output")
+    .option("-f, --follow", "keep running and print new lines", false)
     .action((names: string[], { data, follow }: { data: string; follow: boolean }) =>
       run(() => showLogs(data, names, follow)),
     )
@@ -135,11 +137,11 @@ async function showStatus(data: string): Promise<void> {
 }
 
 function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): string {
-  if (stoppedBy !== null) return `failed    process ${pid} serves nobody until it is restarted: ${stoppedBy}`
+  if (stoppedBy !== null) return `failed    process ${pid} rejects clients until it is restarted: ${stoppedBy}`
   if (isPaused) return `paused    process ${pid}`
   if (pid !== null) return `${state.padEnd(8)}  process ${pid}`
   if (lastEnd === null || lastEnd.wasAsked) return state
-  return `${state}   ended by itself at ${new Date(lastEnd.atMs).toLocaleTimeString("en-GB")} (${lastEnd.signal ?? `code ${lastEnd.code}`})`
+  return `${state}   exited unexpectedly at ${new Date(lastEnd.atMs).toLocaleTimeString("en-GB")} (${lastEnd.signal ?? `code ${lastEnd.code}`})`
 }
 
 export class UsageError extends Error {}
@@ -169,7 +171,7 @@ export async function ask(
   const place = readControlPlace(directory)
   if (place === null)
     throw new Error(
-      `no cluster runs in ${directory}: \`npm start\` or \`belvedere start\` starts one, and --data says where its data is`,
+      `no cluster is running in ${directory}: \`npm start\` or \`belvedere start\` starts one; use --data to name another data directory`,
     )
   const headers = { authorization: `Bearer ${place.token}` }
   const request = {
@@ -188,7 +190,7 @@ export async function ask(
 }
 
 function lostText(directory: string, { pid }: ControlPlace): string {
-  return `the cluster in ${directory} has ended: process ${pid}, which ran its nodes, does not answer`
+  return `the cluster in ${directory} has ended: process ${pid}, which ran its nodes, does not respond`
 }
 
 /** Runs a command's action. If it throws, prints the error and sets the exit code: 1 for a UsageError, otherwise 2. */

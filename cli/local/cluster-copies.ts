@@ -47,7 +47,7 @@ export function checkSnapshotName(name: string): void {
  */
 export async function takeSnapshot(nodes: readonly LocalNode[], directory: string, name: string): Promise<void> {
   const target = snapshotPath(directory, name)
-  if (existsSync(target)) throw new Error(`there is a snapshot ${name} already: ${target}`)
+  if (existsSync(target)) throw new Error(`snapshot ${name} already exists: ${target}`)
   const unfinished = target + UNFINISHED
   rmSync(unfinished, { recursive: true, force: true })
   mkdirSync(unfinished, { recursive: true })
@@ -76,7 +76,7 @@ async function standsStill(pid: number): Promise<void> {
   if (!existsSync(tasks)) return sleep(SETTLE_MS)
   const isStill = (task: string): boolean => /^\d+ \(.*\) [TtZX]/s.test(readFileSync(`${tasks}/${task}/stat`, "utf8"))
   for (let left = MAX_SETTLE_MS; !readdirSync(tasks).every(isStill); left--) {
-    if (left === 0) throw new Error(`process ${pid} does not stand still`)
+    if (left === 0) throw new Error(`process ${pid} did not pause in time`)
     await sleep(1)
   }
 }
@@ -106,12 +106,12 @@ export async function copySnapshot(directory: string, name: string, target: stri
   const all = snapshotsOf(directory)
   if (!all.includes(name)) {
     throw new Error(
-      `there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; there are ${all.join(", ")}`}`,
+      `there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; the snapshots are ${all.join(", ")}`}`,
     )
   }
   if (existsSync(target))
     throw new Error(
-      `${target} exists already: \`belvedere start --data\` starts what is in it, and --into makes the fork elsewhere`,
+      `${target} already exists: \`belvedere start --data\` starts the cluster in it, and --into names another directory for the fork`,
     )
   const unfinished = target + UNFINISHED
   rmSync(unfinished, { recursive: true, force: true })
@@ -171,5 +171,5 @@ export async function freePlace(nodes: number): Promise<ClusterPlace> {
     ).flat()
     if ((await Promise.all(wanted.map(([address, port]) => canBind(address, port)))).every(Boolean)) return place
   }
-  throw new Error("no room beside the clusters that run: --first-address says where")
+  throw new Error("no free addresses or ports for another cluster: choose an address with --first-address")
 }

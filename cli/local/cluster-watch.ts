@@ -161,7 +161,7 @@ export interface FoundKey {
  */
 export async function findCopies(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
-  if (node === undefined) throw new Error("no node runs")
+  if (node === undefined) throw new Error("no node is running")
   const nameOf = names(cluster.nodes)
   const find = async (
     of: string,

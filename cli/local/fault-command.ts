@@ -6,11 +6,11 @@ import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
 import type { FaultReport } from "./cluster-watch.ts"
 
 const OTHERS: readonly (readonly [string, string])[] = [
-  ["pause node2", "stop the process where it is, as a long garbage collection does; its sockets stay open"],
-  ["resume node2", "let it go on"],
-  ["kill node2", "end the process at once; `cluster start node2` starts it again"],
-  ["list", "show what is broken, with numbers"],
-  ["heal", "end everything, paused nodes included; `heal 3`: only number 3"],
+  ["pause node2", "suspend the process, like a long garbage collection pause; its sockets stay open"],
+  ["resume node2", "resume a paused process"],
+  ["kill node2", "kill the process immediately; `cluster start node2` starts it again"],
+  ["list", "list the active faults with their numbers"],
+  ["heal", "clear all faults and resume paused nodes; `heal 3` clears only fault 3"],
 ]
 
 /** Runs the command with the arguments that follow `fault`, and sets the exit code. */
@@ -20,7 +20,7 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
     const [verb, ...rest] = words
     if (verb === undefined || words.includes("--help") || words.includes("-h"))
       return void process.stdout.write(usage())
-    if (verb === "list" && rest.length > 0) throw new UsageError(`not understood: ${rest.join(" ")}`)
+    if (verb === "list" && rest.length > 0) throw new UsageError(`unexpected arguments: ${rest.join(" ")}`)
     if (verb === "list") return showFaults(data)
     if (verb === "pause" || verb === "resume" || verb === "kill") {
       if (rest.length === 0) throw new UsageError(`expected a node, as in \`fault ${verb} node2\``)
@@ -34,7 +34,7 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
 
 async function showFaults(data: string): Promise<void> {
   const { faults } = (await ask(data, "GET", "/faults")) as unknown as { faults: readonly FaultReport[] }
-  if (faults.length === 0) process.stdout.write("nothing is broken\n")
+  if (faults.length === 0) process.stdout.write("no active faults\n")
   for (const { number, words } of faults) process.stdout.write(`${number === null ? "-" : number}  ${words}\n`)
 }
 
@@ -42,9 +42,9 @@ function usage(): string {
   const lines = [...FAULT_USAGE, ...OTHERS]
   const width = maxOf(lines.map(([words]) => words.length))
   return [
-    "Usage: belvedere fault <words...> [--data <directory>]",
+    "Usage: belvedere fault <args...> [--data <directory>]",
     "",
-    "Breaks a local cluster that runs in another terminal. node1 is the first address.",
+    "Injects faults into a local cluster that is running in another terminal. node1 has the first address.",
     "",
     ...lines.map(([words, what]) => `  ${words.padEnd(width)}  ${what}`),
     "",

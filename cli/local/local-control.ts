@@ -73,14 +73,14 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
   async start(node, cluster, words) {
     if (node.state === "running" && (await failureOf(node)) !== null) return DO.restart(node, cluster, words)
     if (node.state === "running" && words.length > 0) {
-      throw new Error(`${node.name} is running already: \`cluster restart\` takes ${words.join(" ")} too`)
+      throw new Error(`${node.name} is already running: \`cluster restart\` also accepts ${words.join(" ")}`)
     }
-    if (node.state === "running") return `${node.name} is running already (process ${node.process?.pid})`
+    if (node.state === "running") return `${node.name} is already running (process ${node.process?.pid})`
     await node.start(words)
-    return `${node.name} runs (process ${node.process?.pid})`
+    return `${node.name} is running (process ${node.process?.pid})`
   },
   async stop(node) {
-    if (node.state === "stopped") return `${node.name} is stopped already`
+    if (node.state === "stopped") return `${node.name} is already stopped`
     await node.stop()
     return `${node.name} is stopped`
   },
@@ -88,16 +88,16 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     // Stopping is idempotent, but a kill is an event: without a process to kill, report an error.
     if (node.state === "stopped") throw new Error(`${node.name} is not running`)
     await node.kill()
-    return `${node.name} is killed`
+    return `${node.name} was killed`
   },
   async restart(node, _, words) {
     await node.stop()
     await node.start(words)
-    return `${node.name} runs again (process ${node.process?.pid})`
+    return `${node.name} was restarted (process ${node.process?.pid})`
   },
   async replace(node, cluster) {
     const others = othersAwake(cluster, node)
-    if (others.length === 0) throw new Error(`nobody is there to copy the data of ${node.name} from`)
+    if (others.length === 0) throw new Error(`no other node is running to stream the data of ${node.name} from`)
     const voters = await askVoters(others)
     // Do not await between this count and the replacement, or concurrent replace commands could all pass the check.
     const left = cluster.nodes.filter(
@@ -105,11 +105,11 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     )
     if (left.length * 2 <= voters.length) {
       throw new Error(
-        `${node.name} is left as it is: without it no majority of the nodes that order topology changes would have their data. Replace one at a time, among three or more`,
+        `${node.name} was not replaced: a majority of the metadata voters must keep their data. Replace one node at a time, in a cluster of three or more`,
       )
     }
     await cluster.replace(node)
-    return `${node.name} has lost its data and got it again from the others (process ${node.process?.pid})`
+    return `${node.name} was replaced and has streamed its data from the other nodes (process ${node.process?.pid})`
   },
   async pause(node) {
     node.pause()
@@ -119,15 +119,15 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     if (!node.isPaused) throw new Error(`${node.name} is not paused`)
     node.resume()
     await cluster.faults.tell(node)
-    return `${node.name} goes on`
+    return `${node.name} was resumed`
   },
   async remove(node, cluster) {
     if (node.isPaused) throw new Error(`${node.name} is paused: resume it or kill it first`)
     const [other] = othersAwake(cluster, node)
-    if (other === undefined) throw new Error(`nobody is there to take the data of ${node.name}`)
+    if (other === undefined) throw new Error(`no other node is running to take over the data of ${node.name}`)
     await leave(node, other)
     await cluster.remove(node)
-    return `${node.name} has handed over its data and is gone`
+    return `${node.name} has left the ring and was removed`
   },
 }
 
@@ -176,7 +176,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
       page !== undefined &&
       !parts.cluster.nodes.some(({ address, adminPort }) => page === `http://${address}:${adminPort}`)
     ) {
-      return send(response, 403, { error: "only the pages of this cluster's nodes command it" })
+      return send(response, 403, { error: "only pages served by this cluster's nodes may control it" })
     }
     answer(parts, request).then(
       ({ status, body }) => send(response, status, body),
@@ -241,11 +241,11 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
       return done(parts, await changeFaults(cluster, await json(request)))
     case "POST reset":
       await cluster.reset()
-      return done(parts, `all data are gone, and ${cluster.nodes.length} nodes run`)
+      return done(parts, `all data was deleted, and ${cluster.nodes.length} nodes are running`)
     case "POST snapshots/NAME":
       // Import lazily: this module pulls in all the metadata code, which would slow down every start.
       await (await import("./cluster-copies.ts")).takeSnapshot(cluster.nodes, directory, name as string)
-      return done(parts, `snapshot ${name} is taken`)
+      return done(parts, `snapshot ${name} was taken`)
     case "GET logs":
       return { status: 200, body: { lines: await logs.next(Number(url.searchParams.get("after") ?? 0), LOG_WAIT_MS) } }
     case "GET watch":
@@ -289,10 +289,13 @@ async function commandNode(parts: ControlParts, name: string, verb: string, quer
       body: { error: `there is no ${name}; the nodes are ${cluster.nodes.map((each) => each.name).join(", ")}` },
     }
   const known = NODE_VERBS.find((each) => each === verb)
-  if (known === undefined) return { status: 404, body: { error: `known verbs, by POST: ${NODE_VERBS.join(", ")}` } }
+  if (known === undefined) return { status: 404, body: { error: `known verbs (use POST): ${NODE_VERBS.join(", ")}` } }
   const action = query.get("on-stale-data")
   if (action !== null && (!["start", "restart"].includes(known) || !["replace", "keep"].includes(action))) {
-    return { status: 400, body: { error: "on-stale-data is replace or keep, and only for start and restart" } }
+    return {
+      status: 400,
+      body: { error: "on-stale-data must be replace or keep, and applies only to start and restart" },
+    }
   }
   return done(parts, await DO[known](node, cluster, action === null ? [] : ["--on-stale-data", action]))
 }
@@ -300,12 +303,12 @@ async function commandNode(parts: ControlParts, name: string, verb: string, quer
 async function addNode(cluster: LocalCluster): Promise<string> {
   const node = cluster.add()
   await node.start()
-  return `${node.name} has joined, and has its part of the data: ${node.address}:${node.nativePort} (process ${node.process?.pid})`
+  return `${node.name} has joined and bootstrapped: ${node.address}:${node.nativePort} (process ${node.process?.pid})`
 }
 
 async function changeFaults(cluster: LocalCluster, words: unknown): Promise<string> {
   if (!Array.isArray(words) || !words.every((word) => typeof word === "string"))
-    throw new FaultWordsError("a list of words is expected")
+    throw new FaultWordsError("expected a list of arguments")
   if (words[0] === "heal") return heal(cluster, words.slice(1))
   const { number, words: text } = await cluster.faults.add(words)
   return `fault ${number}: ${text}`
@@ -322,8 +325,8 @@ async function heal({ faults, nodes }: LocalCluster, words: readonly string[]): 
     .map(({ name }) => name)
   if (failed.length > 0)
     return `healed, but a node whose disk has failed serves again only after \`cluster restart ${failed.join(" ")}\``
-  if (count === 0) return "nothing was broken"
-  return numbers.length === 0 ? "all is healed" : `fault ${numbers.join(", ")} is healed`
+  if (count === 0) return "there were no active faults"
+  return numbers.length === 0 ? "all faults are healed" : `fault ${numbers.join(", ")} is healed`
 }
 
 function faultsOf({ faults, nodes }: LocalCluster): readonly FaultReport[] {

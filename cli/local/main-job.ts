@@ -26,7 +26,7 @@ export async function runMainJob(cluster: LocalCluster, say: (line: string) => v
   const client = connect(cluster)
   try {
     await client.connect()
-    if (await isLoaded(client)) say(`The data set is there: keyspace ${KEYSPACE}.`)
+    if (await isLoaded(client)) say(`The data set is already loaded: keyspace ${KEYSPACE}.`)
     else await load(client, cluster.nodes.length, say)
     await createViewsWithFigures(client, cluster, say)
     await showQueries(client, say)

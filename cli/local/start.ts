@@ -86,7 +86,7 @@ export async function start(options: StartOptions): Promise<number> {
         complain(`node${node} ${line}`)
     },
     onEnd: (node, end) => {
-      events.add(node.name, `ended by itself (${end.signal ?? `code ${end.code}`})`)
+      events.add(node.name, `exited unexpectedly (${end.signal ?? `code ${end.code}`})`)
       reportEnd(run, node, end)
     },
   })
@@ -123,7 +123,7 @@ function eventOf(line: string, { nodes }: LocalCluster): string | null {
   const [, level, text = ""] = /^(\w+) +\[.*?\] \S+ \S+ - (.*)$/.exec(line) ?? []
   const [, place, seen = ""] = /^(\S+) is now (UP|DOWN)$/.exec(text) ?? []
   if (place !== undefined)
-    return `takes ${nodes.find(({ address, listenPort }) => place === `${address}:${listenPort}`)?.name ?? place} for ${seen.toLowerCase()}`
+    return `marks ${nodes.find(({ address, listenPort }) => place === `${address}:${listenPort}`)?.name ?? place} as ${seen.toLowerCase()}`
   return level === "ERROR" ? text.slice(0, 200) : null
 }
 
@@ -135,7 +135,8 @@ function lockDirectory(directory: string, complain: Say): ReturnType<typeof take
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === undefined) throw error
-    if (code === "EBUSY") complain(`A cluster runs in ${directory} already: ${clusterCommandText("status", directory)}`)
+    if (code === "EBUSY")
+      complain(`A cluster is already running in ${directory}: ${clusterCommandText("status", directory)}`)
     else complain(`The data directory cannot be used: ${message}`)
     return null
   }
@@ -153,7 +154,7 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
   if (stopped.length === cluster.nodes.length) {
     complain(
-      `No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster begins at node1." : ""}`,
+      `No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster cannot start without node1." : ""}`,
     )
     return "nothing started"
   }
@@ -173,7 +174,7 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   else {
     say(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
     const { address, adminPort } = cluster.nodes[0] as LocalNode
-    say(`Watch it, and break it: http://${address}:${adminPort}/`)
+    say(`Watch it and inject faults: http://${address}:${adminPort}/`)
   }
   return "up"
 }
@@ -194,10 +195,10 @@ async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: S
 
 function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   const { cluster, complain } = run
-  complain(`${node.name} ended by itself${endText(end)}`)
+  complain(`${node.name} exited unexpectedly${endText(end)}`)
   if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
     complain(
-      "Another program has its port, perhaps another cluster. --first-address 127.0.0.11 puts this one beside it; `start --help` lists the ports.",
+      "Its port is in use, perhaps by another cluster. --first-address 127.0.0.11 runs this cluster on other addresses; `start --help` lists the ports.",
     )
   }
   if (run.options.exitOnNodeFailure === true) {
@@ -208,7 +209,7 @@ function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   if (!run.areTried) return
   complain(againText(run, [node]))
   if (cluster.nodes.every(({ state }) => state === "stopped"))
-    complain("No node is running now. Ctrl-C ends the cluster.")
+    complain("No node is running now. Ctrl-C stops the cluster.")
 }
 
 function againText({ directory }: Run, nodes: readonly LocalNode[]): string {

@@ -56,7 +56,7 @@ test("renders the cluster for the terminal", () => {
     ],
   }
   const text = stripVTControlCharacters(
-    watchText(watch, before, [{ number: 1, atMs: 0, node: "node1", text: "takes node3 for down" }]),
+    watchText(watch, before, [{ number: 1, atMs: 0, node: "node1", text: "marks node3 as down" }]),
   ).replace(/\d\d:\d\d:\d\d/, "TIME")
   expect(text.split("\n")).toEqual([
     "                serves          requests/s  hints  view updates  reaches",
@@ -67,7 +67,7 @@ test("renders the cluster for the terminal", () => {
     "1  partition node1 node3",
     "-  pause node3",
     "",
-    "TIME  node1 takes node3 for down",
+    "TIME  node1 marks node3 as down",
     "",
   ])
 })

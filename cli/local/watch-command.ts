@@ -56,7 +56,7 @@ export function watchText(watch: ClusterWatch, before: ClusterWatch | null, even
     styleText("dim", line(header)),
     ...rows.map(line),
     "",
-    ...(broken.length === 0 ? ["nothing is broken"] : broken),
+    ...(broken.length === 0 ? ["no active faults"] : broken),
     "",
     ...history,
     "",
@@ -65,7 +65,15 @@ export function watchText(watch: ClusterWatch, before: ClusterWatch | null, even
 
 function rowOf({ name, state, figures }: WatchedNode, watch: ClusterWatch, before: ClusterWatch | null): string[] {
   if (figures === null)
-    return [styleText("bold", name), styleText("yellow", state === "running" ? "no answer" : state), "", "", "", "", ""]
+    return [
+      styleText("bold", name),
+      styleText("yellow", state === "running" ? "no response" : state),
+      "",
+      "",
+      "",
+      "",
+      "",
+    ]
   const earlier = before?.nodes.find((node) => node.name === name)?.figures ?? null
   // Clamp at zero, because a restarted node's counter starts from zero again.
   const perSecond =

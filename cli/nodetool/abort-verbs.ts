@@ -20,7 +20,7 @@ const VERBS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...OF_NODE },
   { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...OF_NODE },
   { name: "abortmove", description: "abort a move: the node keeps its token", ...OF_NODE },
-  { name: "abortreplication", description: "abort an ALTER KEYSPACE: the former replication applies again" },
+  { name: "abortreplication", description: "abort an ALTER KEYSPACE and restore the previous replication" },
   { name: "abortrebuild", description: "stop this node's rebuild" },
 ]
 

@@ -71,18 +71,18 @@ export function addClusterVerbs(tool: Command, ask: Ask): void {
   addReport<Cluster>(
     tool,
     ask,
-    { name: "describecluster", description: "print the name, the versions and the keyspaces of the cluster" },
+    { name: "describecluster", description: "print the cluster's name, versions and keyspaces" },
     clusterText,
   )
   for (const [verb, description] of [
     ["getendpoints", "list the replicas of a partition key"],
-    ["getsstables", "list this node's files that may hold a partition key"],
+    ["getsstables", "list this node's SSTables that may hold a partition key"],
   ] as const) {
     addReport<{ endpoints?: readonly string[]; sstables?: readonly string[] }>(
       tool,
       ask,
       {
-        name: `${verb} [words...]`,
+        name: `${verb} [args...]`,
         description: `${description}: keyspace, table, key`,
         parameters: (words) => {
           const [keyspace, table, key] = words
@@ -101,13 +101,13 @@ export function addClusterVerbs(tool: Command, ask: Ask): void {
   addReport<{ nodes: readonly Gossip[] }>(
     tool,
     ask,
-    { name: "gossipinfo", description: "print what this node knows of each node" },
+    { name: "gossipinfo", description: "print the state of every node, as this node sees it" },
     ({ nodes }) => `${nodes.map(gossipText).join("")}\n`,
   )
   addReport<{ nodes: readonly { address: string; port: number; phi: number | null }[] }>(
     tool,
     ask,
-    { name: "failuredetector", description: "print how much each node is suspected to be down" },
+    { name: "failuredetector", description: "print the failure detector's phi for each peer" },
     ({ nodes }) =>
       `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${address}:${port}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
   )

@@ -15,32 +15,32 @@ type Rows = readonly Readonly<Record<string, unknown>>[]
 const TABLES = "[keyspace] [table...]"
 
 const REPLICATION: readonly Verb[] = [
-  { name: "disablegossip", description: "send no heartbeats: the others take this node for down" },
-  { name: "enablegossip", description: "send heartbeats again" },
+  { name: "disablegossip", description: "stop sending heartbeats, so that peers mark this node as down" },
+  { name: "enablegossip", description: "resume sending heartbeats" },
   { name: "statusgossip", description: "print whether heartbeats are sent", text: runningText },
-  { name: "disablehandoff", description: "keep no new hints" },
-  { name: "enablehandoff", description: "keep hints again" },
+  { name: "disablehandoff", description: "stop storing new hints" },
+  { name: "enablehandoff", description: "resume storing hints" },
   {
     name: "statushandoff",
-    description: "print whether hints are kept",
+    description: "print whether hints are stored",
     text: (answer) => `Hinted handoff is ${runningText(answer)}`,
   },
-  { name: "pausehandoff", description: "deliver no hints" },
-  { name: "resumehandoff", description: "deliver hints again" },
-  { name: "truncatehints [endpoint]", description: "throw away the hints for one node, or for all" },
+  { name: "pausehandoff", description: "pause hint delivery" },
+  { name: "resumehandoff", description: "resume hint delivery" },
+  { name: "truncatehints [endpoint]", description: "delete the hints for one node, or for all nodes" },
   {
     name: "listpendinghints",
-    description: "print for whom hints are kept",
+    description: "list the nodes that have pending hints",
     text: ({ hints }: { hints: Rows }) =>
       hints.length === 0
         ? "This node does not have any pending hints"
         : tableText(["Host ID", "Address", "Rack", "DC", "Status", "Total files", "Newest", "Oldest"], hints),
   },
-  { name: "replaybatchlog", description: "finish the logged batches that their coordinators have not, now" },
-  { name: "setbatchlogreplaythrottle <value>", description: "limit that, in KiB a second; 0 is no limit" },
+  { name: "replaybatchlog", description: "replay unfinished logged batches immediately" },
+  { name: "setbatchlogreplaythrottle <value>", description: "limit batchlog replay, in KiB/s; 0 means no limit" },
   {
     name: "getbatchlogreplaythrottle",
-    description: "print that limit",
+    description: "print the batchlog replay limit",
     text: ({ kibibytesPerSecond }: { kibibytesPerSecond: number }) =>
       `Batchlog replay throttle: ${kibibytesPerSecond} KB/s`,
   },
@@ -48,12 +48,12 @@ const REPLICATION: readonly Verb[] = [
 ]
 
 const COMPACTION: readonly Verb[] = [
-  { name: `disableautocompaction ${TABLES}`, description: "begin no compactions unasked" },
-  { name: `enableautocompaction ${TABLES}`, description: "begin them again" },
+  { name: `disableautocompaction ${TABLES}`, description: "disable automatic compaction" },
+  { name: `enableautocompaction ${TABLES}`, description: "enable automatic compaction" },
   {
     name: `statusautocompaction ${TABLES}`,
-    description: "print whether they begin",
-    options: [["-a, --all", "for each table"]],
+    description: "print whether automatic compaction is enabled",
+    options: [["-a, --all", "show the status of each table"]],
     text: ({ tables }: { tables: readonly { isRunning: boolean }[] }, { all }) => {
       if (all === true)
         return tableText(
@@ -66,28 +66,28 @@ const COMPACTION: readonly Verb[] = [
   },
   {
     name: "setcompactionthroughput <value>",
-    description: "limit what compactions read, in MiB a second; 0 is no limit, auto follows the backlog",
+    description: "limit compaction reads, in MiB/s; 0 means no limit, and auto adapts to the backlog",
   },
   {
     name: "getcompactionthroughput",
-    description: "print what compactions may read now",
+    description: "print the current compaction throughput limit",
     text: ({ mebibytesPerSecond, isAuto }: { mebibytesPerSecond: number; isAuto: boolean }) =>
       `Current compaction throughput: ${mebibytesPerSecond} MiB/s${isAuto ? " (auto)" : ""}`,
   },
   {
     name: "setcompactionthreshold <keyspace> <table> <minthreshold> <maxthreshold>",
-    description: "set how many SSTables are merged at once",
+    description: "set the minimum and maximum number of SSTables in a compaction",
   },
   {
     name: "getcompactionthreshold <keyspace> <table>",
-    description: "print that",
+    description: "print a table's compaction thresholds",
     text: ({ min, max }: { min: number; max: number }, _, words) =>
       `Current compaction thresholds for ${words.join("/")}: \n min = ${min},  max = ${max}`,
   },
   {
     name: "stop [type]",
-    description: "give up the compactions that run: stop COMPACTION",
-    options: [["--compaction-id <id>", "this one alone (-id)"]],
+    description: "stop running compactions; the type must be COMPACTION",
+    options: [["--compaction-id <id>", "stop only this compaction (-id)"]],
   },
   {
     name: "compactionhistory",
@@ -95,44 +95,44 @@ const COMPACTION: readonly Verb[] = [
     text: ({ compactions }: { compactions: Rows }) =>
       `Compaction History: \n${compactions[0] === undefined ? "There is no compaction history" : tableText(Object.keys(compactions[0]), compactions)}`,
   },
-  { name: `garbagecollect ${TABLES}`, description: "remove deleted data, by a major compaction" },
+  { name: `garbagecollect ${TABLES}`, description: "remove deleted data by running a major compaction" },
   {
     name: `upgradesstables ${TABLES}`,
-    description: "write each SSTable anew",
-    options: [["-a, --include-all-sstables", "all are, in any case"]],
+    description: "rewrite every SSTable",
+    options: [["-a, --include-all-sstables", "accepted for compatibility; all SSTables are always rewritten"]],
   },
-  { name: `scrub ${TABLES}`, description: "verify the SSTables, and write them anew if none is damaged" },
-  { name: "rebuild_index <keyspace> <table> <index...>", description: "index all rows of this node again" },
+  { name: `scrub ${TABLES}`, description: "verify the SSTables, and rewrite them if none is damaged" },
+  { name: "rebuild_index <keyspace> <table> <index...>", description: "rebuild secondary indexes on this node" },
 ]
 
 const SECURITY_AND_DIAGNOSIS: readonly Verb[] = [
   {
     name: "enableauditlog",
-    description: "keep a record of what clients do",
+    description: "enable the audit log",
     options: [
-      ["--included-categories <list>", "these alone"],
-      ["--excluded-categories <list>", "not these"],
+      ["--included-categories <list>", "log only these categories"],
+      ["--excluded-categories <list>", "do not log these categories"],
     ],
   },
-  { name: "disableauditlog", description: "keep none" },
+  { name: "disableauditlog", description: "disable the audit log" },
   {
     name: "getauditlog",
-    description: "print what is recorded",
+    description: "print the audit log settings",
     text: ({ categories }: { categories: string[] }) =>
       columns([
         ["enabled", String(categories.length > 0)],
         ["included_categories", categories.join(",")],
       ]),
   },
-  { name: "updatecidrgroup <group> <cidr...>", description: "name address ranges, for ACCESS FROM CIDRS" },
+  { name: "updatecidrgroup <group> <cidr...>", description: "create or replace a CIDR group, for ACCESS FROM CIDRS" },
   {
     name: "dropcidrgroup <group>",
-    description: "remove such a group",
+    description: "delete a CIDR group",
     text: (_answer, _options, [name]) => `Deleted CIDR group ${name}`,
   },
   {
     name: "listcidrgroups [group]",
-    description: "print the groups, or the ranges of one",
+    description: "list the CIDR groups, or the CIDRs of one group",
     text: ({ groups }: { groups: { name: string; cidrs: string[] }[] }, _, [group]) =>
       (group === undefined
         ? ["CIDR Groups", ...groups.map(({ name }) => name)]
@@ -141,25 +141,25 @@ const SECURITY_AND_DIAGNOSIS: readonly Verb[] = [
   },
   {
     name: "getcidrgroupsofip <ip>",
-    description: "print the groups of an address",
+    description: "list the CIDR groups that an IP address belongs to",
     text: ({ groups }: { groups: string[] }) => ["CIDR Groups", ...groups].join("\n"),
   },
   {
     name: "setlogginglevel [logger] [level]",
-    description: "set the level of the one logger that there is; without a level: as at the start",
+    description: "set the log level (there is only one logger); omit the level to restore the startup value",
   },
   {
     name: "getlogginglevels",
-    description: "print that level",
+    description: "print the log level",
     text: ({ level }: { level: string }) =>
       `\n${"Logger Name".padEnd(50)} Log Level\n${"ROOT".padEnd(50)}${level.padStart(10)}`,
   },
   {
     name: "toppartitions <keyspace> <table> <duration>",
-    description: "print the partitions that are used most in so many milliseconds",
+    description: "sample for <duration> milliseconds and print the most active partitions",
     options: [
-      ["-k <count>", "how many are printed (10)"],
-      ["-s <capacity>", "how many are counted at a time (256)"],
+      ["-k <count>", "number of partitions to print (default: 10)"],
+      ["-s <capacity>", "number of partitions that the sampler tracks (default: 256)"],
     ],
     text: (answer: Record<string, Rows>) =>
       Object.entries(answer)
@@ -194,7 +194,7 @@ export function addControlVerbs(tool: Command, ask: Ask): void {
     {
       name: "bootstrap <resume>",
       verb: "netstats",
-      description: "print whether the node still joins; a join resumes by itself",
+      description: "print whether the node is still bootstrapping; a bootstrap resumes automatically",
       parameters: ([word]) => {
         if (word !== "resume") throw new UsageError("expected: bootstrap resume")
         return []
@@ -202,7 +202,7 @@ export function addControlVerbs(tool: Command, ask: Ask): void {
     },
     ({ mode }) =>
       mode === "JOINING"
-        ? "Bootstrap is in progress: netstats shows how far it is.\n"
+        ? "Bootstrap is in progress: netstats shows its progress.\n"
         : "Node is already bootstrapped.\n",
   )
 }

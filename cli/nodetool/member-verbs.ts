@@ -46,16 +46,16 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     ask,
     {
       name: "status [keyspace]",
-      description: "list the nodes of the cluster: up or down, and their state",
-      options: [["-r, --resolve-ip", "accepted; addresses are printed"]],
+      description: "list the cluster's nodes with their status and state",
+      options: [["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"]],
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
     ({ members }) => statusText(members),
   )
   tool
     .command("decommission")
-    .description("hand over what this node has to the others, and leave the cluster")
-    .option("-f, --force", "also when fewer nodes stay than a keyspace has replicas", false)
+    .description("stream this node's data to the other nodes, and leave the cluster")
+    .option("-f, --force", "proceed even if fewer nodes remain than a keyspace's replication factor", false)
     .action(({ force }: { force: boolean }) =>
       run(async () => {
         await ask("decommission", force ? [["force", ""]] : [])
@@ -65,8 +65,8 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
   tool
     .command("removenode <host> [host-of-abort]")
     .description(
-      "remove a dead node by its host id; others copy what it had. " +
-        "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it",
+      "remove a dead node by host id, and restore its replicas on other nodes. " +
+        "`removenode status` shows the removal in progress, `removenode abort [host]` aborts it",
     )
     .action((host: string, aborted: string | undefined) =>
       run(async () => {
@@ -77,7 +77,7 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
           throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
         }
         if (host === "force")
-          throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
+          throw new UsageError("a removal cannot be forced: assassinate removes a node without streaming")
         if (host === "status") {
           const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
           return ask.print(
@@ -90,7 +90,7 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("move <token>")
-    .description("move a node that has one token to another one")
+    .description("move a single-token node to a new token")
     .action((text: string) =>
       run(async () => {
         const { token } = await ask("move", [["token", text]])
@@ -99,7 +99,7 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("join")
-    .description("let a node that was started with --no-join-ring take its part of the ring")
+    .description("join the ring, for a node that was started with --no-join-ring")
     .action(() =>
       run(async () => {
         await ask("join", [])

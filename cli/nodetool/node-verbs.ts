@@ -12,7 +12,7 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
     ask,
     {
       name: "info",
-      description: "print what this node is and how it does",
+      description: "print this node's identity, load and memory use",
       options: [["-T, --tokens", "display all tokens"]],
     },
     infoText,
@@ -22,8 +22,8 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
     ask,
     {
       name: "version",
-      description: "print the release of Cassandra that clients are told",
-      options: [["-v, --verbose", "with the version of Belvedere"]],
+      description: "print the Cassandra version that is reported to clients",
+      options: [["-v, --verbose", "also print the Belvedere version"]],
     },
     ({ releaseVersion, belvedereVersion }, { verbose }) =>
       `ReleaseVersion: ${releaseVersion}\n${verbose === true ? `Belvedere: ${belvedereVersion}\n` : ""}`,
@@ -31,7 +31,7 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
   addReport<PoolStats>(
     tool,
     ask,
-    { name: "tpstats", description: "print what waits for threads, and what was dropped", form: poolForm },
+    { name: "tpstats", description: "print thread pool and dropped message statistics", form: poolForm },
     poolText,
   )
   addReport<{ clients: readonly ListedClient[] }, ClientOptions>(
@@ -42,7 +42,7 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
       description: "print the connected clients",
       options: [
         ["--all", "list all connections"],
-        ["--by-protocol", "list them by protocol version"],
+        ["--by-protocol", "list clients by protocol version"],
       ],
     },
     ({ clients }, options) => clientText(clients, options),
@@ -57,7 +57,7 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
     ask,
     {
       name: "viewbuildstatus <keyspace> [view]",
-      description: "print how far a materialized view is built: keyspace and view, or keyspace.view",
+      description: "print the build status of a materialized view, given as keyspace view or keyspace.view",
       parameters: ([first = "", second]) => {
         const [keyspace = "", view = ""] = second === undefined ? first.split(".") : [first, second]
         return [
@@ -79,12 +79,12 @@ function addControls(tool: Command, ask: Ask): void {
   addReport<{ isRunning: boolean }>(
     tool,
     ask,
-    { name: "statusbinary", description: "print whether clients are served" },
+    { name: "statusbinary", description: "print whether the native transport is running" },
     ({ isRunning }) => (isRunning ? "running\n" : "not running\n"),
   )
   for (const [verb, description] of [
-    ["disablebinary", "close the clients' port"],
-    ["enablebinary", "open the clients' port again"],
+    ["disablebinary", "disable the native transport (the client port)"],
+    ["enablebinary", "enable the native transport"],
   ] as const) {
     tool
       .command(verb)
@@ -94,17 +94,17 @@ function addControls(tool: Command, ask: Ask): void {
   addReport<{ probability: number }>(
     tool,
     ask,
-    { name: "gettraceprobability", description: "print which part of all requests is traced" },
+    { name: "gettraceprobability", description: "print the fraction of requests that are traced" },
     ({ probability }) =>
       `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`,
   )
   tool
     .command("setactivitylog <count>")
-    .description("keep so many of the last statements in system_views.activity; 0: none")
+    .description("set how many recent statements system_views.activity keeps; 0 disables it")
     .action((count: string) => run(() => ask("setactivitylog", [["count", count]])))
   tool
     .command("settraceprobability <probability>")
-    .description("trace a part of all requests, from 0 to 1")
+    .description("set the fraction of requests to trace, from 0 to 1")
     .action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
   addReport<{ type: string; timeoutMs: number }>(
     tool,
@@ -118,7 +118,7 @@ function addControls(tool: Command, ask: Ask): void {
   )
   tool
     .command("settimeout <type> <milliseconds>")
-    .description("change a timeout until the node is started again")
+    .description("change a timeout until the node restarts")
     .action((type: string, timeout: string) =>
       run(() =>
         ask("settimeout", [

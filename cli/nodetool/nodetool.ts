@@ -46,7 +46,7 @@ export async function runNodetool(words: readonly string[]): Promise<void> {
  * nodetool pass credentials anyway.
  */
 function ignored(flags: string): Option {
-  return new Option(flags, "accepted and not used").hideHelp()
+  return new Option(flags, "accepted for compatibility and ignored").hideHelp()
 }
 
 function nodetoolCommand(): Command {

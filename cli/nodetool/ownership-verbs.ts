@@ -8,16 +8,16 @@ import { sizeText } from "./text.ts"
 export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
   tool
     .command("assassinate <address>")
-    .description("forget a dead node without copying anything: the last resort if removenode cannot be used")
+    .description("remove a dead node without streaming its data; a last resort if removenode cannot be used")
     .action((address: string) => run(() => ask("assassinate", [["address", address]])))
   tool
     .command("drain")
-    .description("send clients away and write everything to SSTables, before the node is stopped")
+    .description("stop serving clients and flush all memtables, before stopping the node")
     .action(() => run(() => ask("drain", [])))
   tool
     .command("rebuild [datacenter]")
-    .description("copy what this node owns from the others again")
-    .option("--keyspace <keyspace>", "this one alone")
+    .description("stream this node's ranges from the other replicas again")
+    .option("--keyspace <keyspace>", "rebuild only this keyspace")
     .action((dataCenter: string | undefined, { keyspace }: { keyspace?: string }) =>
       run(() =>
         ask("rebuild", [
@@ -28,11 +28,11 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("cleanup [keyspace] [tables...]")
-    .description("remove what does not belong to this node any more; moves of ownership do so by themselves")
+    .description("remove data that this node no longer owns; range movements do this automatically")
     .action((keyspace, tables) => run(() => ask("cleanup", tableParameters(keyspace, tables))))
   tool
     .command("netstats")
-    .description("show what this node copies from others")
+    .description("show the streams that this node is receiving")
     .option("-H, --human-readable", "sizes in KiB, MiB, GiB, TiB", false)
     .action(({ humanReadable }: { humanReadable: boolean }) =>
       run(async () => ask.print(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))),

@@ -11,7 +11,7 @@ export function addRecoveryVerb(tool: Command, ask: Ask): void {
     ask,
     {
       name: "forcerecovery <lost...>",
-      description: "go on without a majority of the voters, which is lost for good; takes their addresses or host ids",
+      description: "recover after a majority of the voters is permanently lost; takes their addresses or host ids",
       options: [["--dry-run", "print what may be lost, and change nothing"]],
       parameters: (words, { dryRun }) => [
         ...words.map((word) => ["lost", word] as const),
@@ -26,7 +26,7 @@ function reportText({ isDryRun, epoch, lost, survivors, down, keyspaces }: Recov
   const lines = [
     `Survivors: ${survivors.join(", ")}`,
     `Lost: ${lost.join(", ")}`,
-    ...(down.length === 0 ? [] : [`Down, and refused on return if their metadata is newer: ${down.join(", ")}`]),
+    ...(down.length === 0 ? [] : [`Down, and rejected on return if their metadata is newer: ${down.join(", ")}`]),
     "What may have been lost:",
     `  changes of schema, roles and topology after epoch ${epoch}`,
     ...keyspaces.flatMap(lossLines),

@@ -22,14 +22,14 @@ const POLL_MS = 200
 export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
   tool
     .command("repair [keyspace] [tables...]")
-    .description("make the replicas of tables the same; views follow their tables")
-    .option("--full", "compare also what nobody has written since its last repair", false)
-    .option("--partitioner-range", "only ranges of which the node is the first replica (-pr)", false)
-    .option("--start-token <token>", "only behind this token (-st)")
-    .option("--end-token <token>", "only up to this token (-et)")
-    .option("--in-hosts <addresses>", "only between these nodes (-hosts)", joined)
-    .option("--in-dc <names>", "only between the nodes of these data centres (-dc)", joined)
-    .option("--sequential", "one range after the other (-seq), as every repair goes")
+    .description("synchronize the replicas of tables; views are repaired through their base tables")
+    .option("--full", "also compare data that has not been written since its last repair", false)
+    .option("--partitioner-range", "repair only this node's primary ranges (-pr)", false)
+    .option("--start-token <token>", "repair only tokens after this one (-st)")
+    .option("--end-token <token>", "repair only tokens up to and including this one (-et)")
+    .option("--in-hosts <addresses>", "repair only among these nodes (-hosts)", joined)
+    .option("--in-dc <names>", "repair only among the nodes of these data centres (-dc)", joined)
+    .option("--sequential", "accepted for compatibility (-seq); ranges are always repaired one at a time")
     .action((keyspace: string | undefined, tables: string[], options: RepairOptions) =>
       run(() => repair(ask, keyspace, tables, options)),
     )

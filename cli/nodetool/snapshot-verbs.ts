@@ -33,9 +33,9 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
   tool
     .command("snapshot [keyspaces...]")
     .description("take a snapshot of keyspaces or tables")
-    .option("-t, --tag <tag>", "the snapshot's name; the time unless given")
+    .option("-t, --tag <tag>", "the snapshot's name (default: the current time)")
     .option("--kt-list <tables>", "tables as keyspace.table, comma separated")
-    .option("--skip-flush", "without what is only in memory", false)
+    .option("--skip-flush", "do not flush first; data that is only in memtables is left out", false)
     .action((keyspaces: string[], options: { tag?: string; ktList?: string; skipFlush: boolean }) =>
       run(() => takeSnapshots(ask, keyspaces, options)),
     )
@@ -49,7 +49,7 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
     .command("clearsnapshot [keyspaces...]")
     .description("remove snapshots")
     .option("-t <tag>", "the snapshot's name")
-    .option("--all", "every snapshot", false)
+    .option("--all", "remove all snapshots", false)
     .action((keyspaces: string[], options: { t?: string; all: boolean }) =>
       run(async () => {
         const tag: Parameters = options.t === undefined ? [] : [["tag", options.t]]
@@ -66,9 +66,7 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("import <keyspace> <table> <snapshot>")
-    .description(
-      "write the rows of one of this node's snapshots into the table again, beside what is there: truncate first to get the snapshot alone",
-    )
+    .description("merge the rows of a local snapshot into the table; truncate first to get only the snapshot's rows")
     .action((keyspace: string, table: string, snapshot: string) =>
       run(async () => {
         const { rows } = await ask("import", [

@@ -57,7 +57,7 @@ export function addStatisticsVerbs(tool: Command, ask: Ask): void {
       form: statsForm,
       options: [
         ["-H, --human-readable", "display bytes in human readable form"],
-        ["-i", "ignore the tables named and display the others"],
+        ["-i", "ignore the named tables and display the others"],
       ],
       parameters: (names, { i }): Parameters => [
         ...names.map((name) => ["name", name] as const),
@@ -74,7 +74,7 @@ export function addStatisticsVerbs(tool: Command, ask: Ask): void {
       name: "tablehistograms [names...]",
       alias: "cfhistograms",
       description:
-        "print how long a table's reads and writes take: keyspace and table, or keyspace.table; all tables unless named",
+        "print latency histograms for a table, given as keyspace table or keyspace.table (default: all tables)",
       parameters: (names) => {
         if (names.length > 2 || (names.length === 1 && !(names[0] as string).includes(".")))
           throw new UsageError("tablehistograms requires <keyspace> <table> or <keyspace.table> format argument.")
@@ -86,7 +86,7 @@ export function addStatisticsVerbs(tool: Command, ask: Ask): void {
   addReport<ProxyHistograms>(
     tool,
     ask,
-    { name: "proxyhistograms", description: "print how long clients' requests take that this node coordinates" },
+    { name: "proxyhistograms", description: "print latency histograms for the requests that this node coordinates" },
     proxyText,
   )
 }

@@ -29,7 +29,7 @@ export function addTableVerbs(tool: Command, ask: PrintingAsk): void {
     ask,
     {
       name: "compactionstats",
-      description: "list the compactions that run",
+      description: "list the running compactions",
       options: [["-H, --human-readable", "display bytes in human readable form"]],
     },
     ({ compactions }, { humanReadable }) => {

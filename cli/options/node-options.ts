@@ -22,35 +22,31 @@ export function addNodeOptions(command: Command): void {
 
 function addProcessOptions(command: Command): void {
   command
-    .option("--config <file>", "a cassandra.yaml; options given here win over it")
+    .option("--config <file>", "a cassandra.yaml; command-line options override it")
     .addOption(new Option("--ignored-settings <names>").hideHelp())
-    .option("--data <directory>", "where the node keeps its data", directoryPath, ".belvedere/node1")
+    .option("--data <directory>", "data directory of the node", directoryPath, ".belvedere/node1")
     .option(
       "--nodes <count>",
-      "so many nodes, one for each core: in node1, node2 ... of the directory, on ports that count up",
+      "run this many nodes, one per core, in subdirectories node1, node2 ... and on consecutive ports",
       integer(1, 100),
       1,
     )
     .option(
       "--addresses <list>",
-      "with --nodes: an address for each, and the same client and internode ports",
+      "with --nodes: one address per node, so that all use the same client and internode ports",
       (text) => text.split(",").map(ip),
     )
 }
 
 function addAddressOptions(command: Command): void {
   command
-    .option(
-      "--broadcast-native-address <address>",
-      "where clients are told to find the client port, if it is mapped",
-      ip,
-    )
-    .option("--broadcast-native-port <port>", "the same for its number", integer(1, 65535))
+    .option("--broadcast-native-address <address>", "address advertised to clients, if the client port is mapped", ip)
+    .option("--broadcast-native-port <port>", "port advertised to clients, if it is mapped", integer(1, 65535))
     .option("--address <address>", "address for clients and other nodes", "127.0.0.1")
-    .option("--broadcast-address <address>", "what others are told; the address unless given")
-    .option("--native-address <address>", "address for clients, or 0.0.0.0 for all; the address unless given")
+    .option("--broadcast-address <address>", "address advertised to other nodes (default: --address)")
+    .option("--native-address <address>", "address to listen on for clients, or 0.0.0.0 for all (default: --address)")
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
-    .option("--listen-port <port>", "port between nodes", integer(1, 65535), DEFAULTS.listenPort)
+    .option("--listen-port <port>", "internode port", integer(1, 65535), DEFAULTS.listenPort)
     .option("--admin-address <address>", "admin HTTP address", "127.0.0.1")
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
 }
@@ -59,34 +55,31 @@ function addMembershipOptions(command: Command): void {
   command
     .option(
       "--seeds <list>",
-      "address:port of nodes to join, comma separated; a new cluster begins at the first when all are empty",
+      "address:port of the seed nodes, comma separated; if none has data, the first starts a new cluster",
     )
-    .option("--begin", "begin a new cluster at once if the data directory is empty")
+    .option("--begin", "start a new cluster immediately if the data directory is empty")
     .addOption(
-      new Option("--node-number <number>", "the number that the node asks for when it joins")
+      new Option("--node-number <number>", "node number to request when joining")
         .argParser(integer(1, 65535))
         .hideHelp(),
     )
-    .option(
-      "--replace <node>",
-      "address or host id of a dead node whose place this one takes, if the data directory is empty",
-    )
+    .option("--replace <node>", "address or host id of a dead node to replace, if the data directory is empty")
     .addOption(
       new Option(
         "--on-stale-data <action>",
-        "if the cluster refuses the data directory: stream the data again, or serve from it",
+        "if the cluster rejects the data directory as stale: replace streams the data again, keep serves from it",
       ).choices(["replace", "keep"]),
     )
-    .option("--cluster-name <name>", "nodes of another name are refused", DEFAULTS.clusterName)
+    .option("--cluster-name <name>", "cluster name; nodes with a different one are rejected", DEFAULTS.clusterName)
     .option(
       "--release-version <version>",
-      "the release of Cassandra that clients are told",
+      "Cassandra version reported to clients",
       releaseVersion,
       DEFAULTS.releaseVersion,
     )
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
     .option("--rack <name>", "rack", DEFAULTS.rack)
-    .option("--tokens <count>", "tokens of this node when it joins", integer(1, 256), DEFAULTS.tokensPerNode)
+    .option("--tokens <count>", "number of tokens to take when joining", integer(1, 256), DEFAULTS.tokensPerNode)
     .option("--no-join-ring", "own no data and only coordinate requests, until nodetool join")
 }
 
@@ -94,28 +87,28 @@ function addFeatureOptions(command: Command): void {
   command
     .option(
       "--memtable-space <mebibytes>",
-      "memory for rows not yet in SSTables",
+      "memory for memtables",
       integer(1, 65536),
       DEFAULTS.memtableSpaceBytes / 1048576,
     )
-    .option("--no-user-defined-functions", "refuse CREATE FUNCTION, and calls of functions made before")
+    .option("--no-user-defined-functions", "reject CREATE FUNCTION and calls of existing functions")
     .option(
       "--function-timeout <ms>",
-      "how long user-defined functions may take for one write or one row",
+      "time limit for user-defined functions, per write or row",
       integer(1, 60_000),
       DEFAULT_SCRIPT_LIMITS.failTimeoutMs,
     )
-    .option("--dynamic-data-masking", "let columns be MASKED WITH a function", false)
-    .option("--no-materialized-view-extensions", "refuse views that Cassandra refuses, in its words")
-    .option("--no-auto-snapshot", "truncate and drop tables without a snapshot of them")
-    .option("--no-auto-repair", "repair replicas only when told to")
+    .option("--dynamic-data-masking", "allow columns to be MASKED WITH a function", false)
+    .option("--no-materialized-view-extensions", "reject the views that Cassandra rejects, with its messages")
+    .option("--no-auto-snapshot", "do not take a snapshot before TRUNCATE or DROP")
+    .option("--no-auto-repair", "disable automatic repair")
 }
 
 function addRequestOptions(command: Command): void {
   command
     .option(
       "--guardrail <name=value>",
-      `a limit for roles that are no superusers, as in tables_fail_threshold=100; may be repeated`,
+      `a limit for roles other than superusers, such as tables_fail_threshold=100; may be repeated`,
       guardrail,
     )
     .option("--read-timeout <ms>", "read_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.readMs)
@@ -123,13 +116,13 @@ function addRequestOptions(command: Command): void {
     .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
     .option(
       "--slow-query-timeout <ms>",
-      "requests that take longer are in system_views.slow_queries; 0: none",
+      "list slower requests in system_views.slow_queries; 0 disables it",
       integer(0, 3_600_000),
       DEFAULT_SLOW_QUERY_MS,
     )
     .option(
       "--activity-log <count>",
-      "keep so many of the last statements in system_views.activity",
+      "number of recent statements to keep in system_views.activity",
       integer(0, MAX_ACTIVITY),
       0,
     )
@@ -137,10 +130,10 @@ function addRequestOptions(command: Command): void {
 
 function addDebugOptions(command: Command): void {
   command
-    .option("--testing", "take faults on the admin port: PUT /faults, POST /fault", false)
-    .addOption(new Option("--faults <json>", "the faults to start with").hideHelp())
+    .option("--testing", "enable fault injection on the admin port: PUT /faults, POST /fault", false)
+    .addOption(new Option("--faults <json>", "faults to inject from startup").hideHelp())
     .addOption(
-      new Option("--log-level <level>", "least level of what is logged")
+      new Option("--log-level <level>", "minimum log level")
         .choices(["DEBUG", "INFO", "WARN", "ERROR"])
         .default("INFO"),
     )

@@ -30,10 +30,10 @@ export function seedCommand(name: string, description: string): Command {
   return new Command(`belvedere ${name}`)
     .description(description)
     .option("--seed <number>", "the first seed", integer(0, 2 ** 48), 1)
-    .option("--seeds <count>", "how many seeds to run; the first that fails is the last", integer(1, 2 ** 32), 1)
-    .option("--minimise <file>", "cut a failure down, and write it as a scenario file")
+    .option("--seeds <count>", "number of seeds to run; stops at the first failure", integer(1, 2 ** 32), 1)
+    .option("--minimise <file>", "shrink a failing run and write it as a scenario file")
     .option("--timeline", "print every statement and fault of the last run")
-    .option("--html <file>", "write the same as a page")
+    .option("--html <file>", "write the timeline as an HTML page")
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
 }
 
@@ -86,7 +86,7 @@ function figures(result: RunResult | SimulationResult): string {
   const failed = statements.filter(({ outcome }) => outcome !== "done").length
   const seconds = ((result.history.at(-1)?.begunMs ?? 0) / 1000).toFixed(1)
   const simulated = "trace" in result ? `, ${result.events} events, trace ${result.trace}` : ""
-  return `${statements.length} statements (${failed} met faults) in ${seconds} s${simulated}`
+  return `${statements.length} statements (${failed} hit by faults) in ${seconds} s${simulated}`
 }
 
 function commandLine(words: readonly string[], seed: number): string {

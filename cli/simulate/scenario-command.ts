@@ -17,10 +17,14 @@ interface ScenarioOptions extends SeedOptions {
 /** Runs the command with the arguments that follow `scenario`, and sets the exit code. */
 export function runScenarioCommand(words: readonly string[]): Promise<void> {
   return runCommand(
-    seedCommand("scenario", "run scenario files, each on a cluster of its own, until one fails")
+    seedCommand("scenario", "run scenario files, each on a new cluster, until one fails")
       .argument("<files...>")
-      .addOption(new Option("--on <testbed>", "what the nodes are").choices(TESTBEDS).default("simulator"))
-      .option("--image <name>", "of containers; the engine is docker, or what CONTAINER_CLI says", "belvedere")
+      .addOption(new Option("--on <testbed>", "where to run the nodes").choices(TESTBEDS).default("simulator"))
+      .option(
+        "--image <name>",
+        "the container image; the engine is docker unless CONTAINER_CLI names another",
+        "belvedere",
+      )
       .action(runFiles),
     words,
   )

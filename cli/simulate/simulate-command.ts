@@ -28,18 +28,18 @@ interface SimulateOptions extends SeedOptions {
 export function runSimulateCommand(words: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")
-      .option("--nodes <range>", "how many nodes: 5, or 3..7 (the default)")
+      .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7)")
       .option(
         "--workload <names>",
         `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each in turn); or ${OPERATOR}, alone`,
       )
       .option(
         "--faults <count>",
-        `faults in a run (default: 4); for ${OPERATOR}, operations (default: 4 to 7)`,
+        `faults per run (default: 4); for ${OPERATOR}, operations per run (default: 4 to 7)`,
         integer(0, 10_000),
       )
-      .option("--knobs <list>", 'in place of those drawn, as in "copies=3 sync=batch"')
-      .option("--print", "print the seed's scenario, and run nothing")
+      .option("--knobs <list>", 'override settings that are drawn from the seed, as in "copies=3 sync=batch"')
+      .option("--print", "print the seed's scenario without running it")
       .action(run),
     words,
   )

@@ -18,7 +18,7 @@ test("results, column names, bind marker counts and numbers that are too large",
 
   // The length field of a frame has 31 bits.
   expect(await ask(`SELECT ${"t,".repeat(3_000)}t FROM ks.t`)).toMatch(
-    /^error invalid: An answer may have 536870912 bytes at most/,
+    /^error invalid: A response is limited to 536870912 bytes/,
   )
   expect(await ask(`SELECT (text) '${"y".repeat(70_000)}' FROM ks.t`)).toMatch(/^\(text\)'y{20000,} text\n'y{70000}'$/)
   expect(await ask("SELECT mask_default(v) FROM ks.t")).toBe(
@@ -67,7 +67,7 @@ test("huge numbers can be stored, but not parsed, used in arithmetic or converte
   ]
   for (const text of texts)
     expect(await ask(text), text.slice(0, 60)).toMatch(
-      /^error invalid: .*A number may have 100000 digits at most, not 20000[01]/,
+      /^error invalid: .*A number may have at most 100000 digits, not 20000[01]/,
     )
   const large = Buffer.alloc(100_000, 0x11)
   expect(

@@ -159,7 +159,7 @@ test("a replica that throws during a read reports the failure: QUORUM succeeds, 
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.all)).toMatch(
     /^error readFailure: .*received [12] responses and 1 failures/,
   )
-  expect(setting.reported).toEqual([{ error: "TypeError: a bug", doing: "a read that node 1 asked for" }])
+  expect(setting.reported).toEqual([{ error: "TypeError: a bug", doing: "a read requested by node 1" }])
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.quorum)).toBe("v int\n1")
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 2, CONSISTENCY.quorum)).toBe("v int\n1")
   await setting.isServed()
@@ -175,7 +175,7 @@ test("a replica that throws before storing a write rejects it, and the other rep
   expect(await setting.ask("INSERT INTO ks.t (k, c, v) VALUES (2, 2, 2)", 2, CONSISTENCY.quorum)).toBe("ok")
   expect(apply).toHaveBeenCalledTimes(2)
   expect(setting.reported.map(({ doing }) => doing)).toEqual([
-    "a write that node 1 asked for",
+    "a write requested by node 1",
     "a write that this node coordinates",
   ])
   await setting.isServed()
@@ -194,7 +194,7 @@ test("a replica's response that makes the coordinator throw is treated as lost",
     /^(v int\n1|error readTimeout)/,
   )
   expect(setting.reported).toEqual([
-    { error: "TypeError: a bug", doing: expect.stringMatching(/^a message with verb \d of node \d$/) },
+    { error: "TypeError: a bug", doing: expect.stringMatching(/^a message with verb \d from node \d$/) },
   ])
   await setting.isServed()
 })
@@ -222,7 +222,7 @@ test("a bug that may leave the commit log and memtables half changed ends the pr
   const setting = await Setting.start(1)
   vi.spyOn(Memtable.prototype, "putRow").mockImplementation(broken)
   await expect(setting.ask("INSERT INTO ks.t (k, c, v) VALUES (1, 1, 1)")).rejects.toThrow(
-    "state that requests share may be half changed: TypeError: a bug",
+    "shared state may be inconsistent: TypeError: a bug",
   )
   expect(setting.reported).toEqual([])
 })

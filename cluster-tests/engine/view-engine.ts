@@ -65,7 +65,7 @@ export class ViewEngine {
   }
 
   get store(): Store {
-    if (this.#store === null) throw new Error("the store is open")
+    if (this.#store === null) throw new Error("the store is not open")
     return this.#store
   }
   get view(): TableSchema {
@@ -88,7 +88,7 @@ export class ViewEngine {
 
   applyMutation(mutation: Buffer): LogPosition {
     const position = this.startMutation(mutation)
-    if (isPromise(position)) throw new Error("there is room")
+    if (isPromise(position)) throw new Error("expected the write to complete synchronously")
     return position
   }
   /**
@@ -108,7 +108,7 @@ export class ViewEngine {
     // This node's own entry was already written with the record. The obligation is only for the other replicas.
     if (obligation.selfWritten) return
     const row = readRowView(this.store, this.base, obligation.key, obligation.clustering)
-    if (isPromise(row)) throw new Error("all is in memory")
+    if (isPromise(row)) throw new Error("expected the read to complete synchronously")
     if (row === null) return
     const writer = new MutationWriter()
     void this.store.apply(writeEntry(writer, this.base, this.view, row, obligation.viewKey), "view", null)
@@ -147,7 +147,7 @@ export class ViewEngine {
   read(table: TableSchema, nowSeconds: number, command: Partial<ReadCommand> = {}): RowCollector {
     const collector = new RowCollector(table)
     if (isPromise(this.store.read({ ...wholeTable(table, nowSeconds), ...command }, collector)))
-      throw new Error("all is in memory")
+      throw new Error("expected the read to complete synchronously")
     return collector
   }
   entries(nowSeconds: number): readonly BaseRow[] {

@@ -66,7 +66,7 @@ export class FaultRounds {
       ({ name, steps, unknown }, index) =>
         `${steps - before[index]!.steps} ${name} (${unknown - before[index]!.unknown} unknown)`,
     )
-    return `${happened.join(", ")}; ${counts.join(", ")}; right and the same everywhere after ${((performance.now() - quietMs) / 1000).toFixed(1)} s`
+    return `${happened.join(", ")}; ${counts.join(", ")}; correct and converged after ${((performance.now() - quietMs) / 1000).toFixed(1)} s`
   }
 
   end(): void {
@@ -122,7 +122,7 @@ export class FaultRounds {
       if (waiting.length === 0 || isOver()) return
       if (performance.now() > deadlineMs)
         throw new Error(
-          `${GOES_ON_TIMEOUT_MS / 1000} s after the last fault these do not go on: ${waiting.map(({ name }) => name).join(", ")}`,
+          `${GOES_ON_TIMEOUT_MS / 1000} s after the last fault, these workloads are still making no progress: ${waiting.map(({ name }) => name).join(", ")}`,
         )
       await sleep(20)
     }
@@ -138,7 +138,7 @@ export class FaultRounds {
     for (const { node } of this.#cluster.local.nodes) {
       const { unexpectedExceptions } = await this.#cluster.health(node)
       if (unexpectedExceptions !== 0)
-        throw new Error(`node${node} met ${String(unexpectedExceptions)} errors that nobody expected: see its log`)
+        throw new Error(`node${node} had ${String(unexpectedExceptions)} unexpected errors; see its log`)
     }
   }
 }

@@ -79,7 +79,7 @@ export class Counts {
     const refused = [...this.refused].toSorted(([, a], [, b]) => b - a).slice(0, 60)
     const { compared, rewritten, withRows } = this.rewrites
     return [
-      `${this.asked} statements, ${this.share.toFixed(1)} in 100 accepted`,
+      `${this.asked} statements, ${this.share.toFixed(1)} percent accepted`,
       `${compared} SELECTs compared with rewrite on and off, ${rewritten} rewritten, ${withRows} of those with rows`,
       ...refused.map(([kind, count]) => `${String(count).padStart(7)} ${kind}`),
     ].join("\n")

@@ -120,8 +120,9 @@ export class Session {
     const now = this.#server.nowSeconds()
     const [left, right] = [await this.#rows(one, now), await this.#rows(other, now)]
     if (typeof left === "string" && typeof right === "string") return left
-    if (typeof left === "string") throw new Wrong(`refused when written out, answered when bound: ${left}`)
-    if (typeof right === "string") throw new Wrong(`answered when written out, refused when bound or paged: ${right}`)
+    if (typeof left === "string") throw new Wrong(`rejected with literals, but accepted with bound values: ${left}`)
+    if (typeof right === "string")
+      throw new Wrong(`accepted with literals, but rejected with bound values or paging: ${right}`)
     // Column names, and therefore JSON keys, depend on whether values are literals or bind markers, so they are not
     // compared.
     const rows = ({ lines }: Rows): string[] =>
@@ -166,7 +167,7 @@ export class Session {
     const isWanted = (cell: Buffer | null | undefined): boolean =>
       cell !== null && cell !== undefined && order(cell, 0, cell.length, wanted, 0, wanted.length) === 0
     const matching = rows.lines.filter((_line, index) => index === 0 || isWanted(rows.cells[index - 1]?.[0]))
-    compare("an index finds other rows than there are", matching.toSorted(), by.lines.toSorted())
+    compare("an index query returns different rows from a full scan", matching.toSorted(), by.lines.toSorted())
     if (isOrdered === true) compare("an index finds the rows of a partition in another order", matching, by.lines)
     return null
   }
@@ -200,7 +201,7 @@ export class Session {
       // As in Cassandra, the timeuuid bound of an out-of-range time overflows into the version bits
       // (cql/far-times.txt).
       const isFarBound = odd !== undefined && /(?:(?:7f){8}|(?:80){8}) \(Invalid version/.test(odd)
-      if (odd !== undefined && !isFarBound) throw new Wrong(`a value that is none of its type: ${odd}`)
+      if (odd !== undefined && !isFarBound) throw new Wrong(`a value is invalid for its type: ${odd}`)
       const body = text.lines.filter((line) => !line.startsWith("warning: "))
       lines.push(...(page === 0 ? body : body.slice(1)))
       cells.push(...text.rows)

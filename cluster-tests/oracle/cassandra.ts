@@ -176,9 +176,9 @@ export class Cassandra {
         connection.end()
         return
       } catch (error) {
-        if (this.#process.exitCode !== null) throw new Error(`Cassandra has ended: ${this.#log()}`, { cause: error })
+        if (this.#process.exitCode !== null) throw new Error(`Cassandra exited: ${this.#log()}`, { cause: error })
         if (performance.now() > deadlineMs)
-          throw new Error(`Cassandra does not answer on ${this.address}`, { cause: error })
+          throw new Error(`Cassandra is not responding on ${this.address}`, { cause: error })
       }
       await new Promise((resolve) => setTimeout(resolve, 250))
     }

@@ -34,7 +34,7 @@ const worlds: RecordedWorld[] = []
 let cassandra = values.at === undefined ? await Cassandra.startForOneClient(ADDRESS) : null
 
 async function restart(): Promise<void> {
-  console.log("Cassandra does not answer, and is started again\n")
+  console.log("Cassandra is not responding; restarting it\n")
   await cassandra?.stop()
   cassandra = await Cassandra.startForOneClient(ADDRESS)
 }
@@ -59,7 +59,7 @@ try {
     `Cassandra ${CASSANDRA_VERSION}: ${tally.worlds} worlds, ${tally.statements} statements; ${tally.leftOut} left out, ${tally.parted} worlds ended early`,
   )
   console.log(
-    `named in COMPAT.md:\n${byCount(tally.named)}otherwise different, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
+    `named in COMPAT.md:\n${byCount(tally.named)}unexpected differences, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
   )
   if (values.record) writeRecording(worlds)
   process.exitCode = tally.found.size === 0 ? 0 : 1

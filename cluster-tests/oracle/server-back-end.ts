@@ -68,7 +68,7 @@ export class ServerBackEnd implements BackEnd {
   wait<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new NoAnswerError(`${this.#address} has not answered in ${ANSWER_TIMEOUT_MS} ms`)),
+        () => reject(new NoAnswerError(`${this.#address} did not respond within ${ANSWER_TIMEOUT_MS} ms`)),
         ANSWER_TIMEOUT_MS,
       )
       work.finally(() => clearTimeout(timer)).then(resolve, reject)
@@ -103,7 +103,7 @@ export class ServerBackEnd implements BackEnd {
       if (wanted.every((name) => built.has(name) || name.startsWith("'system'"))) return
       await sleep(POLL_MS)
     }
-    throw new NotBuiltError("a view or an index is not built in time")
+    throw new NotBuiltError("timed out waiting for a view or index build")
   }
 
   end(): void {

@@ -52,7 +52,7 @@ describe.skipIf(executablePath === undefined)(
       page = await browser.newPage({ viewport: { width: 1200, height: 900 } })
       page.on("pageerror", (error) => complaints.push(error.message))
       await page.goto(URL)
-      await page.getByText("3 of 3 nodes answer").waitFor()
+      await page.getByText("3 of 3 nodes responding").waitFor()
     })
     afterEach(async () => {
       await page?.close()
@@ -98,12 +98,12 @@ describe.skipIf(executablePath === undefined)(
           "clock advance 1h",
           "reply --statement insert --error WriteTimeout --once",
         ])
-      await page.getByRole("button", { name: "Heal everything" }).click()
+      await page.getByRole("button", { name: "Heal all faults" }).click()
       await expect.poll(faults).toEqual([])
       // The node has failed if it accessed its broken disk in the meantime. Start it, because the next tests need it.
       await ask(directory.path, "POST", "/nodes/node2/start")
       await page.locator("#say").fill("partition node9")
-      await page.getByRole("button", { name: "Do it" }).click()
+      await page.getByRole("button", { name: "Inject" }).click()
       await page.getByText("there is no node9; the nodes are node1, node2, node3").waitFor()
     })
 
@@ -111,9 +111,9 @@ describe.skipIf(executablePath === undefined)(
       const node = page.locator(".node", { hasText: "node1" })
       await node.getByRole("button", { name: "Kill" }).click()
       await node.getByText("stopped").waitFor()
-      await page.getByText("2 of 3 nodes answer").waitFor()
+      await page.getByText("2 of 3 nodes responding").waitFor()
       await node.getByRole("button", { name: "Start" }).click()
-      await page.getByText("3 of 3 nodes answer").waitFor()
+      await page.getByText("3 of 3 nodes responding").waitFor()
     })
 
     test("finds the replicas of a key and of its view row", async () => {
@@ -137,9 +137,9 @@ describe.skipIf(executablePath === undefined)(
       await page.getByRole("button", { name: "Find" }).click()
       await page.locator("#copies button").first().waitFor()
       await page.locator(".node", { hasText: "node3" }).getByRole("button", { name: "Cut off" }).click()
-      await page.locator(".node", { hasText: "node1" }).getByText("serves ONE, QUORUM · takes node3 for down").waitFor()
+      await page.locator(".node", { hasText: "node1" }).getByText("serves ONE, QUORUM · marked node3 as down").waitFor()
       await page.locator("#say").fill("delay 50ms±20ms node1-node2")
-      await page.getByRole("button", { name: "Do it" }).click()
+      await page.getByRole("button", { name: "Inject" }).click()
       await page.locator(".label", { hasText: "50 ms" }).waitFor()
       for (const [name, colorScheme, width, height] of [
         ["page", "light", 1200, 900],

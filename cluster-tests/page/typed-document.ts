@@ -87,7 +87,7 @@ function type(command: string, directory: string): Promise<string> {
       ["-c", `${typed}${data} 2>&1`],
       { cwd: ROOT, timeout: COMMAND_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } },
       (error, out) => {
-        done(error?.killed === true ? `${out}error: it does not end` : out)
+        done(error?.killed === true ? `${out}error: the command timed out` : out)
       },
     )
   })

@@ -25,7 +25,7 @@ test("a joining node that waits for a source exits with a clear message when its
   await cluster.until(
     "joining",
     async () => output,
-    (text) => text.includes("JOINING: waiting for the data"),
+    (text) => text.includes("JOINING: waiting for this node's ranges"),
   )
 
   const nodetool = (...verb: string[]): ReturnType<typeof belvedere> =>

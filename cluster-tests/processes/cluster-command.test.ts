@@ -51,14 +51,14 @@ afterAll(async () => {
 test("a node that exits is reported with its last log lines and the command that restarts it", async () => {
   process.kill(launched.pids[1]!, "SIGKILL")
   const text = await said(/Start it again/)
-  expect(text).toMatch(/^node2 ended by itself \(SIGKILL\)\. Its last lines:\n {4}INFO .*\n/)
+  expect(text).toMatch(/^node2 exited unexpectedly \(SIGKILL\)\. Its last lines:\n {4}INFO .*\n/)
   expect(text).toContain(`Start it again with: npm run belvedere -- cluster start node2 --data ${directory.path}\n`)
   expect(await states()).toEqual(["node1 running", "node2 stopped"])
-  expect((await cluster("status")).out).toMatch(/node2 .* ended by itself at \d\d:\d\d:\d\d \(SIGKILL\)/)
+  expect((await cluster("status")).out).toMatch(/node2 .* exited unexpectedly at \d\d:\d\d:\d\d \(SIGKILL\)/)
 
   expect(await cluster("start", "node2")).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/^node2 runs \(process \d+\)\n$/),
+    out: expect.stringMatching(/^node2 is running \(process \d+\)\n$/),
   })
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
@@ -72,7 +72,7 @@ test("an error that a running node logs is printed", async () => {
     await client
       .execute("INSERT INTO ks.t (id) VALUES (1)", [], { consistency: types.consistencies.all })
       .catch(() => undefined)
-    expect(await said(/^node1 ERROR .*Writes are refused: no space left on the disk/m)).toMatch(/ENOSPC/)
+    expect(await said(/^node1 ERROR .*Writes are rejected: no space left on the disk/m)).toMatch(/ENOSPC/)
   } finally {
     await belvedere("fault", "heal", ...data)
     await client.shutdown()
@@ -82,21 +82,24 @@ test("an error that a running node logs is printed", async () => {
 test("the launcher keeps running with all nodes stopped, and they can all be restarted", async () => {
   expect(await cluster("kill", "node1", "node2")).toMatchObject({
     code: 0,
-    out: expect.stringContaining("node1 is killed\n"),
+    out: expect.stringContaining("node1 was killed\n"),
   })
   expect(await states()).toEqual(["node1 stopped", "node2 stopped"])
   expect(await cluster("start", "node1", "node2")).toMatchObject({ code: 0 })
-  expect(await cluster("restart", "node1")).toMatchObject({ code: 0, out: expect.stringMatching(/^node1 runs again/) })
+  expect(await cluster("restart", "node1")).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^node1 was restarted/),
+  })
   expect(await cluster("stop", "node2")).toMatchObject({ code: 0, out: "node2 is stopped\n" })
   expect(await states()).toEqual(["node1 running", "node2 stopped"])
 })
 
 test("redundant commands are reported as such, and impossible ones are rejected", async () => {
-  expect(await cluster("stop", "node2")).toMatchObject({ code: 0, out: "node2 is stopped already\n" })
+  expect(await cluster("stop", "node2")).toMatchObject({ code: 0, out: "node2 is already stopped\n" })
   expect(await cluster("kill", "node2")).toMatchObject({ code: 2, error: "error: node2 is not running\n" })
   expect(await cluster("start", "node1")).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/^node1 is running already \(process \d+\)\n$/),
+    out: expect.stringMatching(/^node1 is already running \(process \d+\)\n$/),
   })
   expect(await cluster("start", "node3")).toMatchObject({
     code: 1,
@@ -108,7 +111,7 @@ test("redundant commands are reported as such, and impossible ones are rejected"
   })
   expect(await belvedere("start", "--empty", ...data)).toMatchObject({
     code: 1,
-    error: `A cluster runs in ${directory.path} already: npm run belvedere -- cluster status --data ${directory.path}\n`,
+    error: `A cluster is already running in ${directory.path}: npm run belvedere -- cluster status --data ${directory.path}\n`,
   })
 })
 
@@ -125,24 +128,24 @@ test("the cluster starts although one node fails to, and exits with code 1 only 
       code: 1,
       out: "",
       error: expect.stringMatching(
-        /^node1 ended by itself \(code 1\)[^]*EADDRINUSE[^]*No node could be started\. A new cluster begins at node1\.\n$/,
+        /^node1 exited unexpectedly \(code 1\)[^]*EADDRINUSE[^]*No node could be started\. A new cluster cannot start without node1\.\n$/,
       ),
     })
     // No cluster is running, so the message must not suggest restarting the node. It suggests another address instead.
     const { error } = await belvedere("start", ...words)
     expect(error).not.toContain("again with")
-    expect(error).toContain("--first-address 127.0.0.11 puts this one beside it")
+    expect(error).toContain("--first-address 127.0.0.11 runs this cluster on other addresses")
     await free()
     await take(addressAfter(address, 1))
     const second = await launch("belvedere start", other.path, address)
     expect(second.pids.map((pid) => pid === null)).toEqual([false, true])
     expect(second.errors()).toMatch(
-      /^node2 ended by itself \(code 1\)[^]*EADDRINUSE[^]*\nStart it again with: [^\n]* cluster start node2 --data [^\n]*\n$/,
+      /^node2 exited unexpectedly \(code 1\)[^]*EADDRINUSE[^]*\nStart it again with: [^\n]* cluster start node2 --data [^\n]*\n$/,
     )
     await free()
     expect(await belvedere("cluster", "start", "node2", "--data", other.path)).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/^node2 runs/),
+      out: expect.stringMatching(/^node2 is running/),
     })
     second.process.kill("SIGTERM")
     expect(await second.exit).toBe(0)
@@ -191,7 +194,7 @@ test("concurrent commands leave one process per node", async () => {
       .filter(({ code }) => code !== 0)
       .map(({ error }) => error)
       .join(""),
-  ).toMatch(/^(error: node2 ended before it was ready[^]*)?$/)
+  ).toMatch(/^(error: node2 exited before it was ready[^]*)?$/)
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
@@ -213,7 +216,7 @@ test("commands report that the cluster has ended", async () => {
   expect(await survivors(pids)).toEqual([])
   expect(await cluster("status")).toMatchObject({
     code: 2,
-    error: `error: the cluster in ${directory.path} has ended: process ${launched.process.pid}, which ran its nodes, does not answer\n`,
+    error: `error: the cluster in ${directory.path} has ended: process ${launched.process.pid}, which ran its nodes, does not respond\n`,
   })
   // The files that the killed launcher left behind do not block the next start.
   launched = await launch("belvedere start", directory.path)
@@ -222,6 +225,6 @@ test("commands report that the cluster has ended", async () => {
   expect(await launched.exit).toBe(0)
   expect(await cluster("start", "node1")).toMatchObject({
     code: 2,
-    error: expect.stringContaining(`error: no cluster runs in ${directory.path}`),
+    error: expect.stringContaining(`error: no cluster is running in ${directory.path}`),
   })
 })

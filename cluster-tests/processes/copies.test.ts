@@ -55,14 +55,14 @@ test("a snapshot under load contains all acknowledged writes, and its fork is an
   const before = acknowledged
   expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({
     code: 0,
-    out: "snapshot monday is taken\n",
+    out: "snapshot monday was taken\n",
   })
   isDone = true
   await load
   await client.execute("INSERT INTO ks.t (id) VALUES (-1)")
   expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({
     code: 2,
-    error: expect.stringContaining("there is a snapshot monday already"),
+    error: expect.stringContaining("snapshot monday already exists"),
   })
   expect(await belvedere("cluster", "snapshot", "../up", ...data)).toMatchObject({
     code: 2,
@@ -70,7 +70,7 @@ test("a snapshot under load contains all acknowledged writes, and its fork is an
   })
   expect(await belvedere("cluster", "fork", "tuesday", ...data)).toMatchObject({
     code: 2,
-    error: expect.stringMatching(/there is no snapshot tuesday of .*; there are monday/),
+    error: expect.stringMatching(/there is no snapshot tuesday of .*; the snapshots are monday/),
   })
 
   const fork = spawn(
@@ -138,9 +138,9 @@ test("logs show what the nodes print", async () => {
 test("reset empties the cluster and clears its faults, but keeps the snapshots", async () => {
   expect(await belvedere("cluster", "reset", ...data)).toMatchObject({
     code: 0,
-    out: "all data are gone, and 2 nodes run\n",
+    out: "all data was deleted, and 2 nodes are running\n",
   })
-  expect((await belvedere("fault", "list", ...data)).out).toBe("nothing is broken\n")
+  expect((await belvedere("fault", "list", ...data)).out).toBe("no active faults\n")
   expect(await belvedere("fault", "list", "--json", ...data)).toMatchObject({ code: 1, out: "" })
   const client = connect(FIRST_ADDRESS)
   expect(
@@ -150,7 +150,7 @@ test("reset empties the cluster and clears its faults, but keeps the snapshots",
   ).toEqual([])
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   expect(await belvedere("cluster", "fork", "none", ...data)).toMatchObject({
-    error: expect.stringContaining("there are monday"),
+    error: expect.stringContaining("the snapshots are monday"),
   })
 })
 

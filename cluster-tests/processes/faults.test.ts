@@ -83,12 +83,12 @@ test("a partition is listed, survives a node restart, and is healed", async () =
     (error) => error === null,
   )
   expect(await write(1, 3, quorum)).toBeInstanceOf(errors.ResponseError)
-  expect(await typed("heal")).toMatchObject({ code: 0, out: "all is healed\n" })
+  expect(await typed("heal")).toMatchObject({ code: 0, out: "all faults are healed\n" })
   await until(
     () => write(1, 4, all),
     (error) => error === null,
   )
-  expect(await typed("list")).toMatchObject({ out: "nothing is broken\n" })
+  expect(await typed("list")).toMatchObject({ out: "no active faults\n" })
 })
 
 test("one-way partition: the node whose messages are lost is marked as down, but sees the others as up", async () => {
@@ -127,7 +127,7 @@ test("healing resumes a paused node", async () => {
     (error) => error === null,
   )
   expect(await typed("resume node3")).toMatchObject({ code: 2, error: "error: node3 is not paused\n" })
-  expect(await typed("kill node3")).toMatchObject({ code: 0, out: "node3 is killed\n" })
+  expect(await typed("kill node3")).toMatchObject({ code: 0, out: "node3 was killed\n" })
   expect(await belvedere("cluster", "start", "node3", ...data)).toMatchObject({ code: 0 })
 })
 
@@ -233,6 +233,6 @@ test("invalid arguments change nothing, and the help shows valid ones", async ()
     error: "error: there is no fault 99; `fault list` shows them\n",
   })
   expect(await typed("pause")).toMatchObject({ code: 1, error: "error: expected a node, as in `fault pause node2`\n" })
-  expect(await typed("list")).toMatchObject({ out: "nothing is broken\n" })
+  expect(await typed("list")).toMatchObject({ out: "no active faults\n" })
   expect((await typed("--help")).out).toContain("clock advance 1h")
 })

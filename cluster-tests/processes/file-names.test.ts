@@ -122,7 +122,9 @@ test("a fork accepts only a snapshot of its cluster, and leaves nothing behind w
   const data = `${scratch.path}/local/data`
   for (const file of ["README", ".DS_Store", "monday/.DS_Store", "monday/node1/file"]) put(`${data}/snapshots/${file}`)
   for (const name of BAD_NAMES) await expect(copySnapshot(data, name, `${data}-fork`)).rejects.toThrow("Invalid")
-  await expect(copySnapshot(data, "README", `${data}-fork`)).rejects.toThrow(/no snapshot README .*; there are monday$/)
+  await expect(copySnapshot(data, "README", `${data}-fork`)).rejects.toThrow(
+    /no snapshot README .*; the snapshots are monday$/,
+  )
   expect(globSync(`${data}-*`)).toEqual([])
   expect(await copySnapshot(data, "monday", `${data}-fork`)).toEqual([1])
 })

@@ -46,7 +46,7 @@ test("the table and its view stay complete when a node is added, one is replaced
     await check()
     expect(await belvedere("cluster", "replace", "node1", "--data", directory.path)).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/^node1 has lost its data and got it again/),
+      out: expect.stringMatching(/^node1 was replaced and has streamed its data from the other nodes/),
     })
     await check()
     expect(await states()).toEqual([0, 1, 2].map((index) => `UN ${addressAfter(first, index)}`))

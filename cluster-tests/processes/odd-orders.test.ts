@@ -38,7 +38,7 @@ test("replace deletes no data when the other nodes would lack the majority to re
   await start(3)
   expect(await cluster("replace", "node1", "node3")).toMatchObject({
     code: 2,
-    error: expect.stringContaining("no majority"),
+    error: expect.stringContaining("a majority of the metadata voters must keep their data"),
   })
   expect((await cluster("status")).out.match(/running/g)).toHaveLength(3)
 })
@@ -48,7 +48,10 @@ test("remove and replace fail instead of waiting for a paused node to stream dat
   await belvedere("fault", "pause", "node1", "--data", directory.path)
   expect(await cluster("remove", "node1")).toMatchObject({ code: 2, error: expect.stringContaining("node1 is paused") })
   for (const verb of ["remove", "replace"])
-    expect(await cluster(verb, "node2")).toMatchObject({ code: 2, error: expect.stringContaining("nobody is there") })
+    expect(await cluster(verb, "node2")).toMatchObject({
+      code: 2,
+      error: expect.stringContaining("no other node is running"),
+    })
   expect(existsSync(`${directory.path}/node2/metadata`)).toBe(true)
 })
 

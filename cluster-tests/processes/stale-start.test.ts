@@ -30,7 +30,7 @@ test("the command prints the node's reason, and --on-stale-data applies to one s
   expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({ code: 0, error: "" })
   expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({
     code: 2,
-    error: expect.stringContaining("running already"),
+    error: expect.stringContaining("already running"),
   })
   await expectRefusal()
 }, 120_000)

@@ -38,7 +38,7 @@ test("POST /fault cuts a link, and with --exit-on-node-failure a node that dies 
 
   process.kill(cluster.pids[0]!, "SIGKILL")
   expect(await cluster.exit).toBe(1)
-  expect(cluster.errors()).toContain("node1 ended by itself")
+  expect(cluster.errors()).toContain("node1 exited unexpectedly")
   expect(await survivors(cluster.pids)).toEqual([])
   await expect(fetch(`${ADMIN.replace(/1:7199$/, "2:7199")}/ready`)).rejects.toThrow()
 }, 180_000)

@@ -158,7 +158,7 @@ test("an incremental repair restores the rows that a replica lost with an unread
   expect(await cluster.contents(2, table)).toEqual(await cluster.contents(1, table))
 })
 
-test.each(["is an old copy", "has been away"])(
+test.each(["is an old copy", "has been down"])(
   "a node replaces itself when it %s, and has all rows before it serves",
   async (why) => {
     const cluster = await startSmall(3)

@@ -155,7 +155,7 @@ export class GroupHistory {
       views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
     for (let round = 0; round < 3; round++) {
       for (let waitedMs = 0; cluster.running.some(owes); waitedMs += 200) {
-        expect(waitedMs, "all is delivered in the end").toBeLessThan(120_000)
+        expect(waitedMs, "all view updates and hints are eventually delivered").toBeLessThan(120_000)
         await cluster.sleep(200)
       }
       this.#recount()

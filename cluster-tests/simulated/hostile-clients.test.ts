@@ -12,7 +12,9 @@ test("a client that guesses passwords learns nothing from a fast response, and d
   const guesses = Promise.allSettled(
     Array.from({ length: 1000 }, (_, index) => logins.logIn("cassandra", `${index}`, "10.0.0.7:1")),
   )
-  await expect.soft(cluster.wait(logins.logIn("cassandra", "first", "10.0.0.7:1"))).rejects.toThrow("Too many clients")
+  await expect
+    .soft(cluster.wait(logins.logIn("cassandra", "first", "10.0.0.7:1")))
+    .rejects.toThrow("Too many concurrent logins")
   expect(await cluster.wait(logins.logIn("u", "own", "10.0.0.9:1"))).toBe("u")
   // The queued guesses must not take ten seconds each, or an application whose password has been corrected could not
   // log in.

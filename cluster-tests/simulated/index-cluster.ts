@@ -122,7 +122,10 @@ export function refuseScans(cluster: SimulatedCluster): void {
     const store: LocalStore = node.store
     const read = store.read.bind(store)
     store.read = (command, sink) => {
-      assert(command.table.name !== "t" || command.target.kind === "partition", "an index is asked, not all rows")
+      assert(
+        command.table.name !== "t" || command.target.kind === "partition",
+        "the query must use an index instead of scanning the table",
+      )
       return read(command, sink)
     }
   }

@@ -175,8 +175,7 @@ test("each password guess waits longer, even in parallel; other roles at that ad
   )
   expect(
     flood.filter(
-      (result) =>
-        result.status === "rejected" && (result.reason as Error).message === "Too many clients log in at once",
+      (result) => result.status === "rejected" && (result.reason as Error).message === "Too many concurrent logins",
     ),
   ).toHaveLength(100)
 })

@@ -93,7 +93,7 @@ describe("three nodes", () => {
       await expect(
         cluster.wait(cluster.client(alone).query("CREATE TABLE ks.never (id int PRIMARY KEY)")),
       ).rejects.toThrow(
-        /need a majority of the 3 nodes that order them\. Not heard of: 10\.0\.0\.\d, 10\.0\.0\.\d\. Nothing has changed/,
+        /need a majority of the 3 nodes that order them\. No heartbeat from: 10\.0\.0\.\d, 10\.0\.0\.\d\. Nothing has changed/,
       )
       expect(cluster.simulation.clock.monotonicMs() - startedMs).toBeLessThan(2000)
       await expect(cluster.wait(cluster.client(alone).query("TRUNCATE ks.t"))).rejects.toThrow()

@@ -420,7 +420,7 @@ test("abortbootstrap of a replacement during ALTER KEYSPACE keeps the new replic
   await cluster.simulation.run(() => cluster.state.move?.done.includes(5) === true, { maxMs: 30_000 })
   const { aborted } = await operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.5" })
   expect([aborted, factorOf(cluster)]).toEqual(["bootstrap of 10.0.0.5", "3"])
-  expect(await cluster.wait(joining)).toContain("Remove its data directory to let it join anew")
+  expect(await cluster.wait(joining)).toContain("Remove its data directory to let it join again")
   release()
   await untilMembers(cluster, 3)
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))

@@ -42,7 +42,7 @@ describe("disk copies taken at different times", () => {
         /diverged from that of 10\.0\.0\.[23]:7000.*--on-stale-data replace/,
       )
       await expect(cluster.wait(start(1, { onStaleData: "keep" }))).rejects.toThrow("diverged")
-      expect(log).toContain("2: 10.0.0.1:7000 is refused: its metadata log has diverged from this node's")
+      expect(log).toContain("2: 10.0.0.1:7000 is rejected: its metadata log has diverged from this node's")
       await cluster.wait(start(1, { onStaleData: "replace" }))
       await untilMembers(cluster, 3)
       expect(tablesOf(cluster, 1)).toEqual(["payments", "t"])

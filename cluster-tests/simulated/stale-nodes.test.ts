@@ -177,7 +177,7 @@ test("a node whose own metadata marks it as given up does not serve, even withou
   await cluster.sleep(2000)
   expect(cluster.node(leader).parts.admission.refusal?.why).toBe("left")
   cluster.partition([1], [2], [3])
-  await expect(cluster.wait(start(leader))).rejects.toThrow("was given up")
+  await expect(cluster.wait(start(leader))).rejects.toThrow("was marked as lost")
 })
 
 test("a node that was partitioned for longer than tombstones are kept is rejected without a restart; the majority is not", async () => {

@@ -26,7 +26,7 @@ export async function intRows(
     pagingState = page.pagingState
     if (pagingState === null) return found
   }
-  throw new Error(`the pages of ${text} do not end`)
+  throw new Error(`paging does not terminate for ${text}`)
 }
 
 /** Returns the rows in a canonical form, for comparing them regardless of order. */
@@ -50,7 +50,7 @@ export function isDelivered(cluster: SimulatedCluster): boolean {
 /** Runs the simulation until `isDelivered` holds. */
 export async function delivered(cluster: SimulatedCluster): Promise<void> {
   for (let passedMs = 0; !isDelivered(cluster); passedMs += 200) {
-    if (passedMs > 120_000) throw new Error("views are still being built, or something is still owed")
+    if (passedMs > 120_000) throw new Error("views are still being built, or view updates or hints are still pending")
     await cluster.sleep(200)
   }
 }

@@ -229,7 +229,7 @@ export class ViewHistory {
     for (let passedMs = 0; ; passedMs += 500) {
       const open = this.#open()
       if (open.length === 0) return
-      expect(passedMs, `all is delivered in the end, but ${open.join(", ")}`).toBeLessThan(120_000)
+      expect(passedMs, `everything should eventually be delivered, but ${open.join(", ")}`).toBeLessThan(120_000)
       await this.cluster.sleep(500)
     }
   }
@@ -239,7 +239,7 @@ export class ViewHistory {
     const { running, state } = this.cluster
     const open: string[] = []
     for (const { node, views, hints } of running) {
-      if (views.pending > 0) open.push(`node ${node} owes ${views.pending} entries`)
+      if (views.pending > 0) open.push(`node ${node} has ${views.pending} pending view updates`)
       for (const peer of this.#nodes) if (hints.pendingBytes(peer) > 0) open.push(`node ${node} has hints for ${peer}`)
       for (const { descriptor } of this.#views) {
         const isBuilt = state.viewBuilds.some(

@@ -210,7 +210,7 @@ test("a view that is switched to immediate refresh does not count as caught up w
   onTestFinished(() => changing.mockRestore())
   await session.run("ALTER MATERIALIZED VIEW k.v WITH refresh = 'immediate'")
   await session.cluster.sleep(30_000)
-  await expect(session.run("WAIT FOR VIEW k.v")).rejects.toThrow("has not ended")
+  await expect(session.run("WAIT FOR VIEW k.v")).rejects.toThrow("has not finished")
   changing.mockRestore()
   await session.run("WAIT FOR VIEW k.v")
   expect(await session.shown("v")).toEqual(await session.shown("t"))

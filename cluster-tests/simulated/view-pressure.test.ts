@@ -40,7 +40,7 @@ test("a write fails when a synchronous view misses the consistency level, and th
     await expect(session.run("UPDATE k.t SET a = 2 WHERE p = 1", {}, node)).rejects.toMatchObject({ writeType: "VIEW" })
   await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = false")
   await session.run("UPDATE k.t SET b = 2 WHERE p = 1")
-  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow("owes updates")
+  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow("has pending updates")
   const status = await session.status()
   expect(status).toMatchObject({ backlog_rows: 4, staleness_bound_ms: status["oldest_obligation_age_ms"] })
   expect(status["oldest_obligation_age_ms"]).toSatisfy((ms: number) => ms > 4600 && ms < 6000)

@@ -101,7 +101,7 @@ test("waiting, status and repair cover the hidden side of a join, and computed k
   await session.run("WAIT FOR VIEW k.v")
   const feed = session.starve(3)
   await session.run("DELETE FROM k.t WHERE p = 6")
-  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow(/owes updates/)
+  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow(/has pending updates/)
   expect(await session.status()).toMatchObject({ backlog_rows: 2, unreachable_nodes: 0 })
   feed()
   await session.run("WAIT FOR VIEW k.v")

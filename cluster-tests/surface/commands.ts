@@ -12,7 +12,7 @@ export async function commandLines(): Promise<string[]> {
   const program = await parserOf(() => main(["node", "belvedere"]))
   const lines = linesOf("belvedere", program)
   for (const command of program.commands) {
-    const hasOwnParser = command.registeredArguments[0]?.name() === "words" && !WITHOUT_PARSER.has(command.name())
+    const hasOwnParser = command.registeredArguments[0]?.name() === "args" && !WITHOUT_PARSER.has(command.name())
     if (!hasOwnParser) continue
     const parseAsync = Command.prototype.parseAsync.bind(command)
     lines.push(...linesOf(`belvedere ${command.name()}`, await parserOf(() => parseAsync([], { from: "user" }))))

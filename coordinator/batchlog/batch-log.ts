@@ -208,7 +208,7 @@ export class BatchLog {
   /** If removal fails, the batch is replayed. Replay is idempotent. */
   #remove(id: Buffer, nodes: readonly NodeId[]): void {
     this.#deliver(removalMutation(this.#table(), id, this.#deps.clock.nowMicros()), nodes, {
-      done: (error) => reportUnexpected(error, this.#deps.reportBug, "a batch that is done"),
+      done: (error) => reportUnexpected(error, this.#deps.reportBug, "removing a completed batch from the batch log"),
     })
   }
 }

@@ -32,7 +32,7 @@ const AT_A_TIME = 16
 const MIN_GRACE_SECONDS = 60
 const MAX_REMEMBERED = 10_000
 /** Describes the activity in bug reports. */
-const DOING = "batches whose coordinator is gone"
+const DOING = "batch log replay"
 
 type Outcome = "done" | "at live replicas" | "failed"
 

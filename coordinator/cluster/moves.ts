@@ -28,25 +28,25 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
   if (change.kind === "beginMove") return begin(state, change, epoch)
   if (change.kind === "giveUp") return giveUp(state, change, epoch)
   const { move } = state
-  if (move === null || move.epoch !== change.move) throw new StaleSchemaError("another move goes on, or none")
+  if (move === null || move.epoch !== change.move) throw new StaleSchemaError("the move is not the one in progress")
   switch (change.kind) {
     case "stepDone":
       if (move.step !== change.step || move.done.includes(change.node))
-        throw new StaleSchemaError("the move has gone on")
+        throw new StaleSchemaError("the move is at another step")
       return { move: { ...move, done: [...move.done, change.node] } }
     case "nextStep":
-      if (move.step !== change.from) throw new StaleSchemaError("the move has gone on")
+      if (move.step !== change.from) throw new StaleSchemaError("the move is at another step")
       return next(state, move, epoch, change.dropped)
     case "abandonMove":
-      if (move.step !== "copy") throw new StaleSchemaError("new owners are read already")
+      if (move.step !== "copy") throw new StaleSchemaError("reads have already switched to the new owners")
       return abandon(state, move, epoch)
     case "abortMove":
-      if (move.step !== "copy") throw new StaleSchemaError("new owners are read already")
+      if (move.step !== "copy") throw new StaleSchemaError("reads have already switched to the new owners")
       return abort(state, move, epoch)
     case "replaceInMove":
       return replaceInMove(state, move, change, epoch)
     case "stepFailed": {
-      if (move.step !== change.step) throw new StaleSchemaError("the move has gone on")
+      if (move.step !== change.step) throw new StaleSchemaError("the move is at another step")
       const { [change.node]: _, ...others } = move.failures ?? {}
       const failures = change.reason === null ? others : { ...others, [change.node]: change.reason }
       return { move: { ...move, failures } }
@@ -77,7 +77,7 @@ function begin(
   const old = state.nodes.find(({ node }) => node === subject)
   const newcomer = kind === "join" || kind === "replace" ? descriptor : null
   if (!mayBegin(state, kind === "replace" ? old : undefined, newcomer)) {
-    throw new StaleSchemaError("another move goes on")
+    throw new StaleSchemaError("another move is in progress")
   }
   if (subject !== 0 && old?.state !== "normal") throw new StaleSchemaError(`node ${subject} owns nothing`)
   if (kind === "leave" || kind === "tokens") checkNobodyLost(state)
@@ -92,7 +92,7 @@ function begin(
       throw new StaleSchemaError(`node ${descriptor.node} is a member`)
     }
     if (others.some(({ tokens }) => tokens.some((token) => descriptor.tokens.includes(token))))
-      throw new StaleSchemaError("a token is taken")
+      throw new StaleSchemaError("a token is already in use")
     if (kind !== "tokens") nodes.push({ ...descriptor, state: "joining", epoch })
   }
   // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
@@ -108,7 +108,7 @@ function replaceInMove(
   { replaced, descriptor }: MoveChange & { kind: "replaceInMove" },
   epoch: Epoch,
 ): Partial<Ownership> {
-  if (move.kind !== "replication" || move.step !== "copy") throw new StaleSchemaError("the move has gone on")
+  if (move.kind !== "replication" || move.step !== "copy") throw new StaleSchemaError("the move is at another step")
   const dead = state.nodes.find(({ node, state: own }) => node === replaced && own !== "joining")
   if (dead === undefined) throw new StaleSchemaError(`node ${replaced} owns nothing`)
   if (state.nodes.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) {
@@ -130,7 +130,7 @@ function replaceInMove(
  */
 export function checkNobodyLost({ nodes }: Ownership): void {
   const lost = nodes.find((node) => node.lost !== undefined)
-  if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} is yet to be removed or replaced`)
+  if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} must first be removed or replaced`)
 }
 
 /** Marks a node as lost, and restarts or abandons the move in progress if its copy step depends on that node. */
@@ -195,7 +195,7 @@ function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplic
  * Keeps the old owners and goes to the clean step. The streamed data must be removed, as it receives no more deletions.
  */
 function abandon(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
-  if (move.kind === "replication") throw new StaleSchemaError("a replication move is taken back by abortMove")
+  if (move.kind === "replication") throw new StaleSchemaError("a replication move can only be reverted by abortMove")
   return { move: atStep(move, "clean", since), nodes: formerOwners(state) }
 }
 

@@ -46,13 +46,13 @@ export function patchSchema(before: SchemaDescriptor, { nextTableId, keyspaces }
 function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch): KeyspaceDescriptor {
   const old = before.keyspaces.find(({ name }) => name === (typeof patch === "string" ? patch : patch.name))
   if (typeof patch === "string") {
-    assert(old !== undefined, "what is as before was there before")
+    assert(old !== undefined, "an unchanged keyspace or table exists in the old schema")
     return old
   }
   const byId = new Map(old?.tables.map((table) => [table.id, table]))
   const tables = patch.tables.map((table) => {
     const found = typeof table === "number" ? byId.get(table) : table
-    assert(found !== undefined, "what is as before was there before")
+    assert(found !== undefined, "an unchanged keyspace or table exists in the old schema")
     return found
   })
   return { ...patch, tables }

@@ -213,5 +213,5 @@ test("the state survives a round trip through JSON", () => {
 })
 
 test("an unknown kind of change from a newer release is rejected by name", () => {
-  expect(() => applyChange(emptyState("c"), { kind: "split" } as never)).toThrow('"split" is of a newer release')
+  expect(() => applyChange(emptyState("c"), { kind: "split" } as never)).toThrow('"split" comes from a newer release')
 })

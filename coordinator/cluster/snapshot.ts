@@ -189,7 +189,7 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     default:
       // Skipping an unknown change would make this node's state diverge from that of the other nodes.
       throw new Error(
-        `the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`,
+        `the metadata change "${(change satisfies never as Change).kind}" comes from a newer release: upgrade this node`,
       )
   }
 }
@@ -245,7 +245,7 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
   const isMove = movesData(state, schema)
   // Replication cannot change during a move. A node that has finished streaming would lack its additional ranges, and a
   // node that is cleaning up would remove data that it is about to own again.
-  if (isMove && state.move !== null) throw new StaleSchemaError("ownership is moving")
+  if (isMove && state.move !== null) throw new StaleSchemaError("a range movement is in progress")
   if (isMove) checkNobodyLost(state)
   const ids = new Set(
     keyspaces.flatMap(({ tables }) =>

@@ -255,7 +255,7 @@ export class CounterWrites {
       store.writeOut()
       router.begin(VERB.counterAck, 0, requestId)
     } else {
-      reportUnexpected(error, reportBug, `an update of counters for node ${to}`)
+      reportUnexpected(error, reportBug, `a counter update from node ${to}`)
       const out = router.begin(VERB.counterFailed, 0, requestId)
       const isWrite = error instanceof WriteTimeoutError || error instanceof WriteFailureError
       out.uint8(

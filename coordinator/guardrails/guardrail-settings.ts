@@ -53,6 +53,6 @@ function listOf(name: string, text: string): string[] {
   if (name.startsWith("table_properties")) return words.map((word) => word.toLowerCase())
   const levels = words.map((word) => word.toUpperCase())
   const unknown = levels.find((level) => !Object.values(CONSISTENCY).map(consistencyName).includes(level))
-  if (unknown !== undefined) throw new Error(`${name}: ${unknown} is no consistency level`)
+  if (unknown !== undefined) throw new Error(`${name}: ${unknown} is not a consistency level`)
   return levels
 }

@@ -111,7 +111,7 @@ export class HintDelivery {
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
-      log(`hint file ${file.path} is damaged; the rest of it is left aside: ${error.message}`)
+      log(`hint file ${file.path} is damaged; the rest of it is quarantined: ${error.message}`)
       await this.#tryLater(peer, file)
       peer.leaveAside(file)
       return true
@@ -145,7 +145,7 @@ export class HintDelivery {
     for (const [index, answer] of answers.entries()) {
       const hint = hints[index] as HintRecord
       if (answer === "never")
-        log(`node ${peer.node} refuses a hint for good; it is left aside in ${peer.setAside(hint, clock.nowMicros())}`)
+        log(`node ${peer.node} permanently rejected a hint; it is stored in ${peer.setAside(hint, clock.nowMicros())}`)
       else if (answer !== "taken") file.refused.push(hint)
     }
     return at

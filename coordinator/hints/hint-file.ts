@@ -65,7 +65,7 @@ export function decodeHintHeader(bytes: Buffer): HintHeader | null {
   if (bytes.readUInt16BE(4) !== VERSION)
     throw new CorruptionError(`expected hint file version ${VERSION}, found ${bytes.readUInt16BE(4)}`, 4)
   if (crc32(bytes.subarray(0, 20)) !== bytes.readUInt32BE(20))
-    throw new CorruptionError("the hint file's header has another CRC", 20)
+    throw new CorruptionError("CRC mismatch in the hint file's header", 20)
   return { node: bytes.readUInt32BE(8), createdAtMicros: Number(bytes.readBigInt64BE(12)) }
 }
 
@@ -87,7 +87,7 @@ export function decodeHint(file: Buffer, at: number): HintRecord | null {
   const end = from + size
   if (end > file.length) return null
   if (size < RECORD_FIELDS_SIZE || crc32(file.subarray(from, end)) !== file.readUInt32BE(at + 4))
-    throw new CorruptionError("a hint with another CRC", at)
+    throw new CorruptionError("CRC mismatch in a hint", at)
   return {
     madeAt: file.readUInt32BE(from),
     writtenAtSeconds: file.readUInt32BE(from + 4),

@@ -222,7 +222,7 @@ describe("hints", () => {
     expect(setting.delivered).toHaveLength(199)
     expect(setting.files()).toEqual(["2.refused"])
     expect(setting.hints.refused()).toEqual([{ node: 2, count: 1 }])
-    expect(setting.lines).toEqual(["node 2 refuses a hint for good; it is left aside in hints/2.refused"])
+    expect(setting.lines).toEqual(["node 2 permanently rejected a hint; it is stored in hints/2.refused"])
     const aside = contents(setting, "hints/2.refused")
     expect(decodeHint(aside, 24)?.mutation).toEqual(insert("k", 3, "poison", 1))
     // A restart must not deliver the quarantined file.

@@ -250,7 +250,7 @@ export class Hints implements HintSink {
       header = decodeHintHeader(head.subarray(0, file.readNow(head, 0)))
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
-      log(`hint file ${path} is damaged and left aside: ${error.message}`)
+      log(`hint file ${path} is damaged and was quarantined: ${error.message}`)
       disk.rename(path, `${path}.damaged`)
       return
     } finally {

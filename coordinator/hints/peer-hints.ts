@@ -174,7 +174,7 @@ export class PeerHints {
 
   forget(file: HintFile): void {
     const index = this.sealed.indexOf(file)
-    assert(index >= 0, "a hint file is done with once")
+    assert(index >= 0, "a hint file is released only once")
     this.sealed.splice(index, 1)
     this.bytes -= file.size
   }

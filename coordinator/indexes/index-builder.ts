@@ -74,7 +74,7 @@ export class IndexBuilder {
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
         // Retry only the part that failed: the scan, or the proposal, which needs a leader of the metadata log.
-        log(`Index build ${isBuilt ? "not announced" : "interrupted"}, tried again: ${String(error)}`)
+        log(`Index build ${isBuilt ? "not announced" : "interrupted"}, retrying: ${String(error)}`)
         await clock.sleep(RETRY_MS)
       }
     }

@@ -219,6 +219,6 @@ export class Mover {
 
 function nameOf({ kind, node, replaced }: Move): string {
   if (kind === "replication") return "ALTER KEYSPACE"
-  if (kind === "replace") return `Node ${node} in the place of node ${replaced}`
+  if (kind === "replace") return `Node ${node} replacing node ${replaced}`
   return `${{ join: "JOINING", leave: "LEAVING", tokens: "MOVING", remove: "REMOVING" }[kind]} node ${node}`
 }

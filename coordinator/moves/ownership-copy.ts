@@ -124,7 +124,7 @@ export class OwnershipCopy {
       for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
         this.awaited.add(node)
         this.#deps.log(
-          `${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is dead for good, remove or replace it`,
+          `${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is permanently down, remove or replace it`,
         )
       }
       await this.#deps.clock.sleep(WAIT_MS)

@@ -67,7 +67,7 @@ export class Commits {
       return true
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
-      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another left unfinished")
+      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another proposer left unfinished")
       return false
     }
   }

@@ -183,7 +183,7 @@ export class PaxosProposer {
   /** Runs a serial read of one partition, which sees every update decided before it. Rejects with a RequestError. */
   async read(command: ReadCommand, serial: Consistency, sink: RowSink): Promise<void> {
     const { table, target } = command
-    assert(target.kind === "partition", "a serial read is of one partition")
+    assert(target.kind === "partition", "a serial read covers one partition")
     const key = Buffer.from(target.key)
     const response = new ResponseWriter(1024)
     const read: Wish["read"] = () => {
@@ -245,7 +245,7 @@ export class PaxosProposer {
     } catch (error) {
       // Whatever error ended the attempt, a proposal that is still open may be decided later.
       if (!(error instanceof RequestError) || !attempt.own.areOpen) throw error
-      reportUnexpected(error, this.#deps.reportBug, "a conditional update whose fate is open")
+      reportUnexpected(error, this.#deps.reportBug, "a conditional update with an unknown outcome")
       throw new CasWriteUnknownError(attempt.serial, attempt.own.accepted, attempt.required)
     }
   }
@@ -473,7 +473,7 @@ export class PaxosProposer {
       return effect
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
-      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another left unfinished")
+      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another proposer left unfinished")
       // Failing to commit another client's update does not fail ours. The next round finds that proposal again.
       return { kind: "contended", newest: round.ballot }
     }

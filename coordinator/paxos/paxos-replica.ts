@@ -83,7 +83,7 @@ export class PaxosReplica {
       trace?.event(
         stepped.answer.promised
           ? `Promising ballot ${ballotText(ballot)}`
-          : `Promise rejected; a later ballot than ${ballotText(ballot)} has it`,
+          : `Promise rejected; a later ballot than ${ballotText(ballot)} was already promised`,
       )
       if (stepped.state !== state) this.#recent.promised(ballot)
       // An update decided under this ballot is written with its timestamp. Make later plain writes through this node
@@ -313,7 +313,7 @@ export class PaxosReplica {
       write(answer, router.begin(verb, 0, requestId, patienceMs))
       router.send(from)
     } catch (error) {
-      const code = failureCodeOf(error, reportBug, `a step of a conditional update that node ${from} asked for`)
+      const code = failureCodeOf(error, reportBug, `a Paxos request from node ${from}`)
       trace?.end()
       if (waiting?.end() === false) return
       router.begin(VERB.paxosFailed, 0, requestId, patienceMs).uint16(code)

@@ -33,7 +33,7 @@ export class Exchanges {
   readonly #speculations: RequestTable
   readonly #latency: ReplicaLatency
   readonly #askSpare = (exchange: ReadExchange): void => {
-    exchange.trace?.event("Speculating: no replica has been fast enough")
+    exchange.trace?.event("Speculating: replicas did not respond in time")
     this.#ask(exchange, exchange.spares.shift(), false)
   }
 

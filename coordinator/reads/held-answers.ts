@@ -105,7 +105,7 @@ export class HeldAnswers {
   /** Releases the `bytes` charged to a finished read. `weight` is the actual size of its responses. */
   release(table: TableId, bytes: number, weight: number): void {
     this.#bytes -= bytes
-    assert(this.#bytes >= 0, "answers are released once")
+    assert(this.#bytes >= 0, "a response is released only once")
     if (weight > 0 && this.#usual.size > 0) this.#learn(table, weight)
     if (this.#first.size + this.#others.size > 0) this.#beginAtTurnEnd()
   }

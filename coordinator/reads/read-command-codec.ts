@@ -113,7 +113,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
           clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader),
         }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
-  const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("level of figures")
+  const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("aggregate level")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
   return {
     table,
@@ -139,7 +139,7 @@ function encodeNearest({ column, count, wanted: { similarity, floats } }: Neares
 
 function decodeNearest(reader: ByteReader): Nearest {
   const column = reader.uint16("column")
-  const count = reader.uint32("rows to name")
+  const count = reader.uint32("number of nearest rows")
   const similarity = SIMILARITIES[reader.uint8("similarity")] ?? reader.fail("a similarity")
   const dimension = reader.uint32("dimension")
   return { column, count, wanted: new WantedVector(reader.bytes(4 * dimension, "vector"), dimension, similarity) }

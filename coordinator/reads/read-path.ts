@@ -269,7 +269,7 @@ export class ReadPath {
     }
     for (let next = pages?.next() ?? null; next !== null; next = pages?.next() ?? null) {
       if (read.completion.isUnwanted === true) throw overloadedByReads()
-      trace?.event("Replica answers reached their size limit: reading the next page")
+      trace?.event("Replica responses reached their size limit: reading the next page")
       await this.#readPage(read, { ...next, pageBytes: this.#exchanges.pageBytes }, sink, trace)
     }
   }

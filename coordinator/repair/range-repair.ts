@@ -149,7 +149,7 @@ class RangeRepair {
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
     const isAnyMissed = read.length !== replicas.length && this.#task.isPartial !== true
     if (!replicas.every((node) => read.includes(node)) || isAnyMissed)
-      throw new RepairError("The range has other owners by now")
+      throw new RepairError("The ownership of the range changed during the repair")
     for (const node of replicas)
       if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node), node)
   }

@@ -109,7 +109,7 @@ export class RepairSchedule {
     const { table, replicas: all } = session
     let replicas = all.filter((node) => this.#changes.isUp(node))
     const down = all.find((node) => !replicas.includes(node))
-    if (down !== undefined) this.#tellOnce(table, `put off: ${notAlive(this.#options.metadata.current(), down)}`)
+    if (down !== undefined) this.#tellOnce(table, `postponed: ${notAlive(this.#options.metadata.current(), down)}`)
     // The first replica retries a failing repair in every round. Replicas that take over try once per interval.
     if (!isFirst && !this.#hasReturned(session)) {
       if (this.#wasTried(session, TAKEOVER)) return
@@ -121,7 +121,7 @@ export class RepairSchedule {
         return
       } catch (error) {
         if (!(error instanceof RepairError)) throw error
-        this.#tellOnce(table, `put off: ${error.message}`)
+        this.#tellOnce(table, `postponed: ${error.message}`)
         const { replica } = error
         if (replica === null || !replicas.includes(replica)) return
         replicas = replicas.filter((node) => node !== replica)
@@ -155,7 +155,7 @@ export class RepairSchedule {
     }
     const age = this.#nowSeconds() - at
     if (age > table.options.gcGraceSeconds / 2) {
-      this.#tellOnce(table, "is not done within half of gc_grace_seconds: run nodetool repair, or raise it")
+      this.#tellOnce(table, "has not completed within half of gc_grace_seconds: run nodetool repair, or raise it")
     }
     return age >= interval + delay
   }

@@ -86,7 +86,7 @@ export class RepairedRanges {
 
 function partOf({ start, end }: TokenRange, at: number): Part {
   const part = { start: toBigInt(start.high, start.low), end: toBigInt(end.high, end.low), at }
-  assert(part.start < part.end, `the range from ${int64Text(start.high, start.low)} does not go over the seam`)
+  assert(part.start < part.end, `the range from ${int64Text(start.high, start.low)} does not wrap around`)
   return part
 }
 

@@ -21,7 +21,7 @@ export interface Difference {
  * Splits the range into `parts` equal subranges, or fewer if it has too few tokens. REQUIRES: it does not wrap around.
  */
 export function splitRange({ start, end }: TokenRange, parts: number): TokenRange[] {
-  assert(compareTokens(start, end) < 0, "a range that is split does not go over the seam")
+  assert(compareTokens(start, end) < 0, "a range that is split does not wrap around")
   const width = toBigInt(end.high, end.low) - toBigInt(start.high, start.low)
   // Computes start + width * part / parts in 32-bit halves. Using bigints here costs 5% of a simulated cluster's CPU
   // time.
@@ -55,7 +55,7 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
     if (digests.length === replicas.length && digests.every(({ digest }) => Buffer.compare(digest, first.digest) === 0))
       continue
     const range = leaves[leaf]
-    assert(range !== undefined, "a digest is of a leaf of the range")
+    assert(range !== undefined, "a digest belongs to a leaf of the range")
     found.push({ range, rows: maxOf(digests.map(({ rows }) => rows)), bytes: maxOf(digests.map(({ bytes }) => bytes)) })
   }
   return found

@@ -42,7 +42,7 @@ export class Refusal extends Error {
   override readonly name = "Refusal"
   readonly code: number
   constructor(code: number) {
-    super(`refused with code ${code}`)
+    super(`rejected with code ${code}`)
     this.code = code
   }
 }

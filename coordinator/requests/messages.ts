@@ -254,6 +254,6 @@ export class MessageRouter {
     const kind = kindOfError(error)
     if (kind === "sharedState") throw error
     if (kind === "request" && verb >= VERB.view) throw new SharedStateError(error)
-    this.#reportBug(error, `a message with verb ${verb} of node ${from}`)
+    this.#reportBug(error, `a message with verb ${verb} from node ${from}`)
   }
 }

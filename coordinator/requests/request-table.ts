@@ -151,7 +151,7 @@ export class RequestTable {
       request.expire()
     } catch (error) {
       if (kindOfError(error) === "sharedState") throw error
-      this.#reportBug(error, "a request whose time was up")
+      this.#reportBug(error, "expiring a request")
     }
   }
 

@@ -464,7 +464,7 @@ export class StatementExecutor implements Executor {
 
   #roles(plan: RolePlan, reply: Reply): Promise<void> {
     const { metadata, clock, logins } = this.#deps
-    const hashPassword = logins?.hashPassword ?? (() => Promise.reject(new Error("nobody logs in")))
+    const hashPassword = logins?.hashPassword ?? (() => Promise.reject(new Error("authentication is disabled")))
     return executeRoleStatement(
       { metadata, clock, access: this.#access, hasPermissions: logins?.hasPermissions === true, hashPassword },
       plan,

@@ -43,7 +43,7 @@ export class ReadPlans {
       ofCopy === null
         ? this.#maskedPlan(prepared)
         : this.#deps.compile(prepared.text, ofCopy, prepared.keyspace, isMasked).plan
-    assert(chosen.kind === "read", "a SELECT stays one")
+    assert(chosen.kind === "read", "a recompiled SELECT is still a read")
     return chosen
   }
 

@@ -43,9 +43,9 @@ function obstacleOf(
   { values, pagingState, consistency }: QueryOptions,
   snapshot: Snapshot,
 ): string | null {
-  if (onlyResumes && pagingState === null) return "it may give another answer than the table, or read more"
+  if (onlyResumes && pagingState === null) return "it may return a different result from the table, or read more"
   if (isSerial(consistency)) return "serial reads go to the table"
-  if (!covers(values)) return "it may not have exactly the rows that are asked for"
+  if (!covers(values)) return "it may not have exactly the requested rows"
   // A paged query must stay on the table where it began, because a table and its views order their rows differently.
   if (pagingState !== null)
     return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"

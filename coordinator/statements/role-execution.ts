@@ -66,7 +66,7 @@ export async function executeRoleStatement(
       if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {
         reply.warnings = [
           ...(reply.warnings ?? []),
-          "The change of roles is made, but not every live node has applied it yet",
+          "The role change is committed, but not every live node has applied it yet",
         ]
       }
       break

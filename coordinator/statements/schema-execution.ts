@@ -71,8 +71,7 @@ export async function executeSchema(
     ]
     reply.warnings = warnings.length > 0 ? warnings : null
     if (outcome.event === null) {
-      if (!isNewest)
-        addWarning(reply, "This node could not ask for the newest schema: by the one it has there is nothing to do")
+      if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
       reply.void()
       return
     }
@@ -86,10 +85,10 @@ export async function executeSchema(
       }
       const epoch = await metadata.propose(schemaChange(metadata, snapshot, outcome, owner))
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
-      if (!all) addWarning(reply, "The schema change is made, but not every live node has applied it yet")
+      if (!all) addWarning(reply, "The schema change is committed, but not every live node has applied it yet")
       // Replicas that have not applied the drop could still serve reads, and accept writes that will be lost.
       else if (outcome.event.change === "DROPPED" && !coordinator.isAppliedByQuorums(outcome.event.keyspace, epoch)) {
-        addWarning(reply, "The schema change is made, but too few replicas are up to have applied it")
+        addWarning(reply, "The schema change is committed, but too few replicas are up to have applied it")
       }
       reply.schemaChange(outcome.event)
       return
@@ -153,7 +152,7 @@ function transformSchema(
     if (isNewest || !(error instanceof RequestError)) throw error
     throw new RequestError(
       ERROR_CODE.server,
-      `This node could not ask for the newest schema. By the one it has: ${error.message}`,
+      `This node could not fetch the newest schema. According to its local schema: ${error.message}`,
     )
   }
 }

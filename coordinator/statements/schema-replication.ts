@@ -58,7 +58,7 @@ export async function prepareReplicationChange(
   ) {
     throw outdated === null
       ? error
-      : new ConfigurationError(outdatedMessage(outdated, "Taking back a replication change in progress"))
+      : new ConfigurationError(outdatedMessage(outdated, "Reverting a replication change in progress"))
   }
   await clock.sleep(POLL_MS)
   return false

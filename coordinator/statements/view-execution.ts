@@ -38,8 +38,8 @@ export async function executeViewJob(
 }
 
 function shortfallOf(job: JobStatus): string {
-  if (isOpen(job)) return "has not ended yet: see system_views.view_jobs"
+  if (isOpen(job)) return "has not finished yet: see system_views.view_jobs"
   return job.state === "cancelled"
     ? "was cancelled"
-    : `left ${job.unsettled} entries unsettled: their rows kept changing, or a replica did not answer`
+    : `left ${job.unsettled} entries unsettled: their rows kept changing, or a replica did not respond`
 }

@@ -86,7 +86,7 @@ export class ViewReads {
 }
 
 function warningOf(view: TableSchema, { state, refreshedAtSeconds }: Caveat, nowSeconds: number): string | null {
-  if (state === "building") return "is being built and may lack rows: WAIT FOR VIEW waits for the end"
+  if (state === "building") return "is being built and may lack rows: WAIT FOR VIEW waits for the build to finish"
   if (state === "deferred") return "is deferred: REFRESH MATERIALIZED VIEW fills it"
   const { maxStalenessSeconds } = maintenanceOf(view)
   const ageSeconds = nowSeconds - (refreshedAtSeconds ?? nowSeconds)

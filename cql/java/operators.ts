@@ -124,7 +124,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
     return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
   // In Java, == compares strings by identity. JavaScript strings have no identity, so the comparison is rejected.
   if (!isNullTest && mayBeText(left.type) && mayBeText(right.type))
-    throw new JavaError(at, `${operator} between texts is not available in functions: use equals`)
+    throw new JavaError(at, `${operator} between strings is not available in functions: use equals`)
   return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isSome: true }
 }
 

@@ -130,7 +130,7 @@ J.limit = (buffer, limit) => buffer.move(Math.min(buffer.position, limit), limit
 J.flip = (buffer) => buffer.move(0, buffer.position)
 J.clear = (buffer) => buffer.move(0, buffer.b.length)
 J.duplicate = (buffer) => new ByteBuffer(buffer.b, buffer.position, buffer.limit)
-/** The same bytes as an array of Java's. */
+/** Views the same bytes as a Java byte[], which is signed. */
 J.signed = (bytes) => new Int8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 J.value = (box, none) => box === null ? none : typeof box === "object" ? box.v : box
 
@@ -147,7 +147,7 @@ const uuid = { read: () => (wire) => new Uuid(wire), write: () => (value) => val
 const element = (value) => J.some(value, "Collection elements cannot be null")
 const several = (make) => ({ read: ([, of]) => { const read = reader(of); return (wire) => make(wire.map(read)) }, write: ([, of]) => { const write = writer(of); return (values) => elementsOf(values).map((value) => write(element(value))) } })
 
-/** By type: what makes an object of Java's of a wire that is not null, and a wire of an object. */
+/** By CQL type: read decodes a non-null wire value to a Java object, and write encodes a Java object. */
 const CODECS = {
   boolean: text, text, varchar: text, tinyint: small("byte"), smallint: small("short"), int: small("int"), float: floating("float"), double: floating("double"),
   bigint: whole64, counter: whole64, time: whole64, uuid, timeuuid: uuid,
@@ -180,7 +180,7 @@ const CLASSES = { Bool: ["java.lang.Boolean", "boolean"], Byte: ["java.lang.Byte
 const typeText = ([name, ...of]) => name === "tuple" ? "frozen<tuple<" + of.map(typeText).join(", ") + ">>" : name === "udt" ? "frozen<" + of[0] + ">" : name === "vector" ? "vector<" + typeText(of[0]) + ", " + of[1] + ">" : of.length === 0 ? name : name + "<" + of.map(typeText).join(", ") + ">"
 const noCodec = (shape, name) => fail("org.apache.cassandra.cql3.functions.types.exceptions.CodecNotFoundException", "Codec not found for requested operation: [" + typeText(shape) + " <-> " + name + "]")
 
-/** A value of a user type (its shape has the fields' names) or of a tuple. */
+/** A UDTValue or a TupleValue. The shape of a UDT includes its field names. */
 class Row {
   constructor(shape, wires = []) { this.shape = shape; this.isUdt = shape[0] === "udt"; this.types = this.isUdt ? shape.slice(2).map((field) => field[1]) : shape.slice(1); this.wires = this.types.map((_, at) => wires[at] ?? null); this.javaName = CLASSES[this.isUdt ? "UDTValue" : "TupleValue"][0] }
   at(key) {
@@ -190,7 +190,7 @@ class Row {
     return found < 0 ? illegal(key + " is not a field defined in this UDT") : found - 2
   }
   isNull(key) { return this.wires[this.at(key)] === null }
-  /** As the getter or setter of that name sees it; the classes of a collection's elements may be said. */
+  /** Returns a field's index, after checking its type against the named accessor and any given element classes. */
   typed(key, name, ...classes) {
     const at = this.at(key), type = this.types[at]
     if (!CLASSES[name].includes(type[0], 1)) noCodec(type, CLASSES[name][0])
@@ -240,7 +240,7 @@ const literal = (type, wire) => {
   return name === "date" ? "'" + found + "'" : name === "inet" ? "'" + found.slice(1) + "'" : found
 }
 
-/** Of a type as CQL writes it. */
+/** Parses a CQL type name into a shape. */
 const shapeOfText = (written, userTypes) => {
   const tokens = written.match(/"[^"]*"|\w+|\S/g) ?? []
   const refuse = () => illegal("Invalid type " + written)
@@ -264,7 +264,7 @@ const shapeOfText = (written, userTypes) => {
   return tokens.length === 0 ? shape : refuse()
 }
 
-/** What a body knows as udfContext: makes values of the types that the function or its keyspace has. */
+/** The udfContext of a body. It creates UDT and tuple values of the types of the function or its keyspace. */
 class Context {
   constructor(names, types, returned, userTypes) { Object.assign(this, { names, types, returned, userTypes }) }
   argument(key) { if (typeof key === "string") { const at = this.names.indexOf(key); return at < 0 ? illegal("Function does not declare an argument named '" + key + "'") : this.types[at] } return key >= 0 && key < this.types.length ? this.types[key] : illegal("Function does not declare an argument with index " + key) }
@@ -275,7 +275,7 @@ class Context {
   newUser(name) { const type = this.userTypes[name]; return !Object.hasOwn(this.userTypes, name) ? illegal("No UDT named " + name + " in this function's keyspace") : new Row(type) }
 }
 
-/** Wraps a body for the host: wires in, a wire out. What the body throws leaves as text. */
+/** Wraps a body in a function that takes and returns wire values. A Java exception is rethrown as a string. */
 J.make = (described, body) => {
   const { names, types, primitives, returned, isEncoded, userTypes } = parse(described)
   const readers = types.map((type, at) => type[0] === "timeuuid" ? (wire) => wire === null ? null : new ByteBuffer(Uint8Array.from({ length: 16 }, (_, byte) => parseInt(wire.replaceAll("-", "").slice(2 * byte, 2 * byte + 2), 16))) : reader(type))

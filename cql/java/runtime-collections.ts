@@ -13,7 +13,7 @@ J.each = (values, use) => {
 }
 const elementsOf = (values) => { const all = []; J.each(values, (value) => all.push(value)); return all }
 
-/** Over positions; whoever changes the collection meanwhile finds out at the next step. */
+/** A fail-fast iterator by index: next() throws if the collection was modified by other means. */
 class Iterator {
   constructor(of, at, step) { this.of = of; this.at = at; this.last = -1; this.changes = of.changes; this.step = step }
   hasNext() { return this.at < this.of.size() }
@@ -52,7 +52,7 @@ class Collection {
   retainAll(values) { J.some(values, null); return this.keep((value) => values.contains(value)) }
 }
 
-/** access: "all", "set" (Arrays.asList) or "none". */
+/** A list. access is "all" (modifiable), "set" (fixed size, as from Arrays.asList) or "none" (unmodifiable). */
 class List extends Collection {
   constructor(values = [], access = "all") { super(); this.a = values; this.access = access }
   changing() { if (this.access !== "all") unsupported(); this.changes++ }
@@ -76,7 +76,7 @@ class List extends Collection {
   equals(other) { return other === this || (other instanceof List && other.a.length === this.a.length && this.a.every((value, index) => J.equals(value, other.get(index)))) }
   hashCode() { let hash = 1; for (const value of this.a) hash = (Math.imul(31, hash) + J.hash(value)) | 0; return hash }
 }
-/** A window on a list. It is void once the list has grown or shrunk by another way than through it. */
+/** A view of part of a list. It becomes invalid once the list is resized other than through this view. */
 class SubList extends List {
   constructor(whole, from, to) {
     super([], whole.access)
@@ -116,7 +116,7 @@ class Entry {
 }
 named("java.util.Map.Entry", Entry)
 
-/** Subclasses say how entries are found, made, removed and listed. */
+/** The base class of maps. Subclasses implement find, make, drop and entries. */
 class Mapping {
   changes = 0
   access = "all"
@@ -151,7 +151,7 @@ class Mapping {
 const spread = (key) => { const hash = J.hash(key); return hash ^ hash >>> 16 }
 const tableSize = (capacity) => capacity <= 1 ? 1 : 2 ** (32 - Math.clz32(capacity - 1))
 class HashMap extends Mapping {
-  /** A capacity of 0 is not chosen yet: 16, unless a whole map comes first. */
+  /** A capacity of 0 means not yet chosen. It becomes 16, unless putAll sizes the table first. */
   constructor(capacity) { super(); if (capacity < 0) illegal("Illegal initial capacity: " + capacity); this.capacity = capacity === undefined ? 0 : tableSize(capacity); this.table = null; this.count = 0 }
   size() { return this.count }
   find(key) {
@@ -183,7 +183,7 @@ class HashMap extends Mapping {
   drop(entry) { const bucket = this.table[entry.hash & (this.capacity - 1)]; bucket.splice(bucket.indexOf(entry), 1); this.count-- }
   entries() { const all = []; if (this.table !== null) for (let at = 0; at < this.capacity; at++) for (const entry of this.table[at] ?? []) all.push(entry); return all }
 }
-/** Entries also stand in a JavaScript Set, which keeps their order. */
+/** Also keeps its entries in a JavaScript Set, which preserves insertion order. */
 class LinkedHashMap extends HashMap {
   order = new Set()
   make(key, value) { this.order.add(super.make(key, value)) }
@@ -194,7 +194,7 @@ class TreeMap extends Mapping {
   sorted = []
   constructor(order = null) { super(); this.order = order }
   size() { return this.sorted.length }
-  /** The position of the first entry whose key is not less. */
+  /** Returns the index of the first entry whose key is not less than the given key. */
   position(key) {
     const compare = this.order === null ? J.compare : (a, b) => this.order.compare(a, b)
     if (this.sorted.length === 0) compare(key, key)
@@ -207,7 +207,7 @@ class TreeMap extends Mapping {
   make(key, value) { this.sorted.splice(this.position(key), 0, new Entry(key, value)) }
   drop(entry) { this.sorted.splice(this.sorted.indexOf(entry), 1) }
   entries() { return this.sorted.slice() }
-  /** The neighbour of a key: the last that is less (-1) or the first that is greater (1), or the key itself when that may be. */
+  /** Returns the nearest entry below (side -1) or above (side 1) a key. With isItself, an equal key matches too. */
   near(key, side, isItself) { const at = this.position(key); if (this.isHit && isItself) return this.sorted[at]; return this.sorted[side < 0 ? at - 1 : this.isHit ? at + 1 : at] ?? null }
   end(side) { return this.sorted[side < 0 ? 0 : this.sorted.length - 1] ?? null }
   take(side) { const entry = this.end(side); if (entry !== null) this.remove(entry.key); return entry }
@@ -217,12 +217,12 @@ J.keyOf = (entry, isRequired = false) => entry === null ? (isRequired ? noElemen
 J.textOr = (value, other) => value === null ? other : J.text(value)
 J.required = (value) => value ?? noElement()
 
-/** Equal to every set with the same elements. */
+/** The base class of sets. A set equals any other set with the same elements. */
 class AnySet extends Collection {
   equals(other) { return other === this || (other instanceof AnySet && other.size() === this.size() && this.containsAll(other)) }
   hashCode() { return elementsOf(this).reduce((hash, value) => (hash + J.hash(value)) | 0, 0) }
 }
-/** Keys, values or entries of a map: what is removed here is removed there. */
+/** A view of a map's keys, values or entries. Removing from the view removes from the map. */
 class View extends AnySet {
   constructor(map, part, contains, name = "java.util.HashMap.KeySet") { super(); this.map = map; this.part = part; this.contains = contains; this.javaName = name }
   size() { return this.map.size() }
@@ -285,7 +285,7 @@ J.extreme = (values, side, order = null) => {
   if (all.length === 0) noElement()
   return all.reduce((best, value) => (order === null ? J.compare(value, best) : order.compare(value, best)) * side > 0 ? value : best)
 }
-/** A copy that cannot be changed. */
+/** Returns an unmodifiable copy. */
 J.fixed = (values) => {
   if (values instanceof List) return new List(values.a, "none")
   if (values instanceof Mapping) { const map = new LinkedHashMap(); map.putAll(values); map.access = "none"; return map }

@@ -2,13 +2,13 @@
 export const DECIMALS_RUNTIME = String.raw`
 const arithmetic = (message) => fail("java.lang.ArithmeticException", message)
 const size = (value) => value < 0n ? -value : value
-/** The words of a BigInteger's size, 32 bits each, the highest first. */
+/** Splits the magnitude of a BigInteger into 32-bit words, most significant first. */
 const words = (value) => { const all = []; for (let left = size(value); left > 0n; left >>= 32n) all.unshift(Number(left & 0xffffffffn)); return all }
 const asNumber = { intValue() { return J.longToInt(this.whole()) }, longValue() { return long(this.whole()) } }
 
-/** To write out the digits of a longer one takes seconds that nothing can end. Some 60,000 digits. */
-const MOST = 1n << 200_000n
-const bounded = (value) => value > -MOST && value < MOST ? value : arithmetic("BigInteger would overflow supported range")
+/** About 60,000 digits. Formatting a longer number takes seconds and cannot be interrupted. */
+const MAX_MAGNITUDE = 1n << 200_000n
+const bounded = (value) => value > -MAX_MAGNITUDE && value < MAX_MAGNITUDE ? value : arithmetic("BigInteger would overflow supported range")
 
 class BigInteger {
   constructor(v) { this.v = bounded(v) }
@@ -59,7 +59,7 @@ J.integerOf = (text, radix = 10) => new BigInteger(text === "" ? fail("java.lang
 
 const TEN = (power) => 10n ** BigInt(power)
 const MODES = ["UP", "DOWN", "CEILING", "FLOOR", "HALF_UP", "HALF_DOWN", "HALF_EVEN", "UNNECESSARY"]
-/** The quotient, rounded; mode is the number that BigDecimal's old constants and RoundingMode's ordinal share. */
+/** Divides and rounds. mode is a RoundingMode ordinal, which equals the matching BigDecimal.ROUND_ constant. */
 const divideRounded = (value, by, mode) => {
   const quotient = value / by, rest = value % by
   if (rest === 0n) return quotient
@@ -102,7 +102,7 @@ class BigDecimal {
     const scale = preferred + context.precision + 3 + digitCount(other.u) - digitCount(this.u)
     const shift = scale - preferred
     const [value, by] = shift >= 0 ? [this.u * TEN(shift), other.u] : [this.u, other.u * TEN(-shift)]
-    // One digit more says whether anything is left, so that rounding once more sees a tie only where there is one.
+    // Append a sticky digit for a non-zero remainder, so that the rounding below does not see a false tie.
     const quotient = value / by * 10n + (value % by === 0n ? 0n : (value < 0n) !== (by < 0n) ? -1n : 1n)
     const result = new BigDecimal(quotient, scale + 1).round(context)
     return value % by === 0n ? result.stripped(preferred) : result
@@ -153,7 +153,7 @@ Object.assign(BigDecimal.prototype, asNumber)
 named("java.math.BigInteger", BigInteger); named("java.math.BigDecimal", BigDecimal)
 Object.assign(J, { BigInteger, BigDecimal })
 J.decimal = (text, context) => new BigDecimal(...decimalOf(text)).round(context)
-/** All digits of a double, which is a whole number of halves of halves. */
+/** Converts a double to a BigDecimal exactly. Every finite double is an integer divided by a power of two. */
 J.exactDecimal = (value) => {
   if (!Number.isFinite(value)) fail("java.lang.NumberFormatException", "Infinite or NaN")
   let halves = 0

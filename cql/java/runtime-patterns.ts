@@ -19,7 +19,7 @@ const LETTERS = Array.from("abcdefghijklmnopqrstuvwxyz", (letter) => letter + le
 const plainly = (character) => "\\u{" + character.codePointAt(0).toString(16) + "}"
 const quotedIn = (piece) => Array.from(piece.slice(2).replace(/\\E$/, ""), plainly)
 const namedSet = (piece) => piece === "\\s" ? BLANKS : piece.startsWith("\\p{") ? NAMED_SETS.get(piece.slice(3, -1)) : undefined
-/** (?i) is for the letters of ASCII only, and JavaScript's flag for all. */
+/** Java's (?i) folds only ASCII letters, while JavaScript's i flag folds all, so list both cases explicitly. */
 const inBothCases = (members) => { const set = new RegExp("[" + members + "]", "u"); return LETTERS.filter((pair) => set.test(pair)).join("") + members }
 const unavailable = (piece) => { throw new SyntaxError(piece + " is not available in patterns") }
 
@@ -44,7 +44,7 @@ const translatedPiece = (piece, modes) => {
   return /^\\[^bB]/.test(piece) || (isCaseless && /^[a-zA-Z]$/.test(piece)) ? set(membersOf(piece)) : piece
 }
 
-/** Translating takes longer than matching, and every row brings the same pattern. No body can tell what is kept here. */
+/** A cache, since translating is slower than matching and every row uses the same pattern. A body cannot observe it. */
 const translations = new Map(), MAX_TRANSLATIONS = 64, MAX_KEPT_LENGTH = 1000
 const compiled = (pattern, flags, isWhole = false) => {
   const [front, modes = ""] = /^(?:\(\?([isu]+)\))?/.exec(J.some(pattern, null))
@@ -61,13 +61,13 @@ const compiled = (pattern, flags, isWhole = false) => {
 
 J.matches = (text, pattern) => compiled(pattern, "", true).test(text)
 
-/** found: what String.prototype.replace hands to a function. */
+/** Expands a Java replacement string. found holds the arguments of a String.prototype.replace callback. */
 const replacementOf = (replacement, found) => replacement.replace(/\\([^])|\$(\d+)|\$\{(\w+)\}|\$([^]?)/g, (_, literal, digits, name, other) => {
   if (literal !== undefined) return literal
   if (other !== undefined) illegal("Illegal group reference" + (other === "" ? ": group index is missing" : ""))
   const count = found.findIndex((one) => typeof one === "number"), byName = found[count + 2] ?? {}
   if (name !== undefined) return Object.hasOwn(byName, name) ? byName[name] ?? "" : illegal("No group with name {" + name + "}")
-  // As many digits as make the number of a group.
+  // Use a second digit only if the two digits form a valid group number.
   const length = digits.length > 1 && Number(digits.slice(0, 2)) < count ? 2 : 1, group = Number(digits.slice(0, length))
   return group < count ? (found[group] ?? "") + digits.slice(length) : fail("java.lang.IndexOutOfBoundsException", "No group " + group)
 })

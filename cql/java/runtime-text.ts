@@ -23,7 +23,7 @@ J.compareIgnoringCase = (a, b) => { const fold = (text) => Array.from(text, (one
 J.sameIgnoringCase = (a, b) => b !== null && a.length === b.length && J.compareIgnoringCase(a, b) === 0
 J.lastIndexOf = (text, searched, from) => from < 0 ? -1 : text.lastIndexOf(searched, from)
 J.startsAt = (text, start, at) => at >= 0 && text.startsWith(start, at) && at + start.length <= text.length
-/** As the new text of replaceAll, whose dollar signs mean something. */
+/** Escapes dollar signs, which are special in the replacement string of replaceAll. */
 J.literally = (text) => text.replaceAll("$", "$$$$")
 J.join = (separator, values) => { const parts = []; J.each(values, (value) => parts.push(J.text(value))); return parts.join(separator) }
 J.charsText = (codes) => { let text = ""; for (let at = 0; at < codes.length; at++) text += String.fromCharCode(codes[at]); return text }

@@ -23,20 +23,20 @@ const illegal = (message) => fail("java.lang.IllegalArgumentException", message)
 J.causedBy = (name, cause) => new Thrown(name, cause === null ? null : J.text(cause), cause)
 J.thrown = (name, message = null, cause = null) => new Thrown(name, message, cause)
 J.raise = (thrown) => { throw thrown ?? new Thrown("java.lang.NullPointerException", 'Cannot throw exception because "null" is null') }
-/** What a catch clause gets: only exceptions of Java's; whatever else the sandbox threw goes on. */
+/** Filters for a catch clause: returns a Java exception of one of the named classes, and rethrows anything else. */
 J.caught = (thrown, names) => { if (thrown instanceof Thrown && names.includes(thrown.javaName)) return thrown; throw thrown }
 J.isThrown = (thrown, names) => thrown instanceof Thrown && names.includes(thrown.javaName)
 J.some = (value, what) => { if (value === null) nullPointer(what); return value }
 
 const MIN_INT = -2147483648, MAX_INT = 2147483647, MIN_LONG = -(2n ** 63n), MAX_LONG = 2n ** 63n - 1n
 const long = (value) => BigInt.asIntN(64, value)
-/** BigInt.asUintN, which leaves a negative number as it is in this engine. */
+/** Replaces BigInt.asUintN, which in this engine returns a negative number unchanged. */
 const unsigned = (bits, value) => value & ((1n << BigInt(bits)) - 1n)
 J.unsigned = unsigned
 J.longToInt = (value) => Number(BigInt.asIntN(32, value))
 J.toInt = (value) => Number.isNaN(value) ? 0 : value >= MAX_INT ? MAX_INT : value <= MIN_INT ? MIN_INT : Math.trunc(value) | 0
 J.toLong = (value) => Number.isNaN(value) ? 0n : value >= 2 ** 63 ? MAX_LONG : value <= -(2 ** 63) ? MIN_LONG : BigInt(Math.trunc(value))
-/** Rounded once: a double that holds all but the last bits, and whether any of those is set, rounds to a float as the long does. */
+/** Avoids double rounding: the low 11 bits are folded into a sticky bit, so the conversion to double is exact. */
 J.longToFloat = (value) => {
   const size = value < 0n ? -value : value
   if (size < 2n ** 53n) return Math.fround(Number(value))
@@ -63,14 +63,14 @@ J.halfEven = (value) => { const floor = Math.floor(value), rest = value - floor;
 J.halfUp = (value) => { const floor = Math.floor(value); return value - floor >= 0.5 ? floor + 1 : floor }
 J.compareNumbers = (a, b) => a < b ? -1 : a > b ? 1 : a === b ? (a !== 0 || Object.is(a, b) ? 0 : Object.is(a, -0) ? -1 : 1) : Number.isNaN(a) ? (Number.isNaN(b) ? 0 : 1) : -1
 
-/** A whole number is written out, but for digits that its last bit covers: 1.5E10 as a float is 1.50000005E10 (Java 17 and older). */
+/** Formats an integer value as Java 17 and older do, dropping only digits beyond its precision: the float 1.5E10 is 1.50000005E10. */
 const wholeDigits = (value, precision) => {
   const spare = BigInt(value).toString(2).length - precision - 2
   const dropped = spare > 1 ? Math.floor(spare * Math.log10(2)) : 0
   const by = 10n ** BigInt(dropped), digits = ((BigInt(value) + by / 2n) / by).toString()
   return digits[0] + "." + digits.slice(1).replace(/0+$/, "") + "e" + (digits.length - 1 + dropped)
 }
-/** As few as read back as the value, but two where it has them: the least double is 4.9E-324, though 5E-324 would do. */
+/** Returns the fewest digits that round-trip, but at least two: the smallest double is 4.9E-324, although 5E-324 would do. */
 const digitsOf = (value, isFloat) => {
   if (value < 2 ** 63 && Number.isInteger(value)) return wholeDigits(value, isFloat ? 24 : 53)
   const text = value.toExponential()
@@ -132,7 +132,7 @@ class Float extends Double {
 const named = (name, ...classes) => { for (const one of classes) one.prototype.javaName = name }
 for (const [name, one] of Object.entries({ Integer: Int, Short, Byte, Character, Long, Double, Float })) named("java.lang." + name, one)
 
-/** Small values have one box each: the reason why == holds for them and not for others. */
+/** Caches the boxes of small values, as Java does, so == is true for equal small values but not for larger ones. */
 const boxing = (one, from, to) => {
   const small = Array.from({ length: to - from + 1 }, (_, index) => new one(one === Long ? BigInt(index + from) : index + from))
   return (value) => value >= from && value <= to ? small[Number(value) - from] : new one(value)
@@ -141,7 +141,7 @@ J.box = { int: boxing(Int, -128, 127), short: boxing(Short, -128, 127), byte: bo
 
 J.fresh = Object.fromEntries(Object.entries({ int: Int, short: Short, byte: Byte, char: Character, long: Long, float: Float, double: Double }).map(([name, one]) => [name, (value) => new one(value)]))
 
-/** Of numbers and of bigints. */
+/** max and min accept both numbers and bigints. */
 J.max = (a, b) => typeof a === "bigint" ? (a > b ? a : b) : Math.max(a, b)
 J.min = (a, b) => typeof a === "bigint" ? (a < b ? a : b) : Math.min(a, b)
 J.sign = (value) => value < 0 ? -1 : value > 0 ? 1 : 0
@@ -178,7 +178,7 @@ const notOf = (value, name) => {
 J.is = (value, names) => value !== null && names.includes(J.nameOf(value))
 J.cast = (value, names, name) => value === null || names.includes(J.nameOf(value)) ? value : notOf(value, name)
 
-/** Arrays of numbers are typed arrays, which convert as assignments in Java do; all others are JavaScript's. */
+/** Numeric arrays are typed arrays, which convert stored values as Java does. Other arrays are plain JavaScript arrays. */
 const ARRAYS = { byte: Int8Array, short: Int16Array, char: Uint16Array, int: Int32Array, long: BigInt64Array, float: Float32Array, double: Float64Array }
 J.newArray = (type, [length, ...more], initial = null) => {
   if (length < 0) fail("java.lang.NegativeArraySizeException", String(length))

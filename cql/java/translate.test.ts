@@ -49,7 +49,10 @@ describe("unsupported constructs are rejected by name, with their line", () => {
     ["return (int) new Date().getTime();", "Line 1: The constructor Date() is undefined\n"],
     ["return UUID.randomUUID().hashCode();", "Line 1: The method randomUUID() is undefined for the type UUID\n"],
     ["return Runtime.getRuntime().availableProcessors();", "Line 1: Runtime cannot be resolved\n"],
-    ['return "a" == new String("a") ? 1 : 2;', "Line 1: == between texts is not available in functions: use equals\n"],
+    [
+      'return "a" == new String("a") ? 1 : 2;',
+      "Line 1: == between strings is not available in functions: use equals\n",
+    ],
     ["return 1", 'Line 1: Syntax error, insert ";" to complete BlockStatements\n'],
     [`return ${"(".repeat(500)}x${")".repeat(500)};`, "Line 1: The body is nested too deeply\n"],
   ])("%s", (body, message) => {

@@ -58,13 +58,16 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
     /\) over /,
     "Materialized views cannot have window functions: use GROUP BY, or a clustering order and PER PARTITION LIMIT when reading",
   ],
-  [/ (union|intersect|except)( all)? select /, "Materialized views cannot combine queries: make a view of each"],
+  [
+    / (union|intersect|except)( all)? select /,
+    "Materialized views cannot combine queries: create a view for each query",
+  ],
   [/ right( outer)? join /, "Materialized views cannot have RIGHT JOIN: swap the tables and use LEFT JOIN"],
   [/ full( outer)? join /, "Materialized views cannot have FULL JOIN: make two views with LEFT JOIN"],
   [/ join .* join /, "A materialized view joins two tables: make a view for each pair"],
   [
     / join | from \w+( \. \w+)?( as)?( \w+)? , /,
-    "A join is written FROM a [LEFT] JOIN b ON a.x = b.y [AND ...] [WHERE ...] PRIMARY KEY (a.x, ...), with nothing but equal columns in ON",
+    "A join is written FROM a [LEFT] JOIN b ON a.x = b.y [AND ...] [WHERE ...] PRIMARY KEY (a.x, ...), with only column equalities in ON",
   ],
 ]
 

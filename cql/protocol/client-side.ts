@@ -221,7 +221,7 @@ export function parseFrames(bytes: Buffer, compression: FrameCompression | null 
     const size = bytes.readInt32BE(at + headerSize - 4)
     const flags = bytes[at + 1] as number
     let body: Buffer = Buffer.from(bytes.subarray(at + headerSize, at + headerSize + size))
-    if (body.length !== size) throw new Error("an answer is cut off")
+    if (body.length !== size) throw new Error("a response is truncated")
     if (version < 5 && (flags & FRAME_FLAG.compressed) !== 0) {
       body = compression === "snappy" ? snappyDecompress(body, 1 << 28) : decompressLz4(body)
     }
@@ -250,7 +250,7 @@ export function openSegments(bytes: Buffer, compressed: boolean): Buffer {
   let at = 0
   while (at < bytes.length) {
     const size = decoder.size(bytes, at, bytes.length)
-    if (size === 0 || size > bytes.length - at) throw new Error("a segment is cut off")
+    if (size === 0 || size > bytes.length - at) throw new Error("a segment is truncated")
     decoder.open(bytes, at, at + size)
     parts.push(Buffer.from(decoder.payload.subarray(decoder.from, decoder.to)))
     at += size

@@ -295,7 +295,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter {
     // Replies are pooled, so a second response might go to a different request that has reused this object.
-    if (reply.answered) throw new SharedStateError("a request is answered once")
+    if (reply.answered) throw new SharedStateError("a request gets only one response")
     reply.answered = true
     const out = this.#output.writer
     const { tracingId } = reply
@@ -348,7 +348,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     const { maxUnsentBytes, unsentBytes } = this.#context
     if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_SHARE) return
     throw new OverloadedError(
-      `The client does not read its answers: ${this.#unsentBytes} bytes wait for it, ${unsentBytes} for all clients`,
+      `The client is not reading its responses: ${this.#unsentBytes} bytes are queued for it, ${unsentBytes} for all clients`,
     )
   }
 

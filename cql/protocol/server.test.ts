@@ -455,7 +455,7 @@ describe("responses", () => {
   test("answering twice is a bug", () => {
     const { handler, start } = setup()
     start().send(queryFrame("a"))
-    expect(() => handler.calls[0]?.reply.void()).toThrow("a request is answered once")
+    expect(() => handler.calls[0]?.reply.void()).toThrow("a request gets only one response")
   })
 
   test("a thrown RequestError becomes the response; any other error becomes a ServerError and is reported", () => {

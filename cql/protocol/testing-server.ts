@@ -86,7 +86,7 @@ export function setup(options: Partial<ProtocolServerOptions> = {}) {
   const start = (version = 4, map: Record<string, string> = { CQL_VERSION: "3.0.0" }) => {
     const client = connect()
     client.send(startupFrame(map, { version }))
-    assert(only(client.takeAnswers()).opcode === OPCODE.ready, "STARTUP is answered with READY")
+    assert(only(client.takeAnswers()).opcode === OPCODE.ready, "the response to STARTUP is READY")
     return client
   }
   return { handler, server, endTurn, connect, start, trace, turn }

@@ -106,7 +106,7 @@ function checkArguments(statement: CreateFunctionStatement, language: ScriptLang
   const odd = names.find((name) => !IDENTIFIER.test(name) || (language === "java" && JAVA_WORDS.test(name)))
   if (odd !== undefined)
     throw new InvalidRequestError(
-      `The argument name "${odd}" is no name in ${language === "java" ? "Java" : "JavaScript"}`,
+      `The argument name "${odd}" is not a valid identifier in ${language === "java" ? "Java" : "JavaScript"}`,
     )
 }
 

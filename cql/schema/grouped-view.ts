@@ -150,7 +150,7 @@ export function groupKeysOf(statement: CreateViewStatement, from: TableSchema): 
 function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
   if (selectors === null) {
     throw new InvalidRequestError(
-      `Materialized view '${view.name}' with GROUP BY must say what it computes, such as count(*)`,
+      `Materialized view '${view.name}' with GROUP BY must select what it computes, such as count(*)`,
     )
   }
   const keys = new Map<string, Selectable>()

@@ -132,7 +132,7 @@ function sideStatement(
     const found = scope.find(relation.column)
     if (join.isOuter && found.side === "right") {
       throw new InvalidRequestError(
-        `A condition on ${found.fullName} leaves out the rows that LEFT JOIN is there to keep: use JOIN`,
+        `A condition on ${found.fullName} would filter out the unmatched rows that LEFT JOIN keeps: use JOIN`,
       )
     }
     return found.side === side ? [{ ...relation, column: found.column.name }] : []

@@ -186,7 +186,7 @@ export function checkedRelation(
     case "tupleComparison":
     case "tupleIn":
       throw new InvalidRequestError(
-        "The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or say IS NOT NULL",
+        "The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or use IS NOT NULL",
       )
   }
 }

@@ -40,7 +40,7 @@ const bounded = (prototype, name, check) => {
 const arrayLength = (array) => { if (array?.length > MAX_LENGTH) throw new RangeError("arrays of more than " + MAX_LENGTH + " elements cannot be worked on") }
 for (const name of ownKeys(Array.prototype)) if (typeof name === "string" && name !== "constructor" && name !== "push" && name !== "pop" && name !== "at" && name !== "length") bounded(Array.prototype, name, arrayLength)
 const searchLength = (text, searched) => {
-  if (typeof searched === "string" && typeof text === "string" && text.length * searched.length > MAX_SEARCH) throw new RangeError("the texts are too long to be searched")
+  if (typeof searched === "string" && typeof text === "string" && text.length * searched.length > MAX_SEARCH) throw new RangeError("the strings are too long to search")
 }
 for (const name of ["indexOf", "lastIndexOf", "includes", "split", "replace", "replaceAll"]) bounded(String.prototype, name, searchLength)
 
@@ -170,7 +170,7 @@ const encoder = (shape) => {
 
 const SETTABLE = [[Object.prototype, ["constructor", "toString", "toLocaleString", "valueOf", "hasOwnProperty"]], [Function.prototype, ["constructor", "toString"]],
   ...[Error, TypeError, RangeError, SyntaxError, ReferenceError, EvalError, URIError].map((error) => [error.prototype, ["constructor", "name", "message", "toString"]])]
-// What the walk from globalThis does not find: values behind getters, and prototypes that only instances lead to.
+// Objects that the walk from globalThis misses: values behind getters, and prototypes reachable only from instances.
 const hidden = [
   function* () {}, async function () {}, async function* () {}, (function () { return arguments })(),
   [].values(), new Map().entries(), new Set().values(), ""[Symbol.iterator](), "".matchAll(/a/g),

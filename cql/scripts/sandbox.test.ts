@@ -168,7 +168,7 @@ describe("a body cannot", () => {
     [
       "search for ever",
       "return 'a'.repeat(1e6).indexOf('a'.repeat(5e5) + 'b')",
-      "RangeError: the texts are too long to be searched",
+      "RangeError: the strings are too long to search",
     ],
     ["take all memory", "const all = []; for (;;) all.push(new Uint8Array(1e6))", "InternalError: out of memory"],
     ["recurse for ever", "return (function again() { return again() + 1 })()", "InternalError: stack overflow"],
@@ -250,7 +250,7 @@ test.each([
   [
     "duration",
     "return { months: 1, days: -1 }",
-    "TypeError: expected duration: the parts of a duration have the same sign",
+    "TypeError: expected duration: the parts of a duration must have the same sign",
   ],
   ["list<int>", "return [1, null]", "TypeError: expected list<int>: null in the place of a value of type int"],
   ["map<int, int>", "return { 1: 2 }", "TypeError: expected a Map, got an object of Object"],

@@ -259,6 +259,6 @@ function duration([months, days, digits]: readonly [number, number, string]): Du
   const nanoseconds = inRange("bigint", BigInt(digits))
   for (const part of [months, days]) inRange("int", BigInt(part))
   const signs = [Math.sign(months), Math.sign(days), nanoseconds < 0n ? -1 : nanoseconds > 0n ? 1 : 0]
-  if (signs.includes(1) && signs.includes(-1)) throw new WireError("the parts of a duration have the same sign")
+  if (signs.includes(1) && signs.includes(-1)) throw new WireError("the parts of a duration must have the same sign")
   return { months, days, nanoseconds }
 }

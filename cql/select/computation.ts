@@ -73,14 +73,13 @@ export function refusalOf(node: Selectable, got: string, userFunctions: readonly
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
   if (node.kind === "cellAttribute") {
-    return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and ask for it when the view is read`
+    return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and request it when the view is read`
   }
   if (node.kind === "constant" && NAMED_ZONE.test(node.text)) {
     return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
   }
   if (node.kind !== "function") return null
-  if (mayChange(node.name))
-    return `Materialized views cannot call functions that give another value each time ${got}: ${store}`
+  if (mayChange(node.name)) return `Materialized views cannot call non-deterministic functions ${got}: ${store}`
   const { keyspace, name } = node.name
   const isOfUser = keyspace === null ? userFunctions.includes(name) && !isNative(name) : keyspace !== "system"
   return isOfUser ? `Materialized views cannot call user-defined functions ${got}: ${store}` : null

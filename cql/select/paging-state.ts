@@ -64,7 +64,7 @@ export function tableOfPagingState(bytes: Uint8Array): TableId | null {
 function read(table: TableId, reader: ByteReader): PagingState {
   if (reader.uint8("version") !== VERSION) reader.fail(`version ${VERSION}`)
   const crc = reader.uint32("CRC")
-  if (crc !== crc32(reader.buffer.subarray(CHECKED_FROM))) reader.fail("a CRC that fits")
+  if (crc !== crc32(reader.buffer.subarray(CHECKED_FROM))) reader.fail("a matching CRC")
   if (reader.uint32("table") !== table) reader.fail(`table ${table}`)
   const limit = reader.uint32("limit")
   const taken = reader.uint32("taken")

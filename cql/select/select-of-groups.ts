@@ -115,7 +115,7 @@ function isAcrossGroups(asked: SelectStatement, shown: TableSchema, context: Com
   )
   if (asked.groupBy.length > 0) {
     throw new InvalidRequestError(
-      `Materialized view ${shown.name} has groups already: create another view for another GROUP BY`,
+      `Materialized view ${shown.name} is already grouped: create another view for a different GROUP BY`,
     )
   }
   if (aggregates.length > 0 && operands.length > 0) {

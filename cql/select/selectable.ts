@@ -343,7 +343,7 @@ export class SelectableCompiler {
   #describe(argument: Selectable, compiled: Expression | null): FunctionArgument {
     if (compiled !== null)
       return { text: compiled.name, type: compiled.type, test: (type) => testType(compiled.type, type) }
-    assert(isTerm(argument), "what is not compiled is a term")
+    assert(isTerm(argument), "any other selectable is a term")
     return {
       text: selectedText(argument),
       type: inferType(argument, this.#context),

@@ -276,7 +276,7 @@ export class SelectSandbox extends SchemaSandbox {
         }),
       )
     }
-    assert(at === rows.length, "rows hold what their count says")
+    assert(at === rows.length, "the row bytes match the row count")
     return { names: metadata.columns.map((column) => column.name), rows: decoded, pagingState, warnings }
   }
 

@@ -62,7 +62,7 @@ export function decodeInteger(bytes: Uint8Array): bigint {
  */
 export function parseInteger(text: string): bigint {
   if (text.length > MOST_DIGITS)
-    throw new InvalidRequestError(`A number may have ${MOST_DIGITS} digits at most, not ${text.length}`)
+    throw new InvalidRequestError(`A number may have at most ${MOST_DIGITS} digits, not ${text.length}`)
   return BigInt(text)
 }
 
@@ -122,7 +122,7 @@ export function decodeAsDecimal(name: NumericName, bytes: Uint8Array): Decimal {
 /** Parses a floating-point number in Java's output format. Throws InvalidRequestError for NaN and the infinities. */
 export function parseDecimal(text: string): Decimal {
   const match = /^(-?)(\d+)(?:\.(\d+))?(?:E(-?\d+))?$/.exec(text)
-  if (match === null) throw new InvalidRequestError(`${text} is no decimal`)
+  if (match === null) throw new InvalidRequestError(`${text} is not a decimal`)
   const fraction = match[3] ?? ""
   const digits = BigInt(`${match[1] ?? ""}${match[2] ?? ""}${fraction}`)
   return { unscaled: digits, scale: fraction.length - Number(match[4] ?? 0) }

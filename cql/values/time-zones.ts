@@ -85,7 +85,7 @@ function offsetAt(format: Intl.DateTimeFormat, utcMs: number): number {
   const number = (part: Intl.DateTimeFormatPartTypes): number => Number(shown.get(part))
   const year = shown.get("era")?.startsWith("B") === true ? 1 - number("year") : number("year")
   const days = daysFromDate(year, number("month"), number("day"))
-  if (days === null) throw new RangeError(`no day: ${format.format(utcMs)}`)
+  if (days === null) throw new RangeError(`invalid date: ${format.format(utcMs)}`)
   const seconds = (number("hour") * 60 + number("minute")) * 60 + number("second")
   return days * MS_PER_DAY + seconds * 1000 - Math.floor(utcMs / 1000) * 1000
 }

@@ -91,7 +91,9 @@ export function abortRebuild({ mover }: MemberParts): string {
 async function abortReplacementInMove(parts: MemberParts, node: number, address: string): Promise<string> {
   await propose(parts, { kind: "giveUp", node, fate: "replace" })
   if (!parts.metadata.current().nodes.has(node)) return `bootstrap of ${address}`
-  throw new OperationError(`Streaming to ${address} had just ended, and that node is given up: replace or remove it`)
+  throw new OperationError(
+    `Streaming to ${address} had just ended, and that node is marked as lost: replace or remove it`,
+  )
 }
 
 async function abortOfNode(

@@ -33,7 +33,7 @@ const MAX_BODY_BYTES = 64 * 1024 * 1024
 /** Operations that are not logged, because clients call them many times a second. */
 const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
 const KNOWN_PATHS = "/ready, /health, /metrics, /activity, /operations/VERB, /faults, /fault"
-const NOT_TESTING = "this node was not started for testing (--testing): it takes no faults"
+const NOT_TESTING = "this node was not started for testing (--testing): fault injection is disabled"
 
 /** The parts of a node that the routes for --testing use. */
 export interface TestingState {
@@ -97,7 +97,7 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
       return sendPieces(response, "text/plain; version=0.0.4; charset=utf-8", state.metrics(), log)
     case "/activity": {
       const after = Number(url.searchParams.get("after") ?? 0)
-      if (Number.isNaN(after)) throw new Error("after: the sequence number of an entry is expected")
+      if (Number.isNaN(after)) throw new Error("after: expected the sequence number of an entry")
       return send(response, 200, {
         activity: loggedActivity(state.operations.system).filter(({ sequence }) => sequence > after),
       })
@@ -117,12 +117,15 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
 function refusalOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
   // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
   // node.
-  if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
+  if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
+    return "requests from other web origins are not allowed"
   const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
   if (token === null && !needsNoToken)
-    return "operations from elsewhere need a token: start the node with --admin-token-file"
+    return "remote operations require a token: start the node with --admin-token-file"
   if (token === null)
-    return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
+    return isOwnName(headers.host ?? "localhost")
+      ? null
+      : "without a token, the Host header must be the node's address or host name"
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
@@ -152,7 +155,7 @@ function operate(url: URL, request: IncomingMessage, response: ServerResponse, s
   const isBounded =
     request.headers["transfer-encoding"] === undefined &&
     Number(request.headers["content-length"] ?? 0) <= MAX_BODY_BYTES
-  if (!isBounded) return send(response, 413, { error: `a body says its length, which is at most ${MAX_BODY_BYTES}` })
+  if (!isBounded) return send(response, 413, { error: `a body needs a Content-Length of at most ${MAX_BODY_BYTES}` })
   if (!UNLOGGED.has(verb)) log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
   const run = async (): Promise<void> => {
     const result = await (operation?.(state.operations, url.searchParams) ??
@@ -231,6 +234,7 @@ function sendPieces(response: ServerResponse, type: string, pieces: Iterable<str
   pipeline(async function* () {
     for (const piece of pieces) yield await setImmediate(piece)
   }, response).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== "ERR_STREAM_PREMATURE_CLOSE") log.warn(`An answer of the admin port broke off: ${String(error)}`)
+    if (error.code !== "ERR_STREAM_PREMATURE_CLOSE")
+      log.warn(`An admin HTTP response was interrupted: ${String(error)}`)
   })
 }

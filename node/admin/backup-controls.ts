@@ -98,7 +98,7 @@ function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): voi
 function checkHeld(node: NodeParts, parameters: URLSearchParams): void {
   if (HOLDS.get(node)?.tag === parameters.get("tag")) return
   throw new OperationError(
-    `Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request runs`,
+    `Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request is running`,
   )
 }
 

@@ -81,7 +81,7 @@ export function partsOf(
 
 export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
-  if (!existsSync(path)) throw new Error(`${directory} is no complete backup: it has no backup.json`)
+  if (!existsSync(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
   const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
   if (![BACKUP_FORMAT, PARTIAL_BACKUP_FORMAT, VIEW_RULES_BACKUP_FORMAT].includes(manifest.format)) {
     throw new Error(`${path} has format ${manifest.format}; this release reads up to ${VIEW_RULES_BACKUP_FORMAT}`)

@@ -38,7 +38,7 @@ export const COMPACTION_CONTROLS: Controls = {
   stop: (node, parameters) => {
     const id = parameters.get("compactionId")
     if (id === null && parameters.get("type")?.toUpperCase() !== "COMPACTION")
-      throw new UsageError("stop takes COMPACTION, or the id of one")
+      throw new UsageError("stop takes COMPACTION or a compaction id")
     return { stopped: storageOf(node).compactor.interrupt(id) }
   },
   compactionhistory: async ({ metadata, store, ports }) => ({
@@ -51,7 +51,7 @@ export const COMPACTION_CONTROLS: Controls = {
     const files = await storageOf(node).verify(tablesOf(node, parameters).map(({ id }) => id))
     const problems = files.flatMap(({ problem }) => problem ?? [])
     if (problems.length > 0)
-      throw new OperationError(`Nothing was rewritten. Take these files away, then repair:\n${problems.join("\n")}`)
+      throw new OperationError(`Nothing was rewritten. Remove these files, then repair:\n${problems.join("\n")}`)
     await rewrite(node, parameters)
   },
   rebuild_index: async (node, parameters) => {
@@ -78,7 +78,7 @@ function autoCompaction(isEnabled: boolean): Control {
 function thresholds(node: NodeParts, parameters: URLSearchParams): Answer {
   const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
   if (!("tiers" in options))
-    throw new OperationError(`${options.strategy} has no thresholds: it goes by scaling_parameters`)
+    throw new OperationError(`${options.strategy} has no thresholds: it uses scaling_parameters`)
   return { min: options.tiers.minThreshold, max: options.tiers.maxThreshold }
 }
 

@@ -18,7 +18,7 @@ export type Controls = Readonly<Record<string, Control>>
 export function wholeNumber(parameters: URLSearchParams, name: string, least = 0, most = 2 ** 31 - 1): number {
   const text = parameters.get(name) ?? ""
   if (!/^\d+$/.test(text) || Number(text) < least || Number(text) > most) {
-    throw new UsageError(`${name}: "${text}" is no whole number from ${least} to ${most}`)
+    throw new UsageError(`${name}: "${text}" is not a whole number from ${least} to ${most}`)
   }
   return Number(text)
 }
@@ -49,7 +49,9 @@ export function withAllData(controls: Controls): Controls {
     (node, ...request) => {
       const { security } = node.config
       if (security?.hasLogins === true && security.adminToken === null) {
-        throw new OperationError("Where clients log in, backups take a token: start the nodes with --admin-token-file")
+        throw new OperationError(
+          "With authentication enabled, backups require a token: start the nodes with --admin-token-file",
+        )
       }
       return control(node, ...request)
     }

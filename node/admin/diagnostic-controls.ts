@@ -21,7 +21,7 @@ export const DIAGNOSTIC_CONTROLS: Controls = {
   getlogginglevels: ({ log, config }) => ({ level: log.level ?? config.logLevel }),
   setlogginglevel: ({ log, config }, parameters) => {
     const level = LEVELS.get(parameters.get("level")?.toUpperCase() ?? config.logLevel)
-    if (level === undefined) throw new UsageError(`the level is one of ${[...LEVELS.keys()].join(", ")}`)
+    if (level === undefined) throw new UsageError(`the level must be one of ${[...LEVELS.keys()].join(", ")}`)
     log.level = level
   },
   toppartitions: async (node, parameters) => {

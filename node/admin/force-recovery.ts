@@ -43,7 +43,7 @@ export interface RecoveryReport {
 export async function forceRecovery(parts: NodeParts, request: RecoveryRequest): Promise<RecoveryReport> {
   const { metadata, heartbeats, log } = parts
   const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
-  if (lost.length === 0) throw new UsageError("Name the nodes that are lost for good")
+  if (lost.length === 0) throw new UsageError("Name the nodes that are permanently lost")
   await until(parts, () => hasNewestMetadata(parts), "This node could not fetch the newest metadata of the survivors")
   // A leader takes a moment to notice that it has lost its majority.
   const isSettled = (): boolean => metadata.leader === 0 || isMajorityUp(parts)
@@ -105,9 +105,9 @@ function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
   const { metadata, heartbeats, admission } = parts
   const { voters } = metadata
   const { nodes } = metadata.state()
-  if (admission.refusal !== null) throw new OperationError(`The cluster refuses this node. ${admission.refusal.reason}`)
+  if (admission.refusal !== null) throw new OperationError(`The cluster rejects this node. ${admission.refusal.reason}`)
   const alive = nodes.find(({ node }) => lost.has(node) && heartbeats.isAlive(node))
-  if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be given up as lost`)
+  if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be marked as lost`)
   if (isMajorityUp(parts)) {
     const { forcedWithout = [] } = metadata.history()
     if ([...lost].every((node) => forcedWithout.includes(node))) return false

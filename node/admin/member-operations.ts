@@ -73,7 +73,7 @@ const WAIT_TIMEOUT_MS = 5 * 60_000
  * A rebuild may wait much longer, because it changes no ownership and takes about as long as the movement it waits for.
  */
 const REBUILD_WAIT_TIMEOUT_MS = 24 * 3600_000
-const MOVING = "Ownership is moving already: one node joins or leaves at a time."
+const MOVING = "A range movement is already in progress: one node joins or leaves at a time."
 const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe to run cleanup."
 
 /**
@@ -248,7 +248,7 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
     throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
   const untilStable = (goesOn: () => boolean): Promise<void> =>
     waitForMove(parts, {
-      refusal: "The rebuild cannot begin while ownership is moving.",
+      refusal: "The rebuild cannot start during a range movement.",
       deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
       // Ownership is already final in the clean step, but the end of that step would restart the rebuild. So the
       // rebuild starts during the clean step only if the step is stuck.
@@ -354,7 +354,7 @@ async function begin(
     if (own === undefined) throw new OperationError("This node has left the cluster.")
     const lost = [...snapshot.nodes.values()].find((node) => node.lost === "replace")
     if (lost !== undefined) {
-      throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} is yet to be removed or replaced`)
+      throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} must first be removed or replaced`)
     }
     try {
       return await propose(metadata, {

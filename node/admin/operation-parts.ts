@@ -58,7 +58,7 @@ function controlsOf(parts: NodeParts): NodeControls {
     openBinary: async () => {
       // Without this check, a node that is draining or whose disk has failed would accept clients again.
       if (!parts.isReady)
-        throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")
+        throw new OperationError("The node cannot serve clients: it is starting or stopping, or its disk has failed")
       await openBinary(parts)
     },
     closeBinary: () => closeBinary(parts),

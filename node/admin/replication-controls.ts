@@ -45,7 +45,8 @@ export const REPLICATION_CONTROLS: Controls = {
     coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
   },
   reloadlocalschema: async ({ metadata }) => {
-    if (!(await metadata.reachedNewest())) throw new OperationError("No majority could be asked for the newest schema")
+    if (!(await metadata.reachedNewest()))
+      throw new OperationError("Could not reach a majority of the voters to fetch the newest schema")
     return { schemaVersion: metadata.current().schema.version }
   },
 }

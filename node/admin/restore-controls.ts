@@ -55,7 +55,7 @@ export const RESTORE_CONTROLS: Controls = withAllData({
         ({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS,
       )
     ) {
-      throw new OperationError("These rows are of a table that is not being restored")
+      throw new OperationError("These rows belong to a table that is not being restored")
     }
     const mutations: Buffer[] = []
     for (let at = 0; at < body.length; at += body.readUInt32BE(at)) {

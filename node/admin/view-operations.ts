@@ -58,7 +58,7 @@ function steer(action: (jobs: ViewJobs, id: string, parameters: URLSearchParams)
 function rateOf(parameters: URLSearchParams): number {
   const text = parameters.get("rate") ?? "0"
   if (!/^\d{1,9}$/.test(text))
-    throw new OperationError(`Invalid rate '${text}': expected rows a second, or 0 for no limit`)
+    throw new OperationError(`Invalid rate '${text}': expected rows per second, or 0 for no limit`)
   return Number(text)
 }
 

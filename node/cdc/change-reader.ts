@@ -48,7 +48,7 @@ export class ChangeLogError extends Error {
  */
 export async function* readChanges(dataDirectory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
   const { disk = new RealDisk(), after = "0:0:0", signal } = options
-  if (!/^\d+:\d+:\d+$/.test(after)) throw new ChangeLogError(`"${after}" is no position`)
+  if (!/^\d+:\d+:\d+$/.test(after)) throw new ChangeLogError(`"${after}" is not a valid position`)
   if (!disk.exists(`${dataDirectory}/metadata`))
     throw new ChangeLogError(`${dataDirectory} is not the data directory of a node`)
   const folder = `${dataDirectory}/${CHANGES_FOLDER}`
@@ -113,14 +113,14 @@ class SegmentReader {
     }
     return decodeMutations(payload).flatMap((update) => {
       const table = this.#tables.get(update.table)
-      if (table === undefined) throw this.#damage(offset, "has a change of a table whose description is lost")
+      if (table === undefined) throw this.#damage(offset, "has a change to a table whose description is missing")
       return changesOf(table, update)
     })
   }
 
   #damage(offset: number, what: string): ChangeLogError {
     return new ChangeLogError(
-      `${this.path} ${what} at offset ${offset}; to do without that, read after ${this.segment}:${offset + 1}:0`,
+      `${this.path} ${what} at offset ${offset}; to skip it, read after ${this.segment}:${offset + 1}:0`,
     )
   }
 

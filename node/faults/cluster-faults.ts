@@ -158,11 +158,11 @@ export class ClusterFaults {
     }).catch((error: unknown) => error as Error)
     if (response instanceof Response) {
       const { error } = (await response.json().catch(() => ({}))) as { error?: string }
-      if (!response.ok) throw new Error(`${node.name}: ${error ?? `the answer is ${response.status}`}`)
+      if (!response.ok) throw new Error(`${node.name}: ${error ?? `HTTP status ${response.status}`}`)
       // Other errors are ignored: a node that is not listening yet, or has exited, gets its faults when it next starts
       // listening.
     } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused)
-      throw new Error(`${node.name} does not answer`)
+      throw new Error(`${node.name} does not respond`)
   }
 }
 

@@ -24,17 +24,17 @@ export type Fault =
 /** Help text: an example of each fault command, and what it does. */
 export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["partition node1 node2,node3", "cut every link between the groups; one group alone is cut off from all others"],
-  ["partition node1 node2 --one-way", "lose only what the first group sends to the others"],
-  ["delay 50ms±20ms [node1-node2]", "hold back what is sent, on one link or on all (±: also +-)"],
-  ["drop 5% [node1-node2]", "lose some of what is sent"],
-  ["clock node2 +3s", "set a node's clock wrong"],
+  ["partition node1 node2 --one-way", "drop only the messages from the first group to the others"],
+  ["delay 50ms±20ms [node1-node2]", "delay messages, on one link or on all (±: also +-)"],
+  ["drop 5% [node1-node2]", "drop a percentage of messages"],
+  ["clock node2 +3s", "skew a node's clock"],
   ["clock advance 1h", "let time pass for all nodes: TTLs, hints, tombstones and timeouts follow"],
-  ["disk-full node2", "refuse what is written (--path TEXT: only to such files)"],
+  ["disk-full node2", "fail writes (--path TEXT: only to such files)"],
   ["disk-error node2", "fail writes, syncs and reads (--operation sync: only those)"],
-  ["disk-slow node2 [100ms]", "answer syncs and reads late"],
+  ["disk-slow node2 [100ms]", "delay syncs and reads"],
   [
     "reply --table ks.t --error WriteTimeout --once",
-    "answer statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
+    "fail statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
   ],
 ]
 
@@ -49,7 +49,7 @@ export function parseFault(words: readonly string[], nodes: readonly string[]): 
   const verb = given.next("a fault")
   const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
   if (parse === undefined)
-    throw new FaultWordsError(`unknown fault "${verb}"; there are ${Object.keys(PARSERS).join(", ")}`)
+    throw new FaultWordsError(`unknown fault "${verb}"; the faults are ${Object.keys(PARSERS).join(", ")}`)
   const fault = parse(given)
   given.end()
   return fault
@@ -63,12 +63,12 @@ const PARSERS: Readonly<Record<string, (given: GivenWords) => Fault>> = {
     const all = groups.flat()
     if (new Set(all).size < all.length) throw new FaultWordsError("a node can be on one side only")
     if (groups.length === 1) groups.push(given.nodes.filter((node) => !all.includes(node)))
-    if (groups.some((group) => group.length === 0)) throw new FaultWordsError("nobody is left on the other side")
+    if (groups.some((group) => group.length === 0)) throw new FaultWordsError("no node is left on the other side")
     return { kind: "partition", groups, isOneWay }
   },
   delay(given) {
     const [delay, jitter, ...rest] = given.next("a time such as 50ms or 50ms±20ms").split(/±|\+-/)
-    if (rest.length > 0) throw new FaultWordsError("a time has one ±")
+    if (rest.length > 0) throw new FaultWordsError("a time may have only one ±")
     return {
       kind: "delay",
       delayMs: duration(delay as string),
@@ -77,9 +77,10 @@ const PARSERS: Readonly<Record<string, (given: GivenWords) => Fault>> = {
     }
   },
   drop(given) {
-    const word = given.next("a share such as 5%")
+    const word = given.next("a percentage such as 5%")
     const percent = /^\d+(\.\d+)?%$/.test(word) ? Number(word.slice(0, -1)) : NaN
-    if (!(percent > 0 && percent <= 100)) throw new FaultWordsError(`expected a share from 0% to 100%, not "${word}"`)
+    if (!(percent > 0 && percent <= 100))
+      throw new FaultWordsError(`expected a percentage from 0% to 100%, not "${word}"`)
     return { kind: "drop", share: percent / 100, link: given.link() }
   },
   clock(given) {
@@ -105,14 +106,14 @@ const PARSERS: Readonly<Record<string, (given: GivenWords) => Fault>> = {
       "node",
     ].map((name) => given.option(name))
     if (error === undefined && delay === undefined)
-      throw new FaultWordsError("say what is answered: --error WriteTimeout, or --delay 200ms")
+      throw new FaultWordsError("specify the reply: --error WriteTimeout, or --delay 200ms")
     if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
       throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
     if (level !== undefined && consistencyOf(level) === null)
-      throw new FaultWordsError(`there is no consistency level ${level}`)
+      throw new FaultWordsError(`unknown consistency level ${level}`)
     const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())
     if (error !== undefined && known === undefined)
-      throw new FaultWordsError(`there is no error ${error}; there are ${REPLY_ERRORS.join(", ")}`)
+      throw new FaultWordsError(`unknown error ${error}; the errors are ${REPLY_ERRORS.join(", ")}`)
     return {
       kind: "reply",
       node: node === undefined ? null : given.known(node),
@@ -176,7 +177,7 @@ class GivenWords {
     return word
   }
   end(): void {
-    if (this.hasMore) throw new FaultWordsError(`not understood: ${this.#words.join(" ")}`)
+    if (this.hasMore) throw new FaultWordsError(`unexpected arguments: ${this.#words.join(" ")}`)
   }
 
   flag(name: string): boolean {

@@ -43,7 +43,7 @@ export function readNodeFaults(text: string): NodeFaults {
 export const MAX_MS = 100 * 365.25 * 86_400_000
 
 function readLink(place: string, value: unknown): LinkFault {
-  if (!/:\d+$/.test(place)) throw new Error(`links go by "address:port", not ${place}`)
+  if (!/:\d+$/.test(place)) throw new Error(`links are keyed by "address:port", not ${place}`)
   const { losesSent, losesReceived, delayMs, jitterMs, dropShare } = { ...NO_LINK_FAULT, ...recordOf(value, place) }
   return {
     losesSent: losesSent === true,
@@ -82,20 +82,20 @@ function readReply(value: unknown): ReplyRule {
 
 function recordOf(value: unknown, what: string): Record<string, unknown> {
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new Error(`${what}: an object is expected`)
+    throw new Error(`${what}: expected an object`)
   return value as Record<string, unknown>
 }
 function listOf(value: unknown, what: string): readonly unknown[] {
-  if (!Array.isArray(value)) throw new Error(`${what}: a list is expected`)
+  if (!Array.isArray(value)) throw new Error(`${what}: expected a list`)
   return value
 }
 function numberOf(value: unknown, what: string, least = 0, most = MAX_MS): number {
   if (typeof value !== "number" || !(value >= least && value <= most))
-    throw new Error(`${what}: a number from ${least} to ${most} is expected`)
+    throw new Error(`${what}: expected a number from ${least} to ${most}`)
   return value
 }
 function textOf(value: unknown, what: string): string | null {
   if (value === undefined || value === null) return null
-  if (typeof value !== "string") throw new Error(`${what}: a text is expected`)
+  if (typeof value !== "string") throw new Error(`${what}: expected a string`)
   return value
 }

@@ -115,14 +115,14 @@ export class LocalNode {
   async start(extraWords: readonly string[] = []): Promise<void> {
     if (this.#state === "stopping") await this.#run?.gone
     if (this.#isRetired) throw new Error("the cluster is being stopped")
-    if (this.#state === "running") throw new Error(`${this.name} is running already`)
-    if (this.#run !== null && extraWords.length > 0) throw new Error(`${this.name} is starting already: stop it first`)
+    if (this.#state === "running") throw new Error(`${this.name} is already running`)
+    if (this.#run !== null && extraWords.length > 0) throw new Error(`${this.name} is already starting: stop it first`)
     this.#run ??= this.#spawn(extraWords)
     const { ready } = this.#run
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
       timer = setTimeout(
-        () => reject(new Error(`${this.name} is not ready after ${START_TIMEOUT_MS / 1000} s; it goes on starting`)),
+        () => reject(new Error(`${this.name} is not ready after ${START_TIMEOUT_MS / 1000} s; it is still starting`)),
         START_TIMEOUT_MS,
       )
     })
@@ -208,7 +208,7 @@ export class LocalNode {
       })
       void gone.then(() =>
         reject(
-          new Error(`${this.name} ended before it was ready${this.lastEnd === null ? "" : endText(this.lastEnd)}`),
+          new Error(`${this.name} exited before it was ready${this.lastEnd === null ? "" : endText(this.lastEnd)}`),
         ),
       )
     })

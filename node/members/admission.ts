@@ -14,7 +14,7 @@ const FRESH_MS = 4000
 const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
 const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 
-export const LEFT = `This node has left the cluster, or was given up as lost, and does not come back with what it had. ${REPLACE}`
+export const LEFT = `This node has left the cluster, or was marked as lost, and cannot rejoin with its old data. ${REPLACE}`
 
 /** A peer's report that this node's data is stale: the verdict, and the peer that gave it. */
 export interface Accusation extends Verdict {
@@ -137,10 +137,10 @@ function causeOf(why: Staleness, by: string): string {
         "topology under the same epoch"
       )
     case "old":
-      return `The data directory is an old copy: ${by} has heard of newer writes to it, which are missing`
+      return `The data directory is an old copy: ${by} knows of newer writes to it, which are missing`
     case "away":
       return (
-        "The node has been away, or unable to store writes, for so long that it may have rows whose deletion the " +
+        "The node has been down, or unable to store writes, for so long that it may have rows whose deletion the " +
         "others have purged"
       )
   }

@@ -16,7 +16,7 @@ export async function askByAddress(
     const { address, port } = parseEndpoint(target, defaultPort)
     return (
       decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ??
-      `${target} answers nonsense`
+      `${target} sent an invalid response`
     )
   } catch (error) {
     return (error as Error).message

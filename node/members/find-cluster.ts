@@ -54,7 +54,9 @@ export async function findMembership(
     config.joinRing === false &&
     (config.begin === true || config.seeds.every((seed) => isOwnAddress(config, seed)))
   ) {
-    throw new JoinRefusedError("A node that does not join the ring cannot begin a cluster: name other nodes in --seeds")
+    throw new JoinRefusedError(
+      "A node that does not join the ring cannot start a new cluster: name other nodes in --seeds",
+    )
   }
   const membership =
     config.begin === true
@@ -157,7 +159,7 @@ class ClusterSearch {
     const question = readQuestion(bytes)
     if (question === null) {
       // A starting member waits for the response to its membership check, so reply instead of letting it time out.
-      if (decodeControl(bytes)?.[0] === "member?") reply(encodeControl(["later", "no member yet"]))
+      if (decodeControl(bytes)?.[0] === "member?") reply(encodeControl(["later", "not a member yet"]))
       return
     }
     // Register the requester before responding, so that this node cannot create a cluster without consulting it.
@@ -203,7 +205,7 @@ class ClusterSearch {
       word.askedMs >= this.#patientAtMs &&
       !(word.answer.isFirst && word.answer.hostId < this.#hostId)
     if (![...this.#asked.values()].every(isEmpty)) return
-    this.#log.info("No member was found: this node begins a new cluster")
+    this.#log.info("No member was found: this node starts a new cluster")
     this.#finish(beginCluster(this.#config, this.#hostId, this.#ports.random))
   }
 
@@ -220,11 +222,11 @@ class ClusterSearch {
   #sayWhatIsMissing(): void {
     if (this.#isDone) return
     const missing = [...this.#asked].map(
-      ([target, word]) => `${target} (${word === null ? "no answer yet" : wordText(word.answer)})`,
+      ([target, word]) => `${target} (${word === null ? "no response yet" : wordText(word.answer)})`,
     )
     if (missing.length > 0) {
       this.#log.info(
-        `JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". A cluster begins at this node once all of them answer that they are empty, or with --begin" : ""}`,
+        `JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". This node starts a new cluster once all of them report that they are empty, or with --begin" : ""}`,
       )
     }
     this.#ports.clock.after(NEXT_WORD_MS, () => this.#sayWhatIsMissing())
@@ -232,6 +234,6 @@ class ClusterSearch {
 }
 
 function wordText(answer: JoinAnswer): string {
-  if (answer.kind === "empty") return "empty as well"
+  if (answer.kind === "empty") return "also empty"
   return answer.kind === "welcome" ? "a member" : answer.reason
 }

@@ -37,7 +37,7 @@ import type { NodePorts } from "../ports.ts"
 const MAX_HOPS = 3
 /** The largest value of --tokens. */
 const MAX_TOKENS = 256
-const MOVING: ControlMessage = ["later", "ownership is moving already: one node joins or leaves at a time"]
+const MOVING: ControlMessage = ["later", "a range movement is already in progress: one node joins or leaves at a time"]
 
 export interface JoinQuestion {
   readonly node: NodeDescriptor
@@ -91,14 +91,14 @@ export async function askToJoin(
     if (kind !== "redirect") return { kind: "later", reason: String(first) }
     asked = String(first)
   }
-  return { kind: "later", reason: "nobody says who takes nodes in" }
+  return { kind: "later", reason: "too many redirects while looking for the metadata leader" }
 }
 
 function welcome(self: number, text: string): JoinAnswer {
   try {
     return { kind: "welcome", membership: { self, state: JSON.parse(text) as MetadataState } }
   } catch (error) {
-    return { kind: "later", reason: `a welcome that makes no sense: ${(error as Error).message}` }
+    return { kind: "later", reason: `invalid welcome response: ${(error as Error).message}` }
   }
 }
 
@@ -163,7 +163,7 @@ export function answerJoins(host: Host): void {
         reply(encodeControl(await admit(host, question)))
       } catch (error) {
         // The requester will retry. An unavailable leader is normal while a cluster restarts, so it is not a warning.
-        if (error instanceof MetadataUnavailableError) host.log.info(`A node waits to join: ${error.message}`)
+        if (error instanceof MetadataUnavailableError) host.log.info(`A node is waiting to join: ${error.message}`)
         else host.log.warn(`A node could not join: ${(error as Error).message}`)
       }
     })
@@ -226,7 +226,7 @@ function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, 
     return ["refused", takenBy(rival)]
   const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
   return leader === undefined
-    ? ["later", "no node leads the cluster at the moment"]
+    ? ["later", "the cluster has no metadata leader at the moment"]
     : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
 }
 
@@ -236,13 +236,13 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   const { node: asked, tokens, replaced } = question
   const matches = matchMembers(host, question)
   const { nodes, known, dead, rival } = matches
-  if (host.admission.refusal !== null) return ["later", "the cluster refuses the data of this seed"]
+  if (host.admission.refusal !== null) return ["later", "the cluster rejects this seed's data as stale"]
   if (!metadata.isLeader) return answerAsFollower(host, matches)
   const tooOld = whyTooOld(metadata.state().schema, asked.featureLevel ?? FEATURE_LEVEL.none)
   if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
   if (known === undefined && question.hasJoined)
-    return ["refused", "This node has left the cluster, and does not come back with what it had"]
-  if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
+    return ["refused", "This node has left the cluster, and cannot rejoin with its old data"]
+  if (known?.lost !== undefined) return ["refused", "This node was marked as lost, and cannot rejoin with its old data"]
   // The rival is an earlier attempt to replace the same node, and its disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
     return isAltering(metadata.state()) ? moveIn(host, question, nodes, dead) : giveUp(host, rival)

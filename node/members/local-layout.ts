@@ -21,7 +21,7 @@ export function settleLayout(directory: string, given: Partial<Layout>, isNew: b
   if (dataCenters === saved.dataCenters && racks === saved.racks) return saved
   if (!isNew)
     throw new Error(
-      `${directory} has a cluster of --data-centers ${saved.dataCenters} --racks ${saved.racks}: nodes keep their places.`,
+      `${directory} has a cluster of --data-centers ${saved.dataCenters} --racks ${saved.racks}: nodes cannot change their data centre or rack.`,
     )
   writeFileSync(path, JSON.stringify({ dataCenters, racks }))
   return { dataCenters, racks }

@@ -65,7 +65,7 @@ export async function openMembership(disk: Disk, directory: string): Promise<Mem
  */
 function withVoter(state: MetadataState, leader: number): MetadataState {
   const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
-  assert(clusterId !== undefined, "the node that began the cluster is a member")
+  assert(clusterId !== undefined, "the node that started the cluster is a member")
   return {
     ...emptyState(state.clusterName),
     ...state,

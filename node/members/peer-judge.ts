@@ -53,7 +53,7 @@ export class PeerJudge {
       // These two can be harmless, so they are not warnings: a decommissioned node may still be running, and a delayed
       // hello from a process that has exited looks like one from an old copy.
       log[why === "left" || why === "old" ? "info" : "warn"](
-        `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`,
+        `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is rejected: ${REFUSALS[why]}`,
       )
     }
     const areOthersUp =
@@ -112,7 +112,7 @@ export class PeerJudge {
       .filter(({ lost }) => lost === undefined)
     if (older.length === 1 && whyIrreplaceable(metadata.current(), metadata.voters, member.node) === null) return true
     log.warn(
-      `The cluster seems to be restored from copies of different moments, and goes on with them. Older than this ` +
+      `The cluster seems to be restored from copies taken at different times, and continues with them. Older than this ` +
         `node's: ${older.map(endpointOf).join(", ")}. Run nodetool repair --full`,
     )
     ages.forgetSaved()

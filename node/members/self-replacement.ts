@@ -51,7 +51,7 @@ export async function supersede(disk: Disk, directory: string, note: Note, reaso
   await writeStateFile(disk, directory, NOTE, note)
   const aside = asideOf(directory, note)
   throw new SupersededError(
-    `${reason}. The node gets its data from the others. What it had is kept in ${aside}, which may be removed then`,
+    `${reason}. The node streams its data from the others. Its old files are kept in ${aside}, which may be removed afterwards`,
   )
 }
 

@@ -81,11 +81,11 @@ export class Proposals {
       const outcome = own.outcomes[number]
       if (outcome === undefined) continue
       this.#open.delete(number)
-      if (outcome === OUTCOME.refused) reject(new StaleSchemaError("the metadata have changed meanwhile"))
+      if (outcome === OUTCOME.refused) reject(new StaleSchemaError("the metadata has changed concurrently"))
       else if (outcome === OUTCOME.void)
         reject(
           new MetadataUnavailableError(
-            "The change was given up: no majority of the nodes that order schema and topology changes took it in time. Nothing has changed",
+            "The change was abandoned: no majority of the nodes that order schema and topology changes accepted it in time. Nothing has changed",
           ),
         )
       else resolve(outcome)
@@ -104,12 +104,12 @@ export class Proposals {
       if (waitedMs >= MINORITY_MS && (all - silent.length) * 2 <= all) {
         const needed = all === 1 ? "the node that orders them" : `a majority of the ${all} nodes that order them`
         throw new MetadataUnavailableError(
-          `Schema and topology changes need ${needed}. Not heard of: ${silent.join(", ")}. Nothing has changed`,
+          `Schema and topology changes need ${needed}. No heartbeat from: ${silent.join(", ")}. Nothing has changed`,
         )
       }
       if (waitedMs >= LEADER_MS)
         throw new MetadataUnavailableError(
-          "The nodes that order schema and topology changes have agreed on no leader in time. Nothing has changed",
+          "The nodes that order schema and topology changes did not elect a leader in time. Nothing has changed",
         )
       if (answer === null) continue
       await clock.sleep(ASK_AGAIN_MS)

@@ -87,39 +87,44 @@ function nodeFamilies({
     {
       name: "cassandra_storage_exceptions_total",
       type: "counter",
-      help: "Exceptions that nobody expected.",
+      help: "Unexpected exceptions.",
       samples: one(unexpectedExceptions),
     },
     {
       name: "cassandra_storage_hints_bytes",
       type: "gauge",
-      help: "Bytes of hints kept for other nodes.",
+      help: "Size of the hints stored for other nodes.",
       samples: one(pendingHintBytes),
     },
-    { name: "belvedere_client_connections", type: "gauge", help: "Connections of clients.", samples: one(connections) },
+    {
+      name: "belvedere_client_connections",
+      type: "gauge",
+      help: "Open client connections.",
+      samples: one(connections),
+    },
     {
       name: "belvedere_event_loop_delay_seconds",
       type: "summary",
-      help: "How late timers were: how long everything waited for the event loop.",
+      help: "Event loop delay, measured as how late timers fired.",
       samples: quantiles({}, spreadOf([eventLoopDelay]), MICROS_PER_SECOND),
       counts: one(eventLoopDelay.count),
     },
     {
       name: "belvedere_uptime_seconds",
       type: "gauge",
-      help: "Since the process was started.",
+      help: "Time since the process started.",
       samples: one(Math.floor(process.uptime())),
     },
     {
       name: "belvedere_start_time_seconds",
       type: "gauge",
-      help: "When the node was started, since 1970.",
+      help: "Start time of the node, in seconds since the Unix epoch.",
       samples: one(system.generation),
     },
     {
       name: "belvedere_memory_bytes",
       type: "gauge",
-      help: "Memory of the process: resident, and what JavaScript and buffers take of it.",
+      help: "Process memory by kind: resident set, JavaScript heap, and external buffers.",
       samples: [
         ...one(memory.rss, { kind: "resident" }),
         ...one(memory.heapUsed, { kind: "heap" }),
@@ -129,7 +134,7 @@ function nodeFamilies({
     {
       name: "belvedere_cpu_seconds_total",
       type: "counter",
-      help: "Processor time of the process, its threads included.",
+      help: "CPU time of the process, including its worker threads.",
       samples: one((user + kernel) / MICROS_PER_SECOND),
     },
   ]
@@ -150,13 +155,13 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
     {
       name: "cassandra_endpoint_active",
       type: "gauge",
-      help: "Whether the node takes the other one for up.",
+      help: "Whether this node considers the peer up.",
       samples: labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })),
     },
     {
       name: "cassandra_endpoint_phi",
       type: "gauge",
-      help: "Suspicion that the other node is down.",
+      help: "The failure detector's suspicion level (phi) for the peer.",
       samples: labelled.flatMap(({ node, labels }) =>
         Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [],
       ),
@@ -164,7 +169,7 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
     {
       name: "belvedere_endpoint_clock_skew_seconds",
       type: "gauge",
-      help: "The other node's clock minus this node's.",
+      help: "The peer's clock minus this node's clock.",
       samples: labelled.flatMap(({ node, labels }) =>
         [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels)),
       ),
@@ -172,13 +177,13 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
     {
       name: "belvedere_endpoint_absent_seconds",
       type: "gauge",
-      help: "For how long the other node has been down or unable to store writes since it was last repaired.",
+      help: "How long the peer has been down or unable to store writes since it was last repaired.",
       samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
     },
     {
       name: "belvedere_metadata_epoch",
       type: "gauge",
-      help: "The last change of schema or topology that the node has applied.",
+      help: "Epoch of the last schema or topology change that this node has applied.",
       samples: one(snapshot.epoch),
     },
   ]
@@ -200,7 +205,7 @@ function requestFamilies(
     {
       name: "cassandra_client_request_latency_seconds",
       type: "summary",
-      help: "How long clients' requests took that this node coordinated.",
+      help: "Latency of the client requests that this node coordinated.",
       samples: byOperation.flatMap(({ operation, histograms }) =>
         quantiles({ operation }, spreadOf(histograms), MICROS_PER_SECOND),
       ),
@@ -212,7 +217,7 @@ function requestFamilies(
     {
       name: "cassandra_client_request_timeouts_total",
       type: "counter",
-      help: "Requests that too few replicas answered in time.",
+      help: "Requests that timed out because too few replicas responded.",
       samples: errorsOf([
         ["read", ERROR_CODE.readTimeout],
         ["write", ERROR_CODE.writeTimeout],
@@ -221,7 +226,7 @@ function requestFamilies(
     {
       name: "cassandra_client_request_failures_total",
       type: "counter",
-      help: "Requests that replicas refused.",
+      help: "Requests that failed because replicas rejected them.",
       samples: errorsOf([
         ["read", ERROR_CODE.readFailure],
         ["write", ERROR_CODE.writeFailure],
@@ -236,7 +241,7 @@ function requestFamilies(
     {
       name: "belvedere_client_request_errors_total",
       type: "counter",
-      help: "Errors answered to clients, by their code in the native protocol.",
+      help: "Errors returned to clients, by native protocol error code.",
       samples: [...errors].map(([code, value]) => ({
         labels: { code: `0x${code.toString(16).padStart(4, "0")}` },
         value,
@@ -251,19 +256,19 @@ function statementFamilies({ statements }: NodeActivity): Family[] {
     {
       name: "cassandra_cql_statements_executed_total",
       type: "counter",
-      help: "Statements executed, without those in batches.",
+      help: "Statements executed, excluding those in batches.",
       samples: [...one(regularExecuted, { statement: "regular" }), ...one(preparedExecuted, { statement: "prepared" })],
     },
     {
       name: "cassandra_cql_prepared_statements",
       type: "gauge",
-      help: "Prepared statements that are remembered.",
+      help: "Prepared statements in the cache.",
       samples: one(preparedCount),
     },
     {
       name: "cassandra_cql_prepared_statements_evicted_total",
       type: "counter",
-      help: "Prepared statements that had to make room.",
+      help: "Prepared statements evicted from the cache.",
       samples: one(preparedEvicted),
     },
   ]
@@ -288,38 +293,38 @@ function tableFamilies(
     {
       name: "cassandra_storage_load_bytes",
       type: "gauge",
-      help: "Bytes of all tables' files.",
+      help: "Size of the SSTables of all tables.",
       samples: one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0)),
     },
     {
       name: "cassandra_table_operation_latency_seconds",
       type: "summary",
-      help: "How long this node's own storage took.",
+      help: "Latency of local reads and writes of the table.",
       ...tableLatencies(labelled, (id) => local.of(id)?.latencies),
     },
     {
       name: "cassandra_table_coordinator_latency_seconds",
       type: "summary",
-      help: "How long clients' requests took that this node coordinated.",
+      help: "Latency of the client requests that this node coordinated.",
       ...tableLatencies(labelled, (id) => requests().of(id)),
     },
     ...tableGauges(labelled, storage),
     {
       name: "cassandra_table_sstables_per_read",
       type: "summary",
-      help: "Files that a read looked into.",
+      help: "SSTables accessed per read.",
       samples: spreads("sstables"),
     },
     {
       name: "cassandra_table_tombstones_scanned",
       type: "summary",
-      help: "Deletions that a read came across.",
+      help: "Tombstones scanned per read.",
       samples: spreads("tombstones"),
     },
     {
       name: "cassandra_table_live_rows_scanned",
       type: "summary",
-      help: "Rows that a read came across.",
+      help: "Live rows scanned per read.",
       samples: spreads("rows"),
     },
   ]
@@ -354,22 +359,18 @@ function tableGauges(labelled: readonly LabelledTable[], storage: NodeActivity["
   for (const info of storage.listSnapshots())
     snapshots.set(info.table.id, (snapshots.get(info.table.id) ?? 0) + storage.trueSize(info))
   return [
-    gauge("cassandra_table_live_sstables", "Files of the table.", ({ stats }) => stats.sstables),
+    gauge("cassandra_table_live_sstables", "Number of SSTables of the table.", ({ stats }) => stats.sstables),
     gauge(
       "belvedere_table_sstables_behind",
-      "SSTables over one token beyond what compaction would leave.",
+      "Compaction backlog: SSTables overlapping one token, in excess of what compaction would leave.",
       ({ stats }) => stats.sstablesBehind,
     ),
-    gauge("cassandra_table_live_disk_space_bytes", "Bytes of its files.", ({ stats }) => stats.diskBytes),
-    gauge(
-      "cassandra_table_memtable_live_bytes",
-      "Bytes in memory that are not in files yet.",
-      ({ stats }) => stats.memtableBytes,
-    ),
-    gauge("cassandra_table_pending_flushes", "Memtables on their way to the disk.", ({ stats }) => stats.flushing),
+    gauge("cassandra_table_live_disk_space_bytes", "Size of the table's SSTables.", ({ stats }) => stats.diskBytes),
+    gauge("cassandra_table_memtable_live_bytes", "Size of the table's memtables.", ({ stats }) => stats.memtableBytes),
+    gauge("cassandra_table_pending_flushes", "Memtables that are being flushed.", ({ stats }) => stats.flushing),
     gauge(
       "cassandra_table_snapshots_size_bytes_total",
-      "Bytes that only snapshots keep.",
+      "Disk space used only by snapshots.",
       ({ table }) => snapshots.get(table.id) ?? 0,
     ),
   ]
@@ -388,25 +389,25 @@ function workFamilies(activity: NodeActivity): Family[] {
     {
       name: "cassandra_thread_pool_active_tasks",
       type: "gauge",
-      help: "Jobs that run.",
+      help: "Tasks that are running.",
       samples: of(pools, "pool", "name", "active_tasks"),
     },
     {
       name: "cassandra_thread_pool_pending_tasks",
       type: "gauge",
-      help: "Jobs that wait.",
+      help: "Tasks that are queued.",
       samples: of(pools, "pool", "name", "pending_tasks"),
     },
     {
       name: "cassandra_thread_pool_completed_tasks_total",
       type: "counter",
-      help: "Jobs that are done.",
+      help: "Tasks that have completed.",
       samples: of(pools, "pool", "name", "completed_tasks"),
     },
     {
       name: "cassandra_dropped_messages_total",
       type: "counter",
-      help: "Requests of other nodes that waited for too long, or were refused because too much waited.",
+      help: "Internode requests that expired in the queue, or were rejected because it was full.",
       samples: of(dropped, "message_type", "message_type", "dropped"),
     },
     {
@@ -418,19 +419,19 @@ function workFamilies(activity: NodeActivity): Family[] {
     {
       name: "cassandra_cache_capacity_bytes",
       type: "gauge",
-      help: "Bytes that it may have.",
+      help: "Capacity of the cache.",
       samples: of(caches, "cache", "name", "capacity_bytes"),
     },
     {
       name: "cassandra_cache_hits_total",
       type: "counter",
-      help: "Blocks found in the cache.",
+      help: "Block lookups that hit the cache.",
       samples: of(caches, "cache", "name", "hit_count"),
     },
     {
       name: "cassandra_cache_requests_total",
       type: "counter",
-      help: "Blocks looked for in the cache.",
+      help: "Block lookups in the cache.",
       samples: of(caches, "cache", "name", "request_count"),
     },
   ]
@@ -446,7 +447,7 @@ function viewFamilies(system: SystemSource, { views }: NodeActivity): Family[] {
     {
       name: "belvedere_view_pending_updates",
       type: "gauge",
-      help: "Updates that this node owes the view.",
+      help: "View updates that this node has yet to deliver.",
       samples: all.map(({ view, labels }) => ({ labels, value: byView.get(view.id) ?? 0 })),
     },
     {
@@ -461,7 +462,7 @@ function viewFamilies(system: SystemSource, { views }: NodeActivity): Family[] {
     {
       name: "belvedere_view_pending_log_updates",
       type: "gauge",
-      help: "Updates owed to all views that are in the commit log alone.",
+      help: "Pending updates of all views that are held only in the commit log.",
       samples: one(inLog),
     },
   ]

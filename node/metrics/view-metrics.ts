@@ -35,41 +35,41 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     ([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
   )
   return [
-    ofEach("backlog_bytes", "Size of the obligations that this node keeps for the view.", ({ bytes }) => bytes),
+    ofEach("backlog_bytes", "Size of this node's pending updates for the view.", ({ bytes }) => bytes),
     ofEach(
       "oldest_obligation_age_seconds",
-      "Age of the oldest write that this node owes the view.",
+      "Age of this node's oldest pending update for the view.",
       ({ oldestAgeMs }) => oldestAgeMs / 1000,
     ),
-    ofEach("dirty_ranges", "Parts of the ring, of 4096, that wait for a scrub.", ({ dirtyBuckets }) => dirtyBuckets),
+    ofEach("dirty_ranges", "Token buckets, out of 4096, that await a view scrub.", ({ dirtyBuckets }) => dirtyBuckets),
     ofEach(
       "last_scrub_timestamp_seconds",
-      "End of this node's last whole background scrub; 0: none.",
+      "When this node last finished a full background view scrub, or 0 if never.",
       (report) => report.scrubbedAtMicros / 1e6,
     ),
     ofEach(
       "last_refresh_timestamp_seconds",
-      "Start of the last finished refresh; 0: none.",
+      "When the last completed refresh started, or 0 if there was none.",
       (_, view) => refreshedAt(snapshot, view) ?? 0,
     ),
-    family("mismatches_total", "Wrong entries that scrubs and repairs have found on this node.", mismatches),
+    family("mismatches_total", "Incorrect view entries found by scrubs and repairs on this node.", mismatches),
     ofEach(
       "expression_failures_total",
-      "Rows that this node left out of the view because an expression of its key or WHERE failed.",
+      "Rows that this node left out of the view because an expression in its key or WHERE clause failed.",
       ({ failedRows = 0 }) => failedRows,
     ),
     family(
       "job_progress_ratio",
-      "Of this node's share of a job.",
+      "Completed fraction of this node's part of a view job.",
       running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
     ),
-    family("pressure_ratio", "Highest backlog of any node, over max_pending_view_updates.", [
+    family("pressure_ratio", "Largest view backlog of any node, divided by max_pending_view_updates.", [
       { labels: {}, value: viewPressure.level },
     ]),
-    family("throttled_writes_total", "Writes that were answered late because views were behind.", [
+    family("throttled_writes_total", "Writes delayed because views were behind.", [
       { labels: {}, value: viewPressure.throttled },
     ]),
-    family("refused_writes_total", "Writes that were refused because views were behind.", [
+    family("refused_writes_total", "Writes rejected because views were behind.", [
       { labels: {}, value: viewPressure.refused },
     ]),
   ]

@@ -31,7 +31,7 @@ export class FaultSwitch {
     const faults = readNodeFaults(text)
     const { wallMs, advancedMs } = faults.clock
     if (advancedMs < this.clock.advancedMs)
-      throw new Error(`time does not go back: ${this.clock.advancedMs} ms have passed already`)
+      throw new Error(`time cannot move backwards: the clock is already advanced by ${this.clock.advancedMs} ms`)
     this.#faults = faults
     this.#queryFaults = NO_QUERY_FAULTS
     this.clock.move(wallMs, advancedMs)

@@ -27,7 +27,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   process.stdout.on("error", () => undefined)
   if (given.ignoredSettings !== undefined)
     log.warn(
-      `These settings of the configuration file are not known here, or cannot have the value given, and change nothing: ${given.ignoredSettings}`,
+      `Ignoring these settings of the configuration file, which are unknown or have an unsupported value: ${given.ignoredSettings}`,
     )
   // PID 1 in a container ignores signals that it has no handler for, and startup may wait for seeds indefinitely.
   const endAtOnce = (): never => process.exit(143)

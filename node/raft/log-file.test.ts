@@ -34,7 +34,7 @@ test("added records survive a restart, and an entry replaces those from its inde
   await clock.scheduler.run(() => added === 4)
   expect(contents(disk, later)).toBe("term 2 vote 1 behind 4: other, 4 committed")
   expect(() => contents(disk)).toThrow(
-    "d/metadata.log: at offset 0: the metadata log begins behind epoch 4, and the metadata state is of epoch 3",
+    "d/metadata.log: at offset 0: the metadata log starts after epoch 4, but the metadata state is at epoch 3",
   )
 })
 

@@ -145,7 +145,7 @@ export class Followers<Data> {
 
   #send(node: number): void {
     const follower = this.#followers.get(node)
-    assert(follower !== undefined, "only who follows gets entries")
+    assert(follower !== undefined, "only followers are sent entries")
     if (follower.isProbed && follower.sentAt !== null) return
     const { log, say, now } = this.#options
     const previousIndex = follower.next - 1

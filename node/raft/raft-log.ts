@@ -86,14 +86,14 @@ export class RaftLog<Data> {
   append(entry: LogEntry<Data>): void {
     assert(
       entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm,
-      "entries follow each other, and terms never fall",
+      "entries are consecutive, and terms never decrease",
     )
     this.#entries.push(entry)
     if (entry.voters !== null) this.#voterChanges.push(entry)
   }
   /** Removes the entry at `index` and all later ones. */
   cutFrom(index: number): void {
-    assert(index > this.#start.index, "only entries can be cut off")
+    assert(index > this.#start.index, "only existing entries can be truncated")
     this.#entries.length = Math.min(this.#entries.length, index - this.#start.index - 1)
     this.#voterChanges = this.#voterChanges.filter((entry) => entry.index < index)
   }

@@ -29,7 +29,7 @@ const SOON_TICKS = 4
 /** The upper limit of the factor by which failed elections multiply the election timeout. */
 const MOST_PATIENCE = 10
 
-export type Role = "follower" | "canvasser" | "candidate" | "leader"
+export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 
 /** The node's id, its source of randomness, and the state restored from its disk. */
 export interface RaftOptions<Data> {
@@ -82,7 +82,7 @@ export class Raft<Data> {
     this.#term = Math.max(hardState.term, this.log.lastTerm)
     this.#vote = hardState.term === this.#term ? hardState.vote : 0
     this.#commit = Math.max(commit, start.index)
-    assert(this.#commit <= this.log.lastIndex, "what is committed is in the log")
+    assert(this.#commit <= this.log.lastIndex, "every committed entry is in the log")
     this.#saved = this.log.lastIndex
     this.#savedTerm = this.#term
     this.#unsavedFrom = this.log.lastIndex + 1
@@ -198,7 +198,7 @@ export class Raft<Data> {
    * confirmed once `confirmedRound` reaches it. REQUIRES: this node's role is leader.
    */
   confirm(): number {
-    assert(this.#role === "leader", "only a leader asks")
+    assert(this.#role === "leader", "only a leader confirms its leadership")
     this.#round++
     for (const node of this.voters)
       if (node !== this.self) this.#say(node, { kind: "confirm", term: this.#term, round: this.#round })
@@ -321,20 +321,20 @@ export class Raft<Data> {
   check(): void {
     assert(
       this.#commit >= this.log.start.index && this.#commit <= this.log.lastIndex,
-      "what is committed is in the log",
+      "every committed entry is in the log",
     )
     assert(this.log.lastTerm <= this.#term, "no entry is of a later term")
     assert(
       (this.#role === "leader") === (this.#leader === this.self),
-      "a leader knows that it leads, and nobody else leads itself",
+      "a node names itself as leader exactly when its role is leader",
     )
     assert(
       this.#role === "follower" || this.#role === "leader" || this.#leader === 0,
-      "whoever stands for election knows of no leader",
+      "a candidate or pre-candidate knows no leader",
     )
     assert(
       this.#saved < this.#unsavedFrom && this.#unsavedFrom <= this.log.lastIndex + 1,
-      "what is saved is not to be saved again",
+      "saved entries precede unsaved ones",
     )
   }
 
@@ -365,7 +365,7 @@ export class Raft<Data> {
   }
 
   #canvass(): void {
-    this.#role = "canvasser"
+    this.#role = "preCandidate"
     this.#leader = 0
     this.#askForVotes(this.#term + 1, true)
     if (this.#hasVotes) this.#stand()
@@ -407,13 +407,13 @@ export class Raft<Data> {
     }
     // Two pre-candidates that grant each other's pre-vote both become candidates and split the vote. On slow links this
     // repeats, so break the tie by node id: the higher id steps down.
-    if (isGranted && isTrial && this.#role === "canvasser" && from < this.self) this.#follow(this.#term, 0)
+    if (isGranted && isTrial && this.#role === "preCandidate" && from < this.self) this.#follow(this.#term, 0)
     this.#say(from, { kind: "voted", term: isGranted ? term : this.#term, isTrial, isGranted })
   }
 
   #countVote(from: number, { term, isTrial, isGranted }: RaftMessage<Data> & { kind: "voted" }): void {
     const isMeant = isTrial
-      ? this.#role === "canvasser" && term === this.#term + 1
+      ? this.#role === "preCandidate" && term === this.#term + 1
       : this.#role === "candidate" && term === this.#term
     if (!isMeant) return
     if (!isGranted) {

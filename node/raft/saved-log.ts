@@ -52,7 +52,7 @@ export function besideState<Data>(saved: SavedLog<Data>, state: LogStart): Saved
   // The log is compacted only after the state is durable, so a gap between them is corruption.
   if (state.index < start.index)
     throw new CorruptionError(
-      `the metadata log begins behind epoch ${start.index}, and the metadata state is of epoch ${state.index}`,
+      `the metadata log starts after epoch ${start.index}, but the metadata state is at epoch ${state.index}`,
       0,
     )
   const term = state.index === start.index ? start.term : entries[state.index - start.index - 1]?.term

@@ -101,5 +101,5 @@ export class LoginThrottle {
 }
 
 function tooMany(): OverloadedError {
-  return new OverloadedError("Too many clients log in at once")
+  return new OverloadedError("Too many concurrent logins")
 }

@@ -73,7 +73,7 @@ export class Logins implements Authenticator {
     const role = findRole(metadata.current().roles, name)
     if (role === null || !isRight || role.saltedHash !== saltedHash) {
       audit?.("AUTH", { role: name, remote, keyspace: null }, "LOGIN FAILURE")
-      log.info(`Login of ${JSON.stringify(name.slice(0, MAX_LOGGED_NAME))} from ${remote} refused`)
+      log.info(`Login of ${JSON.stringify(name.slice(0, MAX_LOGGED_NAME))} from ${remote} rejected`)
       throw refused(`Provided username ${name} and/or password are incorrect`)
     }
     const { cidrMode, checksSuperuserCidrs } = this.#deps.settings
@@ -123,7 +123,7 @@ export class Logins implements Authenticator {
   }
   #proofOf(password: string): Buffer {
     const proof = digest("sha256", Buffer.concat([this.#key, Buffer.from(password)]))
-    assert(proof !== null, "SHA-256 is always there")
+    assert(proof !== null, "SHA-256 is always available")
     return proof
   }
 
@@ -170,7 +170,7 @@ export class Logins implements Authenticator {
         log.info(`Created default superuser role '${SUPERUSER}'`)
         if (given === null)
           log.warn(
-            `Its password is ${password} - it is said only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`,
+            `Its password is ${password} - it is shown only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`,
           )
         return
       } catch (error) {

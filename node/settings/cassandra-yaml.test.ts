@@ -121,8 +121,8 @@ test("settings that match the built-in behaviour pass silently; ignored ones are
 
 test.each([
   ["auto_snapshot: perhaps", "auto_snapshot must be true or false"],
-  ["commitlog_sync_period: 10", "commitlog_sync_period: 10 is no number with a unit, as in 10000ms"],
-  ["commitlog_segment_size: 32MB", "commitlog_segment_size: 32MB is no number with a unit, as in 32MiB"],
+  ["commitlog_sync_period: 10", "commitlog_sync_period: 10 is not a number with a unit, as in 10000ms"],
+  ["commitlog_segment_size: 32MB", "commitlog_segment_size: 32MB is not a number with a unit, as in 32MiB"],
   ["data_file_directories: [/a, /b]", "data_file_directories must name one directory"],
   ["seed_provider: []", "seed_provider has no seeds"],
   ["- a list", "expected names and values"],

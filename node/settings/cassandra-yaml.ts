@@ -199,7 +199,7 @@ function placeWords(path: string): string[] {
 
 function text(option: string): Convert {
   return (value, setting) => {
-    if (typeof value === "object") throw new Error(`${setting} must be one value`)
+    if (typeof value === "object") throw new Error(`${setting} must be a single value`)
     return [option, String(value)]
   }
 }

@@ -52,7 +52,7 @@ export function encryptionSettings(side: "client" | "server", text: string | und
   const options = given as Readonly<Record<string, unknown>>
   const unknown = Object.keys(options).filter((key) => !KNOWN[side].includes(key))
   if (unknown.length > 0)
-    throw new Error(`${name}: there is no ${unknown.join(", ")}; there are ${KNOWN[side].join(", ")}`)
+    throw new Error(`${name}: unknown setting ${unknown.join(", ")}; the settings are ${KNOWN[side].join(", ")}`)
   if (!isEnabled(side, name, options)) return null
   const {
     keystore,
@@ -63,11 +63,11 @@ export function encryptionSettings(side: "client" | "server", text: string | und
   } = options
   if (typeof keystore !== "string") throw new Error(`${name}: keystore is missing`)
   if (typeof auth !== "boolean" && auth !== "optional")
-    throw new Error(`${name}: require_client_auth is true, false or optional`)
+    throw new Error(`${name}: require_client_auth must be true, false or optional`)
   if (auth !== false && typeof truststore !== "string")
     throw new Error(`${name}: certificates can only be checked with a truststore`)
   if (protocol !== undefined && protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3")
-    throw new Error(`${name}: protocol is TLS, TLSv1.2 or TLSv1.3`)
+    throw new Error(`${name}: protocol must be TLS, TLSv1.2 or TLSv1.3`)
   return {
     files: {
       keystore,
@@ -88,13 +88,13 @@ function isEnabled(side: "client" | "server", name: string, options: Readonly<Re
   if (side === "client") return isTrue(name, options, "enabled")
   const { internode_encryption: wanted = "none" } = options
   if (wanted !== "all" && wanted !== "none")
-    throw new Error(`${name}: internode_encryption is all or none; between some nodes only is not possible`)
+    throw new Error(`${name}: internode_encryption must be all or none; encrypting only some links is not supported`)
   return wanted === "all"
 }
 
 function isTrue(name: string, options: Readonly<Record<string, unknown>>, key: string): boolean {
   const value = options[key] ?? false
-  if (typeof value !== "boolean") throw new Error(`${name}: ${key} is true or false`)
+  if (typeof value !== "boolean") throw new Error(`${name}: ${key} must be true or false`)
   return value
 }
 
@@ -103,6 +103,6 @@ const LEAST_SECRET = 16
 /** Reads a secret from the first line of a file. Throws if it is too short. */
 export function secretOf(path: string): string {
   const secret = (readFileSync(path, "utf8").split("\n")[0] ?? "").trim()
-  if (secret.length < LEAST_SECRET) throw new Error(`${path}: a secret has at least ${LEAST_SECRET} characters`)
+  if (secret.length < LEAST_SECRET) throw new Error(`${path}: a secret must have at least ${LEAST_SECRET} characters`)
   return secret
 }

@@ -47,12 +47,12 @@ test("encryption options have the same form as in cassandra.yaml", () => {
 test.each([
   ["client", "nothing", "expected settings"],
   ["client", "{enabled: true}", "keystore is missing"],
-  ["client", "{enabled: yes please}", "enabled is true or false"],
-  ["client", "{enabled: true, key: n.pem}", "there is no key"],
+  ["client", "{enabled: yes please}", "enabled must be true or false"],
+  ["client", "{enabled: true, key: n.pem}", "unknown setting key"],
   ["client", "{enabled: true, keystore: n.pem, require_client_auth: true}", "only be checked with a truststore"],
-  ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption is all or none"],
+  ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption must be all or none"],
   ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
-  ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol is TLS"],
+  ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol must be TLS"],
 ] as const)("%s %s: %s", (side, text, message) => {
   expect(() => encryptionSettings(side, text)).toThrow(message)
 })

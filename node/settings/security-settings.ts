@@ -123,18 +123,18 @@ export function addSecurityOptions(command: Command): void {
 function addAccessOptions(command: Command): void {
   command
     .addOption(
-      new Option("--authenticator <class>", "PasswordAuthenticator: clients log in")
+      new Option("--authenticator <class>", "PasswordAuthenticator requires clients to log in")
         .argParser(oneOf("AllowAllAuthenticator", "PasswordAuthenticator"))
         .default("AllowAllAuthenticator"),
     )
     .addOption(
-      new Option("--authorizer <class>", "CassandraAuthorizer: they may do what was granted to them")
+      new Option("--authorizer <class>", "CassandraAuthorizer enforces granted permissions")
         .argParser(oneOf("AllowAllAuthorizer", "CassandraAuthorizer"))
         .default("AllowAllAuthorizer"),
     )
     .option(
       "--default-superuser",
-      "begin with the role cassandra and the password cassandra, as test suites expect it",
+      "create the initial role cassandra with the password cassandra, as test suites expect",
       false,
     )
     .option(
@@ -145,11 +145,11 @@ function addAccessOptions(command: Command): void {
       "--server-encryption-options <settings>",
       "TLS between nodes: {internode_encryption: all, keystore: node.pem, truststore: ca.pem}",
     )
-    .option("--cluster-secret-file <file>", "nodes that do not know the secret in it are refused")
-    .option("--admin-token-file <file>", "operations on the admin port take the token in it")
+    .option("--cluster-secret-file <file>", "file with a secret that every node of the cluster must know")
+    .option("--admin-token-file <file>", "file with the token that the admin port requires")
     .option(
       "--audit-log <categories>",
-      `keep a record of what clients do: all, or some of ${AUDIT_CATEGORIES.join(",")}`,
+      `enable the audit log for these categories: all, or some of ${AUDIT_CATEGORIES.join(",")}`,
       categories,
     )
 }
@@ -158,42 +158,46 @@ function addClientLimitOptions(command: Command): void {
   command
     .option(
       "--native-transport-max-concurrent-connections <count>",
-      "more connections of clients are closed at once",
+      "maximum number of client connections; further ones are closed immediately",
       count,
     )
-    .option("--native-transport-max-concurrent-connections-per-ip <count>", "the same for each address", count)
+    .option(
+      "--native-transport-max-concurrent-connections-per-ip <count>",
+      "maximum number of connections per client address",
+      count,
+    )
     .option(
       "--native-transport-max-requests-per-second <count>",
-      "of all clients together; more are refused as overload",
+      "rate limit for all clients together; further requests are rejected as overloaded",
       count,
     )
     .option(
       "--native-transport-max-request-data-in-flight <mebibytes>",
-      "of all clients together (default: 128)",
+      "maximum request data in flight for all clients together (default: 128)",
       count,
     )
-    .option("--native-transport-max-frame-size <mebibytes>", "of one request (default: 16)", count)
-    .option("--native-transport-idle-timeout <ms>", "connections without a request for so long are closed", count)
+    .option("--native-transport-max-frame-size <mebibytes>", "maximum size of one request (default: 16)", count)
+    .option("--native-transport-idle-timeout <ms>", "close connections that are idle for this long", count)
 }
 
 function addNetworkAuthorizerOptions(command: Command): void {
   command
     .option(
       "--network-authorizer <class>",
-      "AllowAllNetworkAuthorizer: ACCESS TO DATACENTERS does not count",
+      "AllowAllNetworkAuthorizer ignores ACCESS TO DATACENTERS",
       oneOf("AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"),
     )
     .option(
       "--cidr-authorizer <class>",
-      "AllowAllCIDRAuthorizer: ACCESS FROM CIDRS does not count",
+      "AllowAllCIDRAuthorizer ignores ACCESS FROM CIDRS",
       oneOf("AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer"),
     )
     .option(
       "--cidr-authorizer-mode <mode>",
-      "MONITOR: logins from elsewhere are only logged (default: ENFORCE)",
+      "MONITOR logs logins from other addresses instead of rejecting them (default: ENFORCE)",
       oneOf("MONITOR", "ENFORCE"),
     )
-    .option("--cidr-checks-for-superusers", "ACCESS FROM CIDRS counts for superusers, too")
+    .option("--cidr-checks-for-superusers", "apply ACCESS FROM CIDRS to superusers too")
 }
 
 /** Builds the settings from the options and the environment. Throws an Error if they are incompatible. */

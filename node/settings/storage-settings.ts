@@ -128,36 +128,36 @@ function addCommitLogOptions(command: Command, integer: IntegerParserFactory): v
   const policies = ["stop", "stop_commit", "ignore", "die"]
   command
     .addOption(
-      new Option("--commitlog-sync <mode>", "when a write is acknowledged")
+      new Option("--commitlog-sync <mode>", "commit log sync mode, which decides when a write is acknowledged")
         .choices(["periodic", "batch", "group"])
         .default(defaults.commitlogSync),
     )
     .option(
       "--commitlog-sync-period <ms>",
-      "the log is synced at least so often",
+      "maximum time between commit log syncs",
       integer(1, 3_600_000),
       defaults.commitlogSyncPeriodMs,
     )
     .option(
       "--commitlog-sync-group-window <ms>",
-      "time between syncs of mode group",
+      "time between commit log syncs in group mode",
       integer(1, 60_000),
       defaults.commitlogSyncGroupWindowMs,
     )
     .option(
       "--commitlog-segment-size <mebibytes>",
-      "size of a log file; a mutation is at most half of it, and 16 MiB",
+      "size of a commit log segment; a mutation is limited to half of it, and to 16 MiB",
       integer(1, 2047),
       defaults.commitlogSegmentSizeBytes / MEBIBYTE,
     )
     .option(
       "--commitlog-total-space <mebibytes>",
-      "tables that hold more log than this back are flushed",
+      "commit log size above which tables are flushed to free old segments",
       integer(1, 1_048_576),
       defaults.commitlogTotalSpaceBytes / MEBIBYTE,
     )
     .addOption(
-      new Option("--commit-failure-policy <policy>", "when the disk under the log fails")
+      new Option("--commit-failure-policy <policy>", "what to do when the commit log's disk fails")
         .choices(policies)
         .default(defaults.commitFailurePolicy),
     )
@@ -168,31 +168,31 @@ function addDataFileOptions(command: Command, integer: IntegerParserFactory): vo
   const diskPolicies = ["stop", "stop_paranoid", "best_effort", "ignore", "die"]
   command
     .addOption(
-      new Option("--disk-failure-policy <policy>", "when a data file cannot be read or written")
+      new Option("--disk-failure-policy <policy>", "what to do when a data file cannot be read or written")
         .choices(diskPolicies)
         .default(defaults.diskFailurePolicy),
     )
     .option(
       "--file-cache-size <mebibytes>",
-      "memory for blocks of data files",
+      "memory for caching SSTable blocks",
       integer(1, 1_048_576),
       defaults.fileCacheSizeBytes / MEBIBYTE,
     )
     .option(
       "--vector-cache-size <mebibytes>",
-      "memory for vectors that are searched",
+      "memory for caching vectors for vector search",
       integer(0, 16_777_216),
       defaults.vectorCacheSizeBytes / MEBIBYTE,
     )
     .option(
       "--concurrent-compactors <count>",
-      "compactions that run at once, each on a thread of its own",
+      "number of concurrent compactions, each on its own thread",
       integer(1, 64),
       defaults.concurrentCompactors,
     )
     .option(
       "--compaction-throughput <mebibytes>",
-      `what all compactions read in a second; 0: no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, and more while they are behind)`,
+      `compaction reads per second; 0 means no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, more under backlog)`,
       integer(0, 1_048_576),
     )
 }
@@ -202,37 +202,37 @@ function addReplicationOptions(command: Command, integer: IntegerParserFactory):
   command
     .option(
       "--stream-throughput-outbound <mebibytes>",
-      "what a node sends in a second to those that copy its rows; 0: no limit",
+      "outbound streaming per second; 0 means no limit",
       integer(0, 1_048_576),
       defaults.streamThroughputBytes / MEBIBYTE,
     )
     .option(
       "--max-hint-window <ms>",
-      "a node that is away for longer gets no more hints",
+      "stop storing hints for a node that has been down this long",
       integer(0, 2 ** 40),
       defaults.maxHintWindowMs,
     )
     .option(
       "--max-hints-size-per-host <mebibytes>",
-      "hints kept for one node; 0: no limit",
+      "maximum size of the hints for one node; 0 means no limit",
       integer(0, 1_048_576),
       defaults.maxHintsBytesPerHost / MEBIBYTE,
     )
     .option(
       "--max-pending-view-updates <count>",
-      "with more, writes to tables with views are refused",
+      "view backlog at which writes to tables with views are rejected",
       integer(1, 2 ** 31),
       defaults.maxPendingViewUpdates,
     )
     .option(
       "--max-view-backlog-size <mebibytes>",
-      "commit log kept for views of nodes that are away",
+      "commit log retained for view updates to nodes that are down",
       integer(1, 1_048_576),
       defaults.maxViewBacklogBytes / MEBIBYTE,
     )
     .option(
       "--catch-up-rate <rows>",
-      "what a busy node sends in a second to those that were away; 0: no limit",
+      "rows per second that a busy node sends to nodes that were down; 0 means no limit",
       integer(0, 1e9),
       defaults.catchUpRowsPerSecond,
     )
@@ -241,14 +241,14 @@ function addReplicationOptions(command: Command, integer: IntegerParserFactory):
 function addCdcOptions(command: Command, integer: IntegerParserFactory): void {
   const defaults = DEFAULT_STORAGE_SETTINGS
   command
-    .option("--no-cdc", "capture no changes on this node, whatever tables say")
+    .option("--no-cdc", "disable change data capture on this node, regardless of table options")
     .option(
       "--cdc-total-space <mebibytes>",
-      "captured changes that are kept",
+      "maximum size of the captured changes",
       integer(1, 1_048_576),
       defaults.cdcTotalSpaceBytes / MEBIBYTE,
     )
-    .option("--no-cdc-block-writes", "beyond that drop the oldest changes instead of refusing writes")
+    .option("--no-cdc-block-writes", "when the CDC space is full, drop the oldest changes instead of rejecting writes")
 }
 
 export function storageSettings(words: StorageWords): StorageSettings {

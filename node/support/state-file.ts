@@ -39,7 +39,7 @@ export function decodeStateFile(file: Buffer): unknown {
     throw new CorruptionError(`expected state file version ${VERSION}, found ${file.readUInt16BE(4)}`, 4)
   const content = file.subarray(HEADER_SIZE, HEADER_SIZE + file.readUInt32BE(8))
   if (content.length !== file.readUInt32BE(8) || file.length !== HEADER_SIZE + content.length)
-    throw new CorruptionError("the state file is cut off or too long", 8)
+    throw new CorruptionError("the state file is truncated or too long", 8)
   if (crc32(content) !== file.readUInt32BE(12))
     throw new CorruptionError("the state file's content does not match its CRC", 12)
   return JSON.parse(content.toString("utf8"))

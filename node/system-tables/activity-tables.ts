@@ -75,7 +75,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     id: 452,
     name: "dropped_messages",
     options: {
-      comment: "Requests of other nodes that had to wait here and were dropped, or refused because too many waited",
+      comment: "Internode requests that expired in this node's queue, or were rejected because it was full",
     },
     partitionKey: { message_type: TEXT },
     regular: { expired: BIGINT, refused: BIGINT },
@@ -152,7 +152,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     // Specific to Belvedere.
     id: 451,
     name: "refused_hints",
-    options: { comment: "Hints that a node never will take, left aside since this one was started" },
+    options: { comment: "Hints permanently rejected by their target and quarantined since startup" },
     partitionKey: { host_id: UUID },
     regular: { address: INET, count: BIGINT, port: INT },
   },
@@ -226,7 +226,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     // Specific to Belvedere.
     id: 450,
     name: "view_updates",
-    options: { comment: "what this node owes to materialized views" },
+    options: { comment: "pending materialized view updates on this node" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT },
     regular: {

@@ -47,7 +47,7 @@ export class FailurePolicy {
   readonly logFailed = (error: Error): void => {
     const { commit, log } = this.#options
     if (error instanceof WriteRefusedError) {
-      log.error(`Writes are refused: ${error.message}`)
+      log.error(`Writes are rejected: ${error.message}`)
       return
     }
     log.error(`${error.message}. Commit disk failure policy is ${commit}`)
@@ -59,7 +59,7 @@ export class FailurePolicy {
   readonly diskFailed = (error: Error): void => {
     const { disk, log } = this.#options
     if (isUsedUp(error)) {
-      log.error(`${error.message}. The disk has not failed: service goes on`)
+      log.error(`${error.message}. The disk has not failed: service continues`)
       return
     }
     log.error(`${error.message}. Disk failure policy is ${disk}`)
@@ -70,7 +70,7 @@ export class FailurePolicy {
 
   /** Handles a failed flush or compaction (StoreEvents.failed). */
   readonly backgroundFailed = (error: Error): void => {
-    this.#options.log.error(`Background work of the storage failed: ${error.message}`)
+    this.#options.log.error(`A background storage task failed: ${error.message}`)
     this.#judge(error)
   }
 

@@ -17,7 +17,7 @@ export function repairsFile(
     // A failed write is harmless here. Components that depend on the disk report the failure.
     save: (records) =>
       writeStateFile(disk, directory, FILE, records).catch((error: unknown) =>
-        log.info(`Repairs are not written down: ${String(error)}`),
+        log.info(`Could not save the repair records: ${String(error)}`),
       ),
   }
 }
@@ -26,7 +26,7 @@ function read(disk: Disk, directory: string, log: Log): SavedRecords | null {
   try {
     return readStateFile(disk, `${directory}/${FILE}`) as SavedRecords | null
   } catch (error) {
-    log.info(`What was repaired is not known any more: ${String(error)}`)
+    log.info(`Could not read the repair records: ${String(error)}`)
     return null
   }
 }

@@ -17,7 +17,7 @@ const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
 const LOOK_EVERY_MS = 100
-const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join anew"
+const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join again"
 
 /** Opens and closes the client port. */
 export interface Clients {
@@ -129,7 +129,7 @@ export class StaleDataWatch {
       }
       // The disk may still be full. The next tick tries again.
       if (kindOfError(error) === "sharedState") throw error
-      const what = refusal === null ? "resume service yet" : "replace itself yet. Make room if its disk is full"
+      const what = refusal === null ? "resume service yet" : "replace itself yet. Free some space if its disk is full"
       if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)
       this.#hasFailed = true
     }

@@ -81,13 +81,13 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   const nativeAddress = config.nativeAddress ?? config.address
   if (parts.logins === null && !isLoopback(nativeAddress))
     log.warn(
-      `Whoever reaches /${nativeAddress}:${config.nativePort} may do everything: --authenticator PasswordAuthenticator asks for passwords`,
+      `Anyone who can reach /${nativeAddress}:${config.nativePort} has full access: --authenticator PasswordAuthenticator requires passwords`,
     )
   // Set the flag before the await, so that a concurrent call does not open the port as well.
   parts.isBinaryOpen = true
   const { clientEncryption, serverEncryption, clusterSecret, adminToken } = config.security ?? OPEN
   if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
-    log.info("Passwords and data of clients travel in the clear: --client-encryption-options turns on TLS")
+    log.info("Client passwords and data are sent unencrypted: --client-encryption-options turns on TLS")
   }
   for (const [option, secret] of [
     ["--cluster-secret-file", clusterSecret],
@@ -103,7 +103,9 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   if (isInternodeOpen && (parts.logins !== null || !isLoopback(config.address))) {
     const gain = parts.logins === null ? "" : " and read all data and password hashes without logging in"
     const port = `/${config.address}:${config.listenPort}`
-    log.warn(`Whoever reaches ${port} may be a node${gain}: --cluster-secret-file keeps strangers out`)
+    log.warn(
+      `Anyone who can reach ${port} can join as a node${gain}: --cluster-secret-file keeps unauthenticated nodes out`,
+    )
   }
   try {
     await ports.listener.listen(nativeAddress, config.nativePort, protocol.accept)
@@ -132,7 +134,7 @@ export function isLoopback(address: string): boolean {
 async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
   const isJoining = (): boolean =>
     metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
-  if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
+  if (isJoining()) log.info("JOINING: waiting for this node's ranges to be streamed")
   while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
   if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
 }
@@ -140,7 +142,7 @@ async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {
   if (!isLost(before, parts.self) && isLost(snapshot, parts.self)) {
     const wasJoining = before.nodes.get(parts.self)?.state === "joining"
-    if (!wasJoining) parts.log.info("DECOMMISSIONED: this node owns nothing any more, and can be stopped")
+    if (!wasJoining) parts.log.info("DECOMMISSIONED: this node no longer owns any data, and can be stopped")
     stopTransports(parts)
   }
   setPeers(parts, snapshot)

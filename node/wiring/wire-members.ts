@@ -184,7 +184,7 @@ function wireAdmission(
     ownHello,
     heard: (hello, own) => admission.heard(hello, own),
     refused: (node) => wired().heartbeats.judge(node),
-    tooOld: (node, reason) => log.warn(`${endpointOfNode(metadata, node) ?? `Node ${node}`} is refused: ${reason}`),
+    tooOld: (node, reason) => log.warn(`${endpointOfNode(metadata, node) ?? `Node ${node}`} is rejected: ${reason}`),
     admittedUnchecked: (node) => {
       const peer = deps.network.peerAddress(node)
       if (peer !== null) void askWhetherMember({ ...deps, ...wired() }, `${peer.address}:${peer.port}`)
@@ -205,7 +205,7 @@ function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, lo
     closeToOlderReleases(disk, config.dataDirectory, identity).catch((error: unknown) => {
       // The next change of the metadata tries again.
       isClosed = false
-      log.warn(`The data directory could not be closed to older releases: ${String(error)}`)
+      log.warn(`Could not mark the data directory as unusable by older releases: ${String(error)}`)
     })
   }
   metadata.subscribe(follow)

@@ -79,7 +79,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const { ports, config, log } = base
   let parts: NodeParts | null = null
   const wired = (): NodeParts => {
-    assert(parts !== null, "nothing comes from outside before the node is wired")
+    assert(parts !== null, "no external request arrives before the node is wired")
     return parts
   }
   const failures = new FailurePolicy({
@@ -145,6 +145,6 @@ function measureDisk(parts: NodeParts): void {
     heartbeats.noteDisk(self, guardrails.judgeDisk(diskSpaceOf(parts, metadata, store)))
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    log.warn(`Disk usage cannot be measured, and counts as before: ${error.message}`)
+    log.warn(`Could not measure disk usage; keeping the previous value: ${error.message}`)
   }
 }

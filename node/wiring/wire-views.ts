@@ -77,7 +77,7 @@ function scrubFile({ ports: { disk }, config: { dataDirectory }, log }: Base): S
         return (readStateFile(disk, `${dataDirectory}/${SCRUB_FILE}`) ?? {}) as Record<string, ScrubRecord>
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
-        log.warn(`Scrubs of views begin from the start: ${String(error)}`)
+        log.warn(`View scrubs restart from the beginning: ${String(error)}`)
         return {}
       }
     },

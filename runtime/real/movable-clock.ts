@@ -30,7 +30,7 @@ export class MovableClock implements Clock {
 
   /** Sets both offsets from real time. REQUIRES: `advancedMs` is not less than before. */
   move(wallMs: number, advancedMs: number): void {
-    assert(advancedMs >= this.#advancedMs, "time does not go back")
+    assert(advancedMs >= this.#advancedMs, "time never moves backwards")
     this.#shiftMicros = Math.round((wallMs + advancedMs) * 1000)
     if (advancedMs === this.#advancedMs) return
     this.#advancedMs = advancedMs

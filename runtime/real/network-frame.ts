@@ -137,5 +137,5 @@ function checkFrame(bytes: Buffer): void {
     if (length > end - at - 4) throw new FrameError(`a message of ${length} bytes, ${end - at - 4} are left`)
     at += 4 + length
   }
-  if (at !== end) throw new FrameError(`${end - at} bytes behind the last message`)
+  if (at !== end) throw new FrameError(`${end - at} bytes after the last message`)
 }

@@ -55,14 +55,14 @@ export function encodeHandshake(
 
 /** Decodes and validates the other side's handshake. Returns it, or a string with the reason for rejecting it. */
 export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string {
-  if (bytes.length > MAX_HANDSHAKE_SIZE) return "this is no handshake"
+  if (bytes.length > MAX_HANDSHAKE_SIZE) return "not a handshake"
   let fields: unknown
   try {
     fields = msgpack.decode(bytes)
   } catch {
-    return "this is no handshake"
+    return "not a handshake"
   }
-  if (!Array.isArray(fields) || fields[0] !== MAGIC) return "this is no handshake"
+  if (!Array.isArray(fields) || fields[0] !== MAGIC) return "not a handshake"
   const [, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest = version] =
     fields as unknown[]
   if (!isCount(version) || !isCount(oldest)) return "a malformed handshake"

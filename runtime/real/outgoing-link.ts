@@ -253,7 +253,7 @@ export class OutgoingLink {
 
   #ping(): void {
     if (this.#missedPings >= MAX_MISSED_PINGS) {
-      this.#report(`no answer to ${this.#missedPings} pings`)
+      this.#report(`no response to ${this.#missedPings} pings`)
       this.#socket?.terminate()
       return
     }

@@ -56,7 +56,7 @@ export class TlsFiles {
       return
     }
     for (const subscriber of this.#subscribers) subscriber(this.#current)
-    this.#log(`Certificates of ${this.#options.keystore} are read anew`)
+    this.#log(`Certificates of ${this.#options.keystore} were reloaded`)
   }
 
   #newStamp(): string {

@@ -53,7 +53,7 @@ export function dial(
   let isOpen = false
   let failure: string | null = null
   const timeout = setTimeout(() => {
-    failure ??= "no answer to the handshake"
+    failure ??= "no response to the handshake"
     socket.terminate()
   }, DIAL_TIMEOUT_MS).unref()
   socket.on("upgrade", ({ headers }) => {
@@ -71,7 +71,7 @@ export function dial(
     if (isOpen) return handlers.message(bytes)
     const peer = readHandshake(bytes, own)
     if (typeof peer === "string") {
-      failure ??= `refused the other side: ${peer}`
+      failure ??= `rejected the other side: ${peer}`
       socket.close(REFUSED, closeReason(peer))
       return
     }
@@ -85,7 +85,7 @@ export function dial(
   })
   socket.on("close", (code, reason) => {
     clearTimeout(timeout)
-    if (code === REFUSED) failure ??= `refused by the other side: ${reason.toString()}`
+    if (code === REFUSED) failure ??= `rejected by the other side: ${reason.toString()}`
     handlers.close(failure)
   })
   return socket

@@ -212,7 +212,7 @@ export class WsNetwork implements NodeNetwork {
   }
 
   send(to: NodeId, lane: Lane, bytes: Uint8Array, patienceMs = 0): boolean {
-    assert(to !== this.#self, "no message to oneself")
+    assert(to !== this.#self, "a node does not send messages to itself")
     const link = this.#links.get(to)
     return link !== undefined && link.send(lane, bytes, patienceMs)
   }
@@ -226,7 +226,7 @@ export class WsNetwork implements NodeNetwork {
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new Error(`request to ${address}:${port}: ${reason}`))
       if (this.#faults.isCut(address, port)) {
-        this.#options.clock.after(timeoutMs, () => fail("no answer in time"))
+        this.#options.clock.after(timeoutMs, () => fail("no response in time"))
         return
       }
       const socket = dial(
@@ -256,7 +256,7 @@ export class WsNetwork implements NodeNetwork {
         this.#security,
       )
       const timeout = this.#options.clock.after(timeoutMs, () => {
-        fail("no answer in time")
+        fail("no response in time")
         socket.terminate()
       })
     })
@@ -369,8 +369,7 @@ export class WsNetwork implements NodeNetwork {
     const known = this.#book.get(peer.self)
     // An unknown peer is allowed, because a node that has just joined may connect before its metadata arrives here.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
-    if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0))
-      return `node ${peer.self} has been started anew since`
+    if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0)) return `node ${peer.self} has restarted since`
     this.#heard(peer)
     // A peer that reconnects has abandoned its earlier connection, even if this side has not noticed yet.
     for (const link of this.#incoming) if (link !== candidate && link.peer?.self === peer.self) link.destroy()
@@ -392,14 +391,14 @@ export class WsNetwork implements NodeNetwork {
     if (reason === NOT_JOINED || this.#refusals.has(refusal)) return
     if (this.#refusals.size >= MAX_KNOWN_REFUSALS) this.#refusals.clear()
     this.#refusals.add(refusal)
-    this.#log(`connection from ${remote} refused: ${reason.replaceAll(/\p{Cc}/gu, " ")}`)
+    this.#log(`connection from ${remote} rejected: ${reason.replaceAll(/\p{Cc}/gu, " ")}`)
   }
 
   #admitAnonymous(): string | null {
-    if (this.#anonymous === null) return "this node takes no questions yet"
+    if (this.#anonymous === null) return "this node does not accept requests yet"
     let count = 0
     for (const link of this.#incoming) if (link.peer?.self === 0) count++
-    return count >= MAX_ANONYMOUS ? "too many nodes ask at once" : null
+    return count >= MAX_ANONYMOUS ? "too many concurrent requests from unidentified nodes" : null
   }
 }
 

@@ -94,7 +94,7 @@ export class Scheduler {
    * the whole gap.
    */
   jump(micros: number): void {
-    assert(micros >= 0, "time does not go back")
+    assert(micros >= 0, "time never moves backwards")
     this.#nowMicros += Math.round(micros)
   }
 

@@ -335,7 +335,7 @@ export class SimulatedNetwork implements NodeNetwork {
     { self, clusterId }: Member,
     { hostId, address, port }: { readonly hostId: string; readonly address: string; readonly port: number },
   ): void {
-    assert(this.#handlers === null, "a node knows who it is before it starts")
+    assert(this.#handlers === null, "a node has its identity before it starts")
     const before = this.endpoint
     this.#self = self
     this.#clusterId = clusterId
@@ -396,7 +396,7 @@ export class SimulatedNetwork implements NodeNetwork {
 
   send(to: NodeId, lane: Lane, bytes: Uint8Array): boolean {
     const hub = this.#hub
-    assert(to !== this.#self, "no message to oneself")
+    assert(to !== this.#self, "a node does not send messages to itself")
     const machine = this.#linked.get(to)
     if (machine === undefined || !this.isRunning) return false
     const pair = hub.pair(this.machine, machine)
@@ -437,7 +437,7 @@ export class SimulatedNetwork implements NodeNetwork {
     const copy = Buffer.from(bytes)
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new Error(`request to ${target}: ${reason}`))
-      this.#clock.after(timeoutMs, () => fail("no answer in time"))
+      this.#clock.after(timeoutMs, () => fail("no response in time"))
       const other = hub.machineAt(target)
       if (other === null) return
       const back = (fn: () => void): void =>

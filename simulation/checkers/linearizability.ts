@@ -34,7 +34,8 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
     const place = `${Buffer.from(done).toString("latin1")}${JSON.stringify(state)}`
     if (seen.has(place)) return false
     seen.add(place)
-    if (++steps > MAX_STEPS) throw new Error(`no answer after ${MAX_STEPS} steps about ${operations.length} operations`)
+    if (++steps > MAX_STEPS)
+      throw new Error(`the search gave up after ${MAX_STEPS} steps on ${operations.length} operations`)
     // Real-time order: the next operation must have been called before the earliest response among the remaining ones.
     let firstAnswerMs = Infinity
     operations.forEach(({ answeredMs }, index) => {

@@ -43,7 +43,7 @@ export function driverClient({ exchange, outcomeOf }: Exchanger): Client {
   return {
     async execute(statement, parameters = [], { consistency: level = "QUORUM" } = {}) {
       const consistency = consistencyOf(String(level))
-      if (consistency === null) throw new StatementError(`there is no consistency level ${level}`, "invalid")
+      if (consistency === null) throw new StatementError(`unknown consistency level ${level}`, "invalid")
       const answered = last.then(() => {
         if (parameters.length === 0) return exchange(statement, consistency)
         const text = `${statement} ${inspect(parameters, { breakLength: Infinity, compact: true })}`

@@ -252,7 +252,7 @@ export function knobsOf(text: string): Partial<Knobs> {
       const [name = "", value = ""] = word.split("=")
       const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
       if (!Object.hasOwn(CHOICES, name))
-        throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
+        throw new Error(`unknown knob ${name}; the knobs are ${Object.keys(CHOICES).join(", ")}`)
       const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
       const isNumber =
         (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) &&

@@ -174,7 +174,7 @@ class ClientReply implements Reply {
       }
       rows.push(values)
     }
-    if (at !== bytes.length) throw new Error(`${bytes.length - at} bytes behind the last row`)
+    if (at !== bytes.length) throw new Error(`${bytes.length - at} bytes after the last row`)
     this.#answer({
       kind: "rows",
       metadata,
@@ -210,7 +210,7 @@ class ClientReply implements Reply {
   }
 
   #once(): void {
-    if (this.#isAnswered) throw new Error("a request is answered once")
+    if (this.#isAnswered) throw new Error("a request gets only one response")
     this.#isAnswered = true
   }
   #answer(part: Partial<ClientResult> & Pick<ClientResult, "kind">): void {

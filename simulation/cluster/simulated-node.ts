@@ -146,7 +146,7 @@ function portsOf(
       return memory
     },
     exit: (code) => {
-      throw new Error(`node ${node} ends with code ${code}`)
+      throw new Error(`node ${node} exited with code ${code}`)
     },
   }
 }
@@ -186,7 +186,7 @@ function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOpti
   const fail = (line: string): void => {
     // Ignore lines from code that is still unwinding after the process has crashed.
     if (!process.clock.isAlive) return
-    if (line.startsWith("Whoever reaches ")) return
+    if (line.startsWith("Anyone who can reach ")) return
     if (warned !== null) {
       warned(process.node, line)
       return
@@ -194,7 +194,7 @@ function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOpti
     // After a restart a damaged hint file is expected. Hints are best-effort and writes do not wait for their sync, so
     // a power loss can tear the file.
     if (process.incarnation === 1 || !/hint file .* damaged/.test(line))
-      throw new Error(`node ${process.node} says: ${line}`)
+      throw new Error(`node ${process.node} logged: ${line}`)
   }
   return { debug: () => undefined, info: () => undefined, warn: fail, error: onError ?? fail }
 }

@@ -94,7 +94,7 @@ export class EmbeddedNodes {
   async execute(script: string): Promise<void> {
     const { statements, rest } = splitStatements(script)
     const awake = this.#bed.machines.find(({ name, isPaused }) => !isPaused && this.#bed.isRunning(name))
-    if (awake === undefined) throw new Error("no node runs")
+    if (awake === undefined) throw new Error("no node is running")
     const client = new SimulatedClient(this.#bed.partsOf(awake.name).handler)
     for (const text of rest === "" ? statements : [...statements, rest]) await client.query(text)
   }
@@ -112,7 +112,7 @@ export class EmbeddedNodes {
       const isMissed = this.#bed.cluster.running.every(
         (other) => other.process.clock.isPaused || !other.liveness.isAlive(node),
       )
-      if (!isMissed) throw new Error(`${name} is still taken for up`)
+      if (!isMissed) throw new Error(`${name} is still marked as up`)
     })
   }
 

@@ -64,10 +64,10 @@ export class Supervisor {
     const { move, epoch, nodes } = fleet.snapshot
     const { serving } = fleet
     const reachable = fleet.machines.filter(({ isOn, isCutOff }) => isOn && !isCutOff)
-    if (move !== null) return `a range movement does not end: ${JSON.stringify(move)}`
+    if (move !== null) return `a range movement does not finish: ${JSON.stringify(move)}`
     if (this.wantedFactors !== null) return "ALTER KEYSPACE does not succeed"
-    if (this.leaving.size > 0) return "a decommission does not end"
-    if (this.#orphans().length > 0) return "removenode does not end"
+    if (this.leaving.size > 0) return "a decommission does not finish"
+    if (this.#orphans().length > 0) return "removenode does not finish"
     for (const machine of reachable) {
       if (!serving.includes(machine)) return `${machine.name} does not serve`
       const { metadata, heartbeats, self } = fleet.partsOf(machine)
@@ -207,17 +207,17 @@ export class Supervisor {
     fleet.kill(machine)
     if (members.some(({ hostId, lost }) => hostId === machine.hostId && lost === undefined)) {
       const onStaleData = this.restored.delete(machine.hostId) ? "keep" : "replace"
-      world.note(`  ${machine.name} is refused: start it with --on-stale-data ${onStaleData}`)
+      world.note(`  ${machine.name} is rejected: start it with --on-stale-data ${onStaleData}`)
       if (onStaleData === "replace") this.loseData(machine)
       machine.options = { ...machine.options, onStaleData }
       return
     }
     const predecessor = members.find(({ listenAddress }) => listenAddress === machine.address)
     if (predecessor === undefined || predecessor.lost === "remove") {
-      world.note(`  ${machine.name} is refused and is not a member: retire it`)
+      world.note(`  ${machine.name} is rejected and is not a member: retire it`)
       return fleet.retire(machine)
     }
-    world.note(`  ${machine.name} is refused: empty its disk and start it with --replace`)
+    world.note(`  ${machine.name} is rejected: empty its disk and start it with --replace`)
     this.#countLoss(predecessor.hostId, this.#leastQuorum)
     fleet.wipe(machine)
     machine.options = { replace: predecessor.hostId }

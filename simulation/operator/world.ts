@@ -109,7 +109,7 @@ export class World {
       // A timeout is a failure, except for a schema change without a majority: once that is in the leader's log, it
       // gets no response until a majority can decide it (decision 29).
       if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
-        this.fail(`${machine.name} does not answer ${text}`)
+        this.fail(`${machine.name} did not respond to ${text}`)
       gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })
     })
     const answer = await Promise.race([this.#query(machine, text, consistency), gaveUp.promise])

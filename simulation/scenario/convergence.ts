@@ -26,10 +26,10 @@ export async function checkConvergence(
     for (const [name, session] of sessions) {
       const answers = await read(session, CONSISTENCY.one)
       const { wrong, unfinished } = workload.judge(answers)
-      refuseAny(`${workload.name}: does not become right at ONE through ${name}`, [...wrong, ...unfinished])
+      refuseAny(`${workload.name}: did not converge at ONE through ${name}`, [...wrong, ...unfinished])
       reference ??= answers
       const differences = reference.flatMap((rows, index) => rowDifferences(rows, answers[index] ?? []))
-      refuseAny(`${workload.name}: ${name} does not come to answer as ${firstName} does`, differences)
+      refuseAny(`${workload.name}: ${name} did not converge to the same rows as ${firstName}`, differences)
     }
     await workload.check?.(first)
   })

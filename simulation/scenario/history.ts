@@ -33,7 +33,7 @@ export class History {
       begunMs: this.#nowMs(),
       endedMs: null,
       outcome: "unknown",
-      answer: "no answer",
+      answer: "no response",
     }
     this.entries.push(entry)
     return (outcome, answer) => {

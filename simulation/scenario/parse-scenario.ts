@@ -79,7 +79,7 @@ export function parseScenario(source: string): Scenario {
       throw new ScenarioSyntaxError(`line ${line}: ${(error as Error).message}`)
     }
   }
-  if (steps.length === 0) throw new ScenarioSyntaxError("there is no step")
+  if (steps.length === 0) throw new ScenarioSyntaxError("the scenario has no steps")
   const last = steps.findLast(({ action }) => action.kind === "load" || action.kind === "check")
   if (last?.action.kind === "load") throw new ScenarioSyntaxError(`line ${last.line}: no \`check\` follows this load`)
   return { knobs, steps }
@@ -135,13 +135,13 @@ function parseAction(text: string, names: readonly string[]): Action {
     case "add":
     case "heal":
     case "check":
-      if (rest !== "") throw new Error(`nothing follows ${verb}`)
+      if (rest !== "") throw new Error(`${verb} takes no arguments`)
       return { kind: verb }
   }
   if (TABLE_OPERATIONS.includes(verb)) return { kind: "nodetool", verb, nodes: nodesOf(rest) }
   const nodeVerb = NODE_VERBS.find((each) => each === verb)
   if (nodeVerb === undefined)
-    throw new Error(`unknown step "${verb}" (statements begin in upper case, and \`cluster\` stands first)`)
+    throw new Error(`unknown step "${verb}" (statements begin in upper case, and \`cluster\` must come first)`)
   return { kind: "nodes", verbs: [nodeVerb], nodes: nodesOf(rest) }
 }
 
@@ -151,7 +151,7 @@ function parseExpectation(text: string, names: readonly string[]): Action {
   const statement = parseStatement(text.slice(0, arrow).trim(), names)
   if (arrow === undefined) return { kind: "statement", statement, expected: null }
   const expected = text.slice(arrow + 2).trim()
-  if (expected === "") throw new Error("expected an answer behind =>; no rows are `nothing`")
+  if (expected === "") throw new Error("expected a result after =>; write `nothing` for no rows")
   return {
     kind: "statement",
     statement,

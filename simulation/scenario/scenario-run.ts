@@ -129,7 +129,7 @@ export class ScenarioRun {
   async #seesAll(node: string): Promise<void> {
     const { members } = (await this.#bed.operate(node, "status", [])) as { members: { isUp: boolean }[] }
     if (members.filter(({ isUp }) => isUp).length < this.#bed.names.length)
-      throw new Error(`${node} takes another node for down`)
+      throw new Error(`${node} still sees another node as down`)
   }
 
   #make(text: string): Promise<void> {
@@ -156,7 +156,7 @@ export class ScenarioRun {
   async #ask({ node, consistency, text }: Statement): Promise<AnswerText> {
     const name = node ?? this.#bed.names.find((each) => this.#bed.isRunning(each))
     if (name === undefined || !this.#bed.isRunning(name))
-      throw new Error(name === undefined ? "no node runs" : `${name} does not run`)
+      throw new Error(name === undefined ? "no node is running" : `${name} is not running`)
     const session = this.#session("scenario", this.#random, name)
     try {
       return await session.exchange(text, consistency)
@@ -228,7 +228,7 @@ export class ScenarioRun {
     const wanted = workload.steps - workload.unknown + STEPS_AFTERWARDS
     return eventually(this.#bed.time, async () => {
       if (this.#failure === null && workload.steps - workload.unknown < wanted)
-        throw new Error(`${workload.name}: does not go on after the last fault`)
+        throw new Error(`${workload.name}: makes no progress after the last fault`)
     })
   }
 }

@@ -104,14 +104,14 @@ export class RoamingSession implements Session {
     const nodes = this.#bed.names.filter((name) => this.#bed.isRunning(name) && (this.#options.node ?? name) === name)
     const node = nodes[this.#random.below(Math.max(nodes.length, 1))]
     if (node === undefined)
-      throw new Error(this.#options.node === undefined ? "no node runs" : `${this.#options.node} does not run`)
+      throw new Error(this.#options.node === undefined ? "no node is running" : `${this.#options.node} is not running`)
     return { ...(await this.#withinPatience(this.#bed.connect(node), "STARTUP")), node }
   }
 
   #withinPatience<T>(answer: Promise<T>, text: string): Promise<T> {
     const late = Promise.withResolvers<never>()
     const cancel = this.#bed.time.after(PATIENCE_MS, () =>
-      late.reject(new Error(`no answer in ${PATIENCE_MS / 1000} s to ${text}`)),
+      late.reject(new Error(`no response within ${PATIENCE_MS / 1000} s to ${text}`)),
     )
     return Promise.race([answer, late.promise]).finally(cancel)
   }

@@ -74,17 +74,17 @@ test("timelines show statements and faults, and values are escaped in HTML", asy
 })
 
 test.each([
-  ["", "there is no step"],
+  ["", "the scenario has no steps"],
   ["cluster nodes=0", "from 1 to 50"],
   ["heal\nkill node4", "line 2: expected one of"],
   ["load sets", "no `check` follows"],
   ["wait soon", "expected a time"],
   ["select 1", "unknown step"],
-  ["drop all", "expected a share"],
+  ["drop all", "expected a percentage"],
   ["repeat many SELECT 1", "expected a count"],
-  ["SELECT 1 =>", "expected an answer"],
-  ["heal\ncluster nodes=2", "stands first"],
-  ["cluster constructor=1", "no knob is called"],
+  ["SELECT 1 =>", "expected a result"],
+  ["heal\ncluster nodes=2", "must come first"],
+  ["cluster constructor=1", "unknown knob"],
 ])("a mistake is reported before anything runs: %j", (text, message) => {
   expect(() => parseScenario(text)).toThrow(message)
 })

@@ -44,12 +44,12 @@ export function htmlTimeLine(title: string, scenario: string, { history, failure
   return `<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>${escaped(title)}</title><style>${STYLE}</style>
 <h1>${escaped(title)}</h1>
-<pre class="${failure === null ? "done" : "invalid"}">${escaped(failure?.message ?? "Everything held.")}</pre>
+<pre class="${failure === null ? "done" : "invalid"}">${escaped(failure?.message ?? "All checks passed.")}</pre>
 <details><summary>The scenario</summary><pre>${escaped(scenario)}</pre></details>
 <p><b class="done">■ done</b><b class="unknown">■ outcome unknown</b><b class="refused">■ refused</b><b class="step">│ step</b></p>
 ${lanes(history)}
 <input type="checkbox" id="unusual"><label for="unusual">Only steps, and statements that failed</label>
-<table><tr><th>seconds<th>who<th>what<th>answer<th>took
+<table><tr><th>seconds<th>actor<th>statement or step<th>response<th>duration
 ${rows.join("\n")}
 </table></html>
 `

@@ -195,7 +195,7 @@ export class ContainerTestbed implements Testbed {
           () => false,
         ))
       )
-        throw new Error(`${node.name} does not become ready`)
+        throw new Error(`${node.name} did not become ready`)
     })
     node.isRunning = true
   }

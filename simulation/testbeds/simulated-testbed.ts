@@ -37,7 +37,7 @@ export class SimulatedTestbed implements Testbed {
     this.#options = options
     this.cluster = new SimulatedCluster({
       onError: (line) => {
-        if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logs an error: ${line}`)
+        if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logged an error: ${line}`)
       },
       ...options,
       simulation: { ...options.simulation, bodies: { flush, ingest, compact, digest, verify } },
@@ -78,7 +78,7 @@ export class SimulatedTestbed implements Testbed {
   async untilWhole(): Promise<void> {
     const deadlineMs = this.time.nowMs() + PATIENCE_MS
     while (!this.cluster.isWhole) {
-      if (this.time.nowMs() > deadlineMs) throw new Error("the nodes do not find each other")
+      if (this.time.nowMs() > deadlineMs) throw new Error("the nodes did not all see each other as up in time")
       await sleep(this.time, 2)
     }
   }
@@ -175,7 +175,7 @@ export class SimulatedTestbed implements Testbed {
   async #start(node: number): Promise<void> {
     if (this.cluster.isRunning(node)) return
     const late = Promise.withResolvers<never>()
-    const cancel = this.time.after(PATIENCE_MS, () => late.reject(new Error(`node${node} does not become ready`)))
+    const cancel = this.time.after(PATIENCE_MS, () => late.reject(new Error(`node${node} did not become ready`)))
     try {
       await Promise.race([this.cluster.startNode(node), late.promise])
     } catch (error) {

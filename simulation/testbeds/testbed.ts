@@ -97,7 +97,7 @@ export async function endFaults(faults: ClusterFaults): Promise<void> {
  */
 export async function leaveRing(bed: Testbed, name: string, place: string): Promise<void> {
   const other = bed.names.find((each) => each !== name && bed.isRunning(each))
-  if (other === undefined) throw new Error(`nobody is there to take the data of ${name}`)
+  if (other === undefined) throw new Error(`no other node is running to take over the data of ${name}`)
   if (bed.isRunning(name)) await bed.operate(name, "decommission", [])
   // Retry, because removenode is rejected while the node is still marked as up.
   else await eventually(bed.time, () => bed.operate(other, "removenode", [["host", place]]))

@@ -37,11 +37,9 @@ export class Batches implements Workload {
     const unfinished: string[] = []
     for (const id of this.#acknowledged)
       if (!left.has(id) || !right.has(id))
-        wrong.push(
-          `batch ${id} was acknowledged and is there ${left.has(id) || right.has(id) ? "in half" : "not at all"}`,
-        )
+        wrong.push(`batch ${id} was acknowledged but is ${left.has(id) || right.has(id) ? "half applied" : "missing"}`)
     for (const id of differing(left, right))
-      if (!this.#acknowledged.has(id)) unfinished.push(`batch ${id} is there in half`)
+      if (!this.#acknowledged.has(id)) unfinished.push(`batch ${id} is half applied`)
     return { wrong, unfinished }
   }
 }

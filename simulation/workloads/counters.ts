@@ -39,7 +39,7 @@ export class Counters implements Workload {
       const least = this.#acknowledged[id] as number
       const most = least + (this.#uncertain[id] as number)
       const n = found.get(id) ?? 0
-      if (n < least || n > most) wrong.push(`counter ${id} is ${n}; ${least} acknowledged, ${most} asked for`)
+      if (n < least || n > most) wrong.push(`counter ${id} is ${n}; ${least} acknowledged, ${most} attempted`)
     }
     return { wrong, unfinished: [] }
   }

@@ -32,7 +32,7 @@ export async function findWorkload(name: string): Promise<() => Workload> {
   const known = WORKLOADS.get(name)
   if (known !== undefined) return known
   if (!/\.[cm]?[jt]s$/.test(name))
-    throw new Error(`there is no workload ${name}; there are ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
+    throw new Error(`unknown workload ${name}; use one of ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
   const { workload } = (await import(pathToFileURL(resolve(name)).href)) as { workload?: () => UserWorkload }
   if (typeof workload !== "function") throw new Error(`${name} does not export a function \`workload\``)
   const { schema, step, check, clients = 1 }: Partial<UserWorkload> = workload() ?? {}

@@ -95,7 +95,7 @@ export class Increments implements Workload {
       for (const [mark, count] of counts) {
         if (count > 1) wrong.push(`update ${mark} of row ${id} is there ${count} times`)
         if (!applied.includes(mark) && !uncertain.includes(mark))
-          wrong.push(`update ${mark} of row ${id} is there and was told as not applied`)
+          wrong.push(`update ${mark} of row ${id} is there but was reported as not applied`)
       }
       if (v !== marks.length) wrong.push(`row ${id} counts ${v} with ${marks.length} updates`)
     }

@@ -149,5 +149,5 @@ test("truncations: a resurrected row, a lost row, and a view that differs", asyn
     (async () => {
       for (let count = 0; count < 100; count++) await step(0, DONE, { kind: "done", rows: [["12", "0"]] })
     })(),
-  ).rejects.toThrow("right after TRUNCATE: row 12, acknowledged before TRUNCATE was asked for, is back")
+  ).rejects.toThrow("right after TRUNCATE: row 12, acknowledged before TRUNCATE was sent, is back")
 })

@@ -59,7 +59,7 @@ export class Registers implements Workload {
 
   judge([base = [], view = []]: readonly Rows[]): Verdict {
     const found = new Map(base.map(([id, ...others]) => [Number(id), others.join(" | ")]))
-    const wrong = found.size === base.length ? [] : ["a row came twice"]
+    const wrong = found.size === base.length ? [] : ["a row was returned twice"]
     for (const [id, possible] of this.#possible) {
       const content = found.get(id) ?? DELETED
       if (!possible.includes(content))
@@ -71,7 +71,7 @@ export class Registers implements Workload {
       wrong,
       unfinished: [
         ...differing(rows, viewRows).map((row) => `${rows.has(row) ? "missing" : "ghost"} in the view: ${row}`),
-        ...(viewRows.size === view.length ? [] : ["a view row came twice"]),
+        ...(viewRows.size === view.length ? [] : ["a view row was returned twice"]),
       ],
     }
   }

@@ -82,7 +82,7 @@ export class Truncations implements Workload {
       .filter(({ id, ended }) => ended < asked && found.has(id))
       .map(
         ({ id, isAcknowledged }) =>
-          `row ${id}, ${isAcknowledged ? "acknowledged" : "without an answer"} before TRUNCATE was asked for, is back`,
+          `row ${id}, ${isAcknowledged ? "acknowledged" : "unacknowledged"} before TRUNCATE was sent, is back`,
       )
   }
 
@@ -99,7 +99,7 @@ export class Truncations implements Workload {
     if (!this.#isSpoiled)
       pushAll(
         wrong,
-        lost.map(({ id }) => `row ${id}, begun after TRUNCATE had been answered, is missing`),
+        lost.map(({ id }) => `row ${id}, written after TRUNCATE was acknowledged, is missing`),
       )
     const rows = new Set(base.map((row) => row.join(" | ")))
     const viewRows = new Set(view.map((row) => row.join(" | ")))

@@ -136,7 +136,7 @@ export function readIdentity(disk: Disk, path: string): Identity {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
-  throw new DataDirectoryError("damaged", `${path} does not say whose data directory this is`)
+  throw new DataDirectoryError("damaged", `${path} is not a valid identity file for a data directory`)
 }
 
 export function readWhole(disk: Disk, path: string): Buffer {

@@ -12,7 +12,7 @@ const MAX_NAME_BYTES = 255
 export function fileNameFault(name: unknown, alphabet: "any" | "portable" = "any"): string | null {
   if (typeof name !== "string") return "it is not a string"
   if (name === "") return "it is empty"
-  if (name === "." || name === "..") return "it stands for another directory"
+  if (name === "." || name === "..") return "it refers to another directory"
   if (/[/\\\0]/.test(name)) return "it contains a path separator or NUL"
   if (Buffer.byteLength(name) > MAX_NAME_BYTES) return `it is longer than ${MAX_NAME_BYTES} bytes`
   if (alphabet === "portable" && !/^\w[\w.-]{0,99}$/.test(name)) {

@@ -234,6 +234,6 @@ export function decode(bytes: Buffer, path: string): StoredState {
   const length = bytes.readUInt32BE(8)
   const text = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length)
   if (text.length !== length || crc32(text) !== bytes.readUInt32BE(12))
-    throw new CorruptFileError(path, HEADER_BYTES, `expected ${length} bytes with another CRC`)
+    throw new CorruptFileError(path, HEADER_BYTES, `expected ${length} bytes with a matching CRC`)
   return JSON.parse(text.toString()) as StoredState
 }

@@ -94,7 +94,7 @@ class OrderCheck {
 
   #partition(block: SSTableBlock, partition: number, entry: number, offset: number): void {
     if (block.partitionEntry(partition) !== entry)
-      this.#fail(offset, "a block's list of partitions does not fit its entries")
+      this.#fail(offset, "a block's list of partitions does not match its entries")
     if (this.#key !== null && block.comparePartition(entry, this.#tokenHigh, this.#tokenLow, this.#key) <= 0)
       this.#fail(offset, "partitions are not in order")
     this.#key = Buffer.from(block.key(entry))
@@ -107,7 +107,7 @@ class OrderCheck {
   #checkRow(block: SSTableBlock, entry: number, offset: number): void {
     const { bytes } = block
     const at = block.at(entry)
-    if (this.#key === null) this.#fail(offset, "a row stands before the first partition")
+    if (this.#key === null) this.#fail(offset, "a row precedes the first partition")
     const last = this.#row
     if (last !== null && this.#compare(last.bytes, last.at, bytes, at) >= 0) this.#fail(offset, "rows are not in order")
     this.#row = { bytes, at }

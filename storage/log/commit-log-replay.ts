@@ -45,7 +45,8 @@ async function replaySegment(bytes: Buffer, segment: ScannedSegment, visitor: Re
   while (at >= 0 && at < end) {
     const next = isDamaged ? chunkEnd(bytes, at, id, generation) : uncheckedChunkEnd(bytes, at, id, generation)
     if (next === 0) {
-      if (!isDamaged) throw new CorruptFileError(segment.path, at, "expected the commit log chunk that was just there")
+      if (!isDamaged)
+        throw new CorruptFileError(segment.path, at, "expected the commit log chunk that the startup scan found")
       at = findChunk(bytes, at, id, generation)
       continue
     }

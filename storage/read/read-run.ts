@@ -151,7 +151,7 @@ export class ReadRun {
       const after = this.#position
       const first =
         after === null ? 0 : parts.findIndex((part) => rangeContains(part, after.token.high, after.token.low))
-      assert(first >= 0, "the position to go on after lies in the range")
+      assert(first >= 0, "the resume position lies in the range")
       for (let index = first; index < parts.length && !this.#stopped && !this.#isPaused; index++) {
         this.#rangePart(store, parts[index] as TokenRange, index === first ? after : null, walk)
       }

@@ -107,7 +107,7 @@ test("a damaged filter block is an error for reads and for verify, never an abse
   try {
     expect(() => SAMPLE.every((each) => has(open(), each))).toThrow(CorruptFileError)
     const [verdict] = await verify({ table: TABLE.descriptor, paths: [PATH] }, disk, new AbortController().signal)
-    expect(verdict?.problem).toContain("another CRC")
+    expect(verdict?.problem).toContain("a matching CRC")
   } finally {
     machine.disk.corrupt(PATH, at, 0xff)
   }

@@ -130,13 +130,13 @@ export function extraOf(stored: Buffer): number {
  */
 export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, cache: BlockCache): number {
   if (stored.length < STORED_BLOCK_HEADER_BYTES || crc32(stored.subarray(4)) !== stored.readUInt32BE(0)) {
-    throw new CorruptionError("expected a block with another CRC", offset)
+    throw new CorruptionError("expected a block with a matching CRC", offset)
   }
   const size = stored.readUInt32BE(4)
   const codec = stored[8] as number
   const length = stored.length - STORED_BLOCK_HEADER_BYTES
   if (size > MAX_PLAIN_BYTES || (codec === CODEC.none && size !== length))
-    throw new CorruptionError(`expected another size of the block than ${size}`, offset + 4)
+    throw new CorruptionError(`expected a valid block size, found ${size}`, offset + 4)
   cache.reserve(size + extraOf(stored))
   const target = cache.reservedBytes
   const at = cache.reservedAt

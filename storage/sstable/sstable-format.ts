@@ -181,7 +181,7 @@ export function decodeFooter(bytes: Buffer, fileSize: number): Footer {
   if (bytes.length !== FOOTER_BYTES || bytes.readUInt32BE(76) !== SSTABLE_MAGIC)
     throw new CorruptionError("expected the footer of an SSTable", start)
   if (crc32(bytes.subarray(0, 72)) !== bytes.readUInt32BE(72))
-    throw new CorruptionError("expected a footer with another CRC", start)
+    throw new CorruptionError("expected a footer with a matching CRC", start)
   if (Number(bytes.readBigUInt64BE(40)) !== fileSize)
     throw new CorruptionError(`expected a file of ${bytes.readBigUInt64BE(40)} bytes, found ${fileSize}`, start)
   const section = (at: number): Section => ({

@@ -68,7 +68,7 @@ function* readSection(file: ReadFile, { offset, length }: Section, what: string)
     crc = crc32(at === 0 ? piece.subarray(CRC_BYTES) : piece, crc)
   }
   if (length < CRC_BYTES || crc !== bytes.readUInt32BE(0))
-    throw new CorruptionError(`expected the ${what} with another CRC`, offset)
+    throw new CorruptionError(`expected the ${what} with a matching CRC`, offset)
   return bytes.subarray(CRC_BYTES)
 }
 

@@ -107,7 +107,7 @@ export class SSTableFiles {
     // Cached range tombstone lists would keep these SSTables in memory.
     table.tombstones.clear()
     for (const sstable of sstables) {
-      assert(!table.sstables.includes(sstable), "what is removed is not served any more")
+      assert(!table.sstables.includes(sstable), "a removed SSTable is no longer served")
       table.places.delete(sstable.number)
       sstable.retire()
       this.removals.add(table.id, sstable.number)
@@ -124,7 +124,10 @@ function changeTable(
   // If the table was truncated in memory but not yet in the manifest, the first change must include the truncation.
   // Otherwise the truncated data would reappear after a restart, alongside the newer data.
   const old = table.isEmptyingDurable ? now : { ...now, sstables: [], purgedUpTo: null }
-  assert(table.isEmptyingDurable || replayFrom !== undefined, "an emptied table begins behind its last record")
+  assert(
+    table.isEmptyingDurable || replayFrom !== undefined,
+    "a truncated table is replayed from after its last record",
+  )
   const before = old.purgedUpTo === null ? null : BigInt(old.purgedUpTo)
   const highest =
     purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before

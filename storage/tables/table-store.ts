@@ -118,7 +118,7 @@ export class TableStore {
   /** Frees a memtable that has been flushed. REQUIRES: the job that read it has ended. */
   forget(memtable: Memtable): void {
     // Freeing it twice would hand the same memory to two other memtables.
-    assert(this.flushing.includes(memtable), "a memtable is forgotten once")
+    assert(this.flushing.includes(memtable), "a memtable is released once")
     this.#uncount(memtable)
     memtable.release()
   }

@@ -59,7 +59,7 @@ export class WaitingWrites {
       patienceMs === Infinity ? Infinity : sinceMs + (patienceMs === 0 ? waitMs : Math.min(patienceMs, waitMs))
     // An empty queue accepts a write of any size.
     if (dueMs !== Infinity && this.#waiting.length > 0 && this.#bytes + bytes > this.#limits.bytes) {
-      return Promise.reject(this.refusal(new MemtablesFullError(`${this.#waiting.length} writes wait already`)))
+      return Promise.reject(this.refusal(new MemtablesFullError(`${this.#waiting.length} writes are already waiting`)))
     }
     const room = Promise.withResolvers<void>()
     this.#waiting.push({ bytes, sinceMs, dueMs, room })
@@ -115,7 +115,7 @@ export class WaitingWrites {
     const nowMs = this.#clock.monotonicMs()
     for (const { room, sinceMs } of this.#take(({ dueMs }) => dueMs <= nowMs)) {
       room.reject(
-        this.refusal(new MemtablesFullError(`the disk has not taken them for ${Math.round(nowMs - sinceMs)} ms`)),
+        this.refusal(new MemtablesFullError(`no flush has freed space for ${Math.round(nowMs - sinceMs)} ms`)),
       )
     }
     let nextMs = Infinity

@@ -13,7 +13,7 @@ export class NearestPlaces {
   readonly #found: Found[] = []
 
   constructor(most: number) {
-    assert(most > 0, "something is looked for")
+    assert(most > 0, "a search asks for at least one vector")
     this.#most = most
   }
 

@@ -54,7 +54,10 @@ export interface SentSpan {
  */
 export function stretchOf({ table, target, slices }: ReadCommand): Stretch {
   const slice = slices?.[0]
-  assert(target.kind === "partition" && slice !== undefined, "figures are asked of a slice of one partition")
+  assert(
+    target.kind === "partition" && slice !== undefined,
+    "a request for partial aggregates covers a slice of one partition",
+  )
   const depth = groupDepth(table)
   const boundary = (bound: Uint8Array): Boundary =>
     componentCount(bound, 0, bound.length) > depth ? lastingCopy(bound) : null
@@ -99,7 +102,7 @@ export function receivedSpans(response: Buffer): SentSpan[] {
     liveRows((bytes, from, to) => {
       const reader = new ByteReader(bytes, from + 4, to)
       const end = reader.bytes(readClusteringSize(reader, "size of a boundary"), "boundary")
-      spans.push({ end: end.length === 0 ? null : end, figures: reader.bytes(reader.remaining, "figures") })
+      spans.push({ end: end.length === 0 ? null : end, figures: reader.bytes(reader.remaining, "partial aggregate") })
     }),
   )
   if (spans.length === 0) new ByteReader(response).fail("a span")

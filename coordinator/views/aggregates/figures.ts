@@ -157,7 +157,7 @@ export class EntryCounter {
     figures.rows = readCount(reader)
     figures.failures = readCount(reader)
     for (const state of figures.states) state.read(reader)
-    if (reader.remaining > 0) reader.fail("the end of the figures")
+    if (reader.remaining > 0) reader.fail("the end of the partial aggregate")
     return figures
   }
 

@@ -75,7 +75,7 @@ export class KeptFigures {
     const walk = new SpanWalk(entries, view.counter, group.spans, stretch, this.#sizes)
     sendSpans(walk.spans(level), sink)
     this.entriesCounted += walk.counted
-    router.tracing.trace?.event(`Read the figures of a group, for which ${walk.counted} entries were counted`)
+    router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${walk.counted} entries`)
     // A small group is not worth caching: aggregating a few entries costs no more than sending the response.
     if (!wasKept && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return
     view.groups.set(name, group)

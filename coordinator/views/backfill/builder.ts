@@ -118,7 +118,7 @@ export class ViewBuilder {
         if (await this.#build(view, pace)) await this.#report(view, "SUCCESS")
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
-        log(`View build interrupted, is tried again: ${String(error)}`)
+        log(`View build interrupted, retrying: ${String(error)}`)
         await clock.sleep(RETRY_MS)
       }
     }

@@ -283,7 +283,7 @@ export class JobShare {
       scrubber: { entries },
     } = this.#deps
     while (views.some(({ id }) => entries.heldOf(id) > 0) && goesOn()) {
-      this.#waitsFor = "entries that the base table never had are replaced two minutes after they were found"
+      this.#waitsFor = "entries with data that the base table never had are replaced two minutes after they were found"
       await clock.sleep(AFTER_ERROR_MS)
       await entries.replaceHeld()
     }

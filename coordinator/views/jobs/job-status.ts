@@ -39,7 +39,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): J
   const sharesOf = (id: string, known: (node: number) => ShareReport | null): ShareReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
       const silent =
-        reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not answer` } : NOT_BEGUN
+        reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not respond` } : NOT_BEGUN
       return known(node) ?? reports.get(node)?.shares[id] ?? silent
     })
 

@@ -129,7 +129,7 @@ export class ViewJobs {
     } catch (error) {
       if (!(error instanceof StaleSchemaError)) throw error
       if (metadata.current().schema.tableById(view.id) !== null)
-        throw new OverloadedError(`${MAX_RUNNING_JOBS} jobs on views are running already`)
+        throw new OverloadedError(`${MAX_RUNNING_JOBS} view jobs are already running`)
       throw new InvalidRequestError(`Materialized view '${view.keyspace}.${view.name}' doesn't exist`)
     }
   }
@@ -149,9 +149,10 @@ export class ViewJobs {
   async cancel(id: string): Promise<void> {
     const job = await this.#known(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
-    if (job.kind === "scrub") throw new InvalidRequestError("The background scrub has no end: pause it instead")
+    if (job.kind === "scrub")
+      throw new InvalidRequestError("The background scrub cannot be cancelled: pause it instead")
     if (this.#deps.metadata.current().viewJobs.jobs.some((each) => each.id === id && each.isCatchUp === true)) {
-      throw new InvalidRequestError(`The view lacks rows until job ${id} has ended: pause it instead`)
+      throw new InvalidRequestError(`The view lacks rows until job ${id} has finished: pause it instead`)
     }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
     if (job.kind === "build" && view?.copy !== undefined) {

@@ -83,14 +83,15 @@ class ViewWait {
       if (report !== null && this.#hasDelivered(node, report)) this.#delivered.add(node)
     if (state === "building") return "it is being built"
     const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#awaits(each))
-    if (job !== undefined) return `job ${job.id} has not ended`
+    if (job !== undefined) return `job ${job.id} has not finished`
     const behind = isImmediate(view)
       ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node))
       : []
     const isDirty = (node: number): boolean => (reports.get(node)?.views[view.id]?.dirtyBuckets ?? 0) > 0
     for (const node of behind) if (isDirty(node)) this.#hurry(node)
     const why = (node: number): string => {
-      const cause = reports.get(node) === null ? "does not answer" : isDirty(node) ? "has dirty ranges" : "owes updates"
+      const cause =
+        reports.get(node) === null ? "does not respond" : isDirty(node) ? "has dirty ranges" : "has pending updates"
       return `${snapshot.nodes.get(node)?.listenAddress} ${cause}`
     }
     return behind.length === 0 ? null : behind.map(why).join(", ")

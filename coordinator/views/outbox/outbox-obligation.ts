@@ -96,7 +96,7 @@ export class Obligation {
 
   /** Replaces the record with a newer one. All replicas must then receive the row again. */
   renew(bytes: Buffer, version: number): void {
-    assert(this.isOpen, "an obligation that ended is not renewed: there is a new one")
+    assert(this.isOpen, "an obligation that has ended is replaced, not renewed")
     if (this.#state === STATE.owed)
       for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
     this.bytes = bytes
@@ -113,7 +113,7 @@ export class Obligation {
   }
   /** Updates the replicas after a change of range ownership. */
   changeOwners(owners: readonly number[], missing: number[]): void {
-    assert(this.#state === STATE.owed, "only what is owed has owners to change")
+    assert(this.#state === STATE.owed, "only a pending obligation can change its replicas")
     this.owners = owners
     this.missing = missing
   }
@@ -131,7 +131,7 @@ export class Obligation {
   park(): void {
     assert(
       this.#state === STATE.owed && this.hold !== null && this.onDone === null,
-      "only what is in the log, and waited for by nobody, is parked",
+      "a parked obligation is pending, is in the commit log, and has no waiting view builder",
     )
     this.#end(STATE.parked)
   }
@@ -145,9 +145,15 @@ export class Obligation {
 
   /** Asserts the invariants that hold between any two events. */
   check(): void {
-    assert(this.isOpen, "what is in the outbox is open")
-    assert(this.missing.length > 0 === (this.#state === STATE.owed), "somebody is missing exactly when it is owed")
+    assert(this.isOpen, "every obligation in the outbox is open")
+    assert(
+      this.missing.length > 0 === (this.#state === STATE.owed),
+      "an obligation has missing replicas exactly when it is pending",
+    )
     for (const target of this.missing) assert(this.owners.includes(target), "only owners are missing")
-    assert(this.hold !== null || this.onDone !== null, "it is in the log, or a builder waits for it")
+    assert(
+      this.hold !== null || this.onDone !== null,
+      "an obligation is in the commit log, or a view builder waits for it",
+    )
   }
 }

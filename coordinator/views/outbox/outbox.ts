@@ -231,7 +231,7 @@ export class Outbox {
   #trace(obligation: Obligation, trace: Trace): void {
     obligation.trace?.end()
     obligation.trace = trace.fork()
-    obligation.trace?.event("Telling the owners of a view of the changed row")
+    obligation.trace?.event("Sending the changed row to the view replicas")
   }
 
   /**
@@ -547,12 +547,12 @@ export class Outbox {
       if (obligation.isUnresolved)
         assert(
           (listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation),
-          "what is unresolved is listed",
+          "every unresolved obligation is in the ready queue",
         )
       for (const target of obligation.missing)
         assert(
           (expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true,
-          "who is missing will hear of it",
+          "an obligation is queued or in flight for every missing replica",
         )
     }
     return this.#byName.size

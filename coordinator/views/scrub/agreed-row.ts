@@ -99,7 +99,7 @@ export class AgreedRows {
     )
     // A replica at another metadata epoch may have responded about different data, for example after a truncation.
     if (answers.some((answer) => answer === null || answer.epoch !== epoch))
-      throw new NotAgreedError("a replica has not answered, or knows other metadata")
+      throw new NotAgreedError("a replica did not respond, or is at another metadata epoch")
   }
 }
 

@@ -150,7 +150,7 @@ export class EntryScrub {
     if (!this.#isStill(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!mends) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }
-    assert(wanted !== null, "an entry is behind something")
+    assert(wanted !== null, "an entry that is behind has an expected value")
     // There must be no `await` between the checks above and this call.
     const applied = this.#scrub.applyUntouched(watch, mutationOf(place, wanted))
     if (applied === null) return UNSURE
@@ -299,7 +299,7 @@ export class EntryScrub {
 
   get #scrub(): ScrubStore {
     const { scrub } = this.#options.store()
-    assert(scrub !== undefined, "views are scrubbed where the store can")
+    assert(scrub !== undefined, "the store supports view scrubs")
     return scrub
   }
 }

@@ -81,7 +81,7 @@ export class ViewPressure {
     if (this.#level >= 1) {
       this.refused++
       throw new OverloadedError(
-        `Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are refused until views catch up`,
+        `Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are rejected until views catch up`,
       )
     }
     this.throttled++

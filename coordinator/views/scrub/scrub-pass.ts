@@ -34,7 +34,7 @@ export interface PassOrder extends Pick<WalkOrder, "giveWay"> {
 export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[]): string | null {
   if (snapshot.move !== null) return "ranges are moving between nodes"
   for (const { id, keyspace, name } of views) {
-    if (snapshot.replication(keyspace).readers !== null) return `replicas of ${keyspace} are being made`
+    if (snapshot.replication(keyspace).readers !== null) return `the replication of ${keyspace} is being changed`
     const builds = snapshot.viewBuilds.get(id)
     if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS"))
       return `${keyspace}.${name} is being built`

@@ -295,7 +295,7 @@ export class Scrubber {
       .map(([kind, count]) => `${count} ${kind}`)
       .join(", ")
     this.#options.log(
-      `Views of ${base.keyspace}.${base.name} differed from it: ${found}; ${mended} mended, ${held} to be replaced`,
+      `Views of ${base.keyspace}.${base.name} differed from the base table: ${found}; ${mended} repaired, ${held} to be replaced`,
     )
   }
 
