@@ -19,7 +19,8 @@ export default defineConfig({
     ],
     pool: "forks",
     maxWorkers: 2,
-    // Files share the compiled code of their worker, which nearly halves the time of simulated clusters: a test leaves no global changed.
+    // Files share the compiled code of their worker, which nearly halves the time of simulated clusters: a test leaves
+    // no global changed.
     isolate: false,
     // Node.js loads the files itself, as it does for users: imported names are not looked up at each use.
     experimental: { viteModuleRunner: false, nodeLoader: false },

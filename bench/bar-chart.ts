@@ -11,7 +11,7 @@ const COLORS = ["#0072b2", "#e69f00", "#bbbbbb"]
 const LINE = 18
 const MARGIN = 12
 const BARS_AT = 210
-const LONGEST_BAR = 440
+const MAX_BAR_WIDTH = 440
 const WIDTH = 840
 
 export function barChart(caption: readonly string[], series: readonly string[], groups: readonly BarGroup[]): string {
@@ -20,7 +20,7 @@ export function barChart(caption: readonly string[], series: readonly string[], 
   for (const { label, values } of groups) {
     parts.push(text(MARGIN, top, label))
     for (const [index, value] of values.entries()) {
-      const width = Math.round((LONGEST_BAR * value) / Math.max(1, ...values))
+      const width = Math.round((MAX_BAR_WIDTH * value) / Math.max(1, ...values))
       parts.push(
         `<rect x="${BARS_AT}" y="${top}" width="${width}" height="${LINE - 3}" fill="${COLORS[index % COLORS.length]}"/>`,
       )
@@ -33,6 +33,6 @@ export function barChart(caption: readonly string[], series: readonly string[], 
   return [head, '<rect width="100%" height="100%" fill="white"/>', ...parts, "</svg>\n"].join("\n")
 }
 
-function text(left: number, top: number, words: string): string {
-  return `<text x="${left}" y="${top + 12}">${words.replaceAll("&", "&amp;").replaceAll("<", "&lt;")}</text>`
+function text(left: number, top: number, content: string): string {
+  return `<text x="${left}" y="${top + 12}">${content.replaceAll("&", "&amp;").replaceAll("<", "&lt;")}</text>`
 }

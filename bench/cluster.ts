@@ -69,7 +69,7 @@ const SCHEMA = [
 ]
 
 /** The result of one run. Printed as JSON; property names are part of the output format. */
-export interface ClusterFigure extends LoadResult {
+export interface ClusterMeasurement extends LoadResult {
   readonly workload: string
   readonly shape: string
   /** CPU time per request, summed over all threads of all nodes, until no view update is pending. */
@@ -92,7 +92,7 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
     },
   })
   const nodes: ServerProcess[] = []
-  const figures: ClusterFigure[] = []
+  const measurements: ClusterMeasurement[] = []
   try {
     for (let index = 0; index < Number(values.nodes); index++)
       nodes.push(
@@ -119,11 +119,11 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
             consistency: QUORUM,
           })
         for (const shape of values.shapes?.split(",") ?? workload.shapes) {
-          figures.push(await measure(nodes, workload, shape, Number(values.seconds)))
+          measurements.push(await measure(nodes, workload, shape, Number(values.seconds)))
         }
       }
     }
-    printTable(summary(figures))
+    printTable(summary(measurements))
     console.log(`resident after all: ${nodes.map(({ pid }) => residentMiB(pid).toFixed(0)).join(", ")} MiB`)
   } finally {
     await Promise.all(nodes.map((node) => node.stop()))
@@ -135,7 +135,7 @@ async function measure(
   workload: Workload,
   shape: string,
   seconds: number,
-): Promise<ClusterFigure> {
+): Promise<ClusterMeasurement> {
   const [perNode, outstanding] = shape.split("x").map(Number) as [number, number]
   const load = {
     ...target(nodes),
@@ -147,22 +147,27 @@ async function measure(
   }
   // Warm up in a separate run and drain its view updates, so that they are not charged to the measured run.
   await runLoad({ ...load, seconds: Math.min(2, seconds), warmSeconds: 0 })
-  await untilNothingIsOwed(nodes)
+  await untilViewUpdatesDelivered(nodes)
   const before = allCpuUs(nodes)
   const result = await runLoad({ ...load, seconds, warmSeconds: 0 })
-  await untilNothingIsOwed(nodes)
+  await untilViewUpdatesDelivered(nodes)
   // Conditional updates that contend for a key may fail with an unknown outcome, so a few errors are allowed.
   if (result.errors > (workload.name === "conditional" ? result.requests / 500 : 0))
     throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
-  const figure = { workload: workload.name, shape, ...result, settledUs: (allCpuUs(nodes) - before) / result.requests }
-  console.log(JSON.stringify(figure))
-  return figure
+  const measurement = {
+    workload: workload.name,
+    shape,
+    ...result,
+    settledUs: (allCpuUs(nodes) - before) / result.requests,
+  }
+  console.log(JSON.stringify(measurement))
+  return measurement
 }
 
 /** Polls `/health` until no node has undelivered view updates. */
-export async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void> {
+export async function untilViewUpdatesDelivered(nodes: readonly ServerProcess[]): Promise<void> {
   for (;;) {
-    const owed = await Promise.all(
+    const pending = await Promise.all(
       nodes.map(async ({ address }) => {
         const health = (await (await fetch(`http://${address}:${ADMIN_PORT}/health`)).json()) as {
           readonly pendingViewUpdates: number
@@ -170,7 +175,7 @@ export async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promi
         return health.pendingViewUpdates
       }),
     )
-    if (owed.every((count) => count === 0)) return
+    if (pending.every((count) => count === 0)) return
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }
@@ -210,20 +215,20 @@ export function target(nodes: readonly ServerProcess[]): {
   }
 }
 
-function summary(figures: readonly ClusterFigure[]): Record<string, string | number | null>[] {
-  const names = [...new Set(figures.map(({ workload, shape }) => `${workload} ${shape}`))]
+function summary(measurements: readonly ClusterMeasurement[]): Record<string, string | number | null>[] {
+  const names = [...new Set(measurements.map(({ workload, shape }) => `${workload} ${shape}`))]
   return names.map((name) => {
-    const rounds = figures.filter(({ workload, shape }) => `${workload} ${shape}` === name)
-    const of = (pick: (figure: ClusterFigure) => number): number => median(rounds.map(pick))
+    const rounds = measurements.filter(({ workload, shape }) => `${workload} ${shape}` === name)
+    const of = (pick: (measurement: ClusterMeasurement) => number): number => median(rounds.map(pick))
     return {
       workload: name,
-      "requests/s": of((figure) => figure.requestsPerSecond),
-      "main us": of((figure) => figure.serverMainUs ?? Number.NaN),
-      "all us": of((figure) => figure.serverAllUs ?? Number.NaN),
-      "settled us": of((figure) => figure.settledUs),
-      "p50 ms": of((figure) => figure.p50Ms),
-      "p99 ms": of((figure) => figure.p99Ms),
-      "client us": of((figure) => figure.clientUs),
+      "requests/s": of((measurement) => measurement.requestsPerSecond),
+      "main us": of((measurement) => measurement.serverMainUs ?? Number.NaN),
+      "all us": of((measurement) => measurement.serverAllUs ?? Number.NaN),
+      "settled us": of((measurement) => measurement.settledUs),
+      "p50 ms": of((measurement) => measurement.p50Ms),
+      "p99 ms": of((measurement) => measurement.p99Ms),
+      "client us": of((measurement) => measurement.clientUs),
     }
   })
 }

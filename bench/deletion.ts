@@ -48,26 +48,26 @@ export async function benchDeletion(args: readonly string[]): Promise<void> {
       await writer.query(`BEGIN UNLOGGED BATCH ${inserts.join("; ")}; APPLY BATCH`)
     }
     await sleep(QUIET_MS)
-    const others = new Others(await CqlConnection.connect(server.address, server.port))
+    const others = new BackgroundReader(await CqlConnection.connect(server.address, server.port))
     await sleep(QUIET_MS)
-    const longestBefore = others.takeLongest()
+    const longestBefore = others.takeMaxLatencyMs()
     const cpuBefore = mainUs(server.pid)
     const begunMs = performance.now()
     const answer = await writer.query("DELETE FROM bench.log WHERE p = 1").then(() => "deleted", String)
     const answeredMs = performance.now()
     while (!(await isEmpty(writer))) await sleep(20)
-    const figure = {
+    const measurement = {
       [answer]: rows,
       "answer after ms": answeredMs - begunMs,
       "view empty after ms": performance.now() - begunMs,
-      "longest wait of others ms": others.takeLongest(),
+      "longest wait of others ms": others.takeMaxLatencyMs(),
       "before ms": longestBefore,
       "main thread CPU ms": (mainUs(server.pid) - cpuBefore) / 1000,
     }
     await others.stop()
     writer.close()
-    console.log(JSON.stringify(figure))
-    printTable([figure])
+    console.log(JSON.stringify(measurement))
+    printTable([measurement])
   } finally {
     await server.stop()
   }
@@ -84,7 +84,7 @@ async function isEmpty(connection: CqlConnection): Promise<boolean> {
 }
 
 /** A client that reads one row of an unrelated table in a loop and records the worst latency. */
-class Others {
+class BackgroundReader {
   readonly #connection: CqlConnection
   #longestMs = 0
   #isStopped = false
@@ -94,7 +94,7 @@ class Others {
     this.#connection = connection
     this.#ended = this.#run()
   }
-  takeLongest(): number {
+  takeMaxLatencyMs(): number {
     const longest = this.#longestMs
     this.#longestMs = 0
     return longest

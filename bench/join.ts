@@ -20,7 +20,7 @@ const ADMIN_PORT = 7199
 const KEYS = 100_000
 const LOAD_SECONDS = 20
 const QUIET_US_PER_SECOND = 200_000
-const MOST_SETTLING_SECONDS = 600
+const MAX_SETTLING_SECONDS = 600
 
 interface Member {
   readonly state: string
@@ -100,12 +100,12 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
     const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
     const cpuBefore = cpuOf(nodes)
     let during: Promise<LoadResult[]> = Promise.resolve([])
-    const seconds = await joined(start, first, () => {
+    const seconds = await timeJoin(start, first, () => {
       if (rate > 0) during = load(LOAD_SECONDS)
     })
     const [source, receiver] = [cpuOf(nodes.slice(0, NODES)) - cpuBefore, cpuOf(nodes.slice(NODES))]
-    const share = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
-    const megabytes = (share * count * bytes) / 1e6
+    const ownedFraction = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
+    const megabytes = (ownedFraction * count * bytes) / 1e6
     console.log(
       `${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB streamed to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`,
     )
@@ -142,7 +142,7 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
  */
 async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
   for (
-    let left = MOST_SETTLING_SECONDS, before = -Infinity;
+    let left = MAX_SETTLING_SECONDS, before = -Infinity;
     left > 0 && cpuOf(nodes) - before > QUIET_US_PER_SECOND;
     left--
   ) {
@@ -164,7 +164,7 @@ async function membersOf({ address }: ServerProcess): Promise<readonly Member[]>
  * Starts the new node and returns the seconds from its appearance in the member list until its state is "normal". Calls
  * `begun` when it appears.
  */
-async function joined(start: () => Promise<void>, first: ServerProcess, begun: () => void): Promise<number> {
+async function timeJoin(start: () => Promise<void>, first: ServerProcess, begun: () => void): Promise<number> {
   let beganMs = 0
   const starting = start()
   for (;;) {

@@ -2,7 +2,7 @@
 const BUCKETS_PER_DOUBLING = 24
 const DOUBLINGS = 32
 
-export class Latencies {
+export class LatencyHistogram {
   readonly #counts = new Float64Array(BUCKETS_PER_DOUBLING * DOUBLINGS)
   #total = 0
   maximumMs = 0
@@ -21,8 +21,8 @@ export class Latencies {
   }
 
   /** Returns the latency in milliseconds at a quantile between 0 and 1. Bucketing overestimates it by at most 3%. */
-  quantile(share: number): number {
-    let left = this.#total * share
+  quantile(fraction: number): number {
+    let left = this.#total * fraction
     for (let bucket = 0; bucket < this.#counts.length; bucket++) {
       left -= this.#counts[bucket]!
       if (left <= 0) return 2 ** ((bucket + 1) / BUCKETS_PER_DOUBLING) / 1000

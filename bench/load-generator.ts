@@ -17,13 +17,13 @@
 import { type Socket, type TcpNetConnectOpts, createConnection } from "node:net"
 import { type ConnectionOptions, connect as connectTls } from "node:tls"
 import { CqlConnection, HEADER_BYTES, OPCODE, authResponseFrame, errorText, startupFrame } from "./cql-connection.ts"
-import { Latencies } from "./latencies.ts"
+import { LatencyHistogram } from "./latencies.ts"
 import type { Load, LoadResult } from "./load.ts"
 import { type CpuTime, cpuTime } from "./process-cpu.ts"
 import { RequestTemplate } from "./request-template.ts"
 
 const READ_BYTES = 256 * 1024
-const ERRORS_TOLD = 3
+const MAX_ERRORS_PRINTED = 3
 const TICK_MS = 1
 
 const load = JSON.parse(process.argv[2]!) as Load
@@ -41,7 +41,7 @@ for (const { query, values } of [load, ...(load.inTurnWith ?? [])]) {
   templates.push(new RequestTemplate(statement, values, load.consistency ?? 1))
 }
 
-const latencies = new Latencies()
+const latencies = new LatencyHistogram()
 const limit = load.count ?? Number.POSITIVE_INFINITY
 let issued = 0
 let answered = 0
@@ -122,7 +122,7 @@ class FastConnection {
     while (at < bytes.length) {
       if (this.#bodyLeft > 0) {
         const here = Math.min(this.#bodyLeft, bytes.length - at)
-        if (this.#isErrorBody && errors <= ERRORS_TOLD) tellError(bytes.subarray(at, at + here))
+        if (this.#isErrorBody && errors <= MAX_ERRORS_PRINTED) printError(bytes.subarray(at, at + here))
         this.#isErrorBody = false
         this.#bodyLeft -= here
         at += here
@@ -172,7 +172,7 @@ class FastConnection {
   }
 }
 
-function tellError(body: Buffer): void {
+function printError(body: Buffer): void {
   try {
     console.error(errorText(body))
   } catch {

@@ -35,7 +35,7 @@ import {
 import { benchSustained } from "./sustained.ts"
 
 /** The result of one run. Printed as JSON; property names are part of the output format. */
-export interface NodeFigure extends LoadResult {
+export interface NodeMeasurement extends LoadResult {
   readonly server: "node" | "peer"
   readonly workload: string
   readonly shape: string
@@ -48,7 +48,7 @@ export interface NodeFigure extends LoadResult {
 /** The request rate of an open loop. If both fields are null, the load is a closed loop. */
 interface Rate {
   /** The rate as a fraction of the closed-loop throughput. */
-  readonly share: number | null
+  readonly fraction: number | null
   readonly perSecond: number | null
 }
 
@@ -79,7 +79,7 @@ export async function benchNode(args: readonly string[]): Promise<void> {
     only?.filter((name) => name !== "sustained"),
   )
   const shapes = values.shapes?.split(",") ?? null
-  const rate: Rate = { share: numberOf(values["rate-of"]), perSecond: numberOf(values.rate) }
+  const rate: Rate = { fraction: numberOf(values["rate-of"]), perSecond: numberOf(values.rate) }
   if (chosen.length > 0) {
     const server =
       values.port === undefined
@@ -104,7 +104,7 @@ class NodeBench {
   readonly #bare: ServerProcess | null
   readonly #seconds: number
   readonly #rate: Rate
-  readonly #figures: NodeFigure[] = []
+  readonly #measurements: NodeMeasurement[] = []
 
   constructor(
     server: ServerProcess,
@@ -130,7 +130,7 @@ class NodeBench {
           if (shapes === null || shapes.includes(shape)) await this.#measure(workload, shape, round)
       }
     }
-    printTable(summary(this.#figures, this.#peer !== null))
+    printTable(summary(this.#measurements, this.#peer !== null))
     for (const server of servers)
       if (server.pid > 0)
         console.log(
@@ -156,26 +156,26 @@ class NodeBench {
     if (this.#peer !== null) servers.push(["peer", this.#peer])
     if (round % 2 === 1) servers.reverse()
     let results = new Map<"node" | "peer", LoadResult>()
-    const { perSecond, share } = this.#rate
+    const { perSecond, fraction } = this.#rate
     if (perSecond === null)
       for (const [name, server] of servers) results.set(name, await runLoad({ ...server.target, ...load }))
-    if (perSecond !== null || share !== null) {
+    if (perSecond !== null || fraction !== null) {
       const closed = results.get("peer") ?? results.get("node")
-      const rate = perSecond ?? (closed as LoadResult).requestsPerSecond * (share as number)
+      const rate = perSecond ?? (closed as LoadResult).requestsPerSecond * (fraction as number)
       results = new Map()
       for (const [name, server] of servers) results.set(name, await runLoad({ ...server.target, ...load, rate }))
     }
     for (const [server, result] of results) {
       if (result.errors > 0) throw new Error(`${server}, ${workload.name} ${shape}: ${result.errors} errors`)
-      const figure: NodeFigure = {
+      const measurement: NodeMeasurement = {
         server,
         workload: workload.name,
         shape,
         ...result,
         bareUs: server === "node" ? bareUs : null,
       }
-      console.log(JSON.stringify(figure))
-      this.#figures.push(figure)
+      console.log(JSON.stringify(measurement))
+      this.#measurements.push(measurement)
     }
   }
 }
@@ -192,38 +192,40 @@ async function fillFor({ fill, afterFlush }: Workload, { target }: ServerProcess
   await runLoad({ ...load, ...afterFlush })
 }
 
-function summary(figures: readonly NodeFigure[], hasPeer: boolean): Record<string, string | number | null>[] {
-  const names = [...new Set(figures.map(({ workload, shape }) => `${workload} ${shape}`))]
+function summary(measurements: readonly NodeMeasurement[], hasPeer: boolean): Record<string, string | number | null>[] {
+  const names = [...new Set(measurements.map(({ workload, shape }) => `${workload} ${shape}`))]
   return names.map((name) => {
-    const of = (server: "node" | "peer", pick: (figure: NodeFigure) => number | null): number | null => {
-      const found = figures
-        .filter((figure) => figure.server === server && `${figure.workload} ${figure.shape}` === name)
+    const of = (server: "node" | "peer", pick: (measurement: NodeMeasurement) => number | null): number | null => {
+      const found = measurements
+        .filter(
+          (measurement) => measurement.server === server && `${measurement.workload} ${measurement.shape}` === name,
+        )
         .map(pick)
         .filter((value) => value !== null)
       return found.length === 0 ? null : median(found)
     }
-    const perSecond = of("node", (figure) => figure.requestsPerSecond)
-    const mainUs = of("node", (figure) => figure.serverMainUs)
-    const bareUs = of("node", (figure) => figure.bareUs)
-    const peerPerSecond = of("peer", (figure) => figure.requestsPerSecond)
+    const perSecond = of("node", (measurement) => measurement.requestsPerSecond)
+    const mainUs = of("node", (measurement) => measurement.serverMainUs)
+    const bareUs = of("node", (measurement) => measurement.bareUs)
+    const peerPerSecond = of("peer", (measurement) => measurement.requestsPerSecond)
     return {
       workload: name,
       "requests/s": perSecond,
       "main us": mainUs,
-      "all us": of("node", (figure) => figure.serverAllUs),
+      "all us": of("node", (measurement) => measurement.serverAllUs),
       "bare us": bareUs,
       "above bare": mainUs === null || bareUs === null ? null : mainUs - bareUs,
-      "p50 ms": of("node", (figure) => figure.p50Ms),
-      "p99 ms": of("node", (figure) => figure.p99Ms),
-      "p999 ms": of("node", (figure) => figure.p999Ms),
-      "client us": of("node", (figure) => figure.clientUs),
+      "p50 ms": of("node", (measurement) => measurement.p50Ms),
+      "p99 ms": of("node", (measurement) => measurement.p99Ms),
+      "p999 ms": of("node", (measurement) => measurement.p999Ms),
+      "client us": of("node", (measurement) => measurement.clientUs),
       ...(hasPeer
         ? {
             "peer requests/s": peerPerSecond,
             ratio: perSecond === null || peerPerSecond === null ? null : perSecond / peerPerSecond,
-            "peer all us": of("peer", (figure) => figure.serverAllUs),
-            "peer p99 ms": of("peer", (figure) => figure.p99Ms),
-            "peer p999 ms": of("peer", (figure) => figure.p999Ms),
+            "peer all us": of("peer", (measurement) => measurement.serverAllUs),
+            "peer p99 ms": of("peer", (measurement) => measurement.p99Ms),
+            "peer p999 ms": of("peer", (measurement) => measurement.p999Ms),
           }
         : {}),
     }

@@ -45,19 +45,19 @@ const OPTIONS = {
 /** Throughput is steady when STEADY_RUNS consecutive runs are within a factor of STEADY_SPREAD of each other. */
 const STEADY_RUNS = 3
 const STEADY_SPREAD = 1.1
-const LATENCY_SHARE = 0.8
+const LATENCY_LOAD_FRACTION = 0.8
 /**
  * The length of a latency round. It ignores `--seconds`, because a shorter run could fall between two garbage
  * collection pauses.
  */
 const LATENCY_SECONDS = 5
 /** The maximum wait for the background work that the throughput rounds leave behind. */
-const LONGEST_SETTLING_MS = 15_000
+const MAX_SETTLING_MS = 15_000
 const SERIES = ["Belvedere", "Cassandra", "bare protocol"] as const
 
 type Servers = Readonly<Record<"ours" | "peer" | "bare", ServerProcess>>
-type Shaped = Omit<Load, "address" | "port">
-type Figure = Awaited<ReturnType<typeof compare>>
+type LoadWithoutTarget = Omit<Load, "address" | "port">
+type Comparison = Awaited<ReturnType<typeof compare>>
 
 export async function benchPeers(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -66,27 +66,27 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
     [...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))],
     values.only?.split(","),
   )
-  const caption = circumstances(values.heap)
+  const caption = describeEnvironment(values.heap)
   const seconds = Number(values.seconds)
-  const figures: Figure[] = []
+  const comparisons: Comparison[] = []
   await withServers(values.heap, async (servers) => {
     for (const { name, shapes, fill, ...statements } of chosen) {
       if (fill !== undefined) for (const server of [servers.ours, servers.peer]) await fillOn(server, fill)
       for (const shape of values.shapes?.split(",") ?? shapes) {
         const [connections, outstanding] = shape.split("x").map(Number) as [number, number]
         const load = { ...statements, connections, outstanding, seconds, warmSeconds: seconds / 5 }
-        figures.push(
+        comparisons.push(
           await compare(`${name} ${shape}`, servers, load, Number(values.rounds), Number(values["most-warm-ups"])),
         )
-        console.log(JSON.stringify(figures.at(-1)))
+        console.log(JSON.stringify(comparisons.at(-1)))
       }
     }
   })
   console.log(caption.join("\n"))
-  printTable(figures)
-  const groups = figures.map((figure) => ({
-    label: `${figure.workload}${figure.warm === "yes" ? "" : " (not warm)"}`,
-    values: SERIES.map((series) => figure[series]),
+  printTable(comparisons)
+  const groups = comparisons.map((comparison) => ({
+    label: `${comparison.workload}${comparison.warm === "yes" ? "" : " (not warm)"}`,
+    values: SERIES.map((series) => comparison[series]),
   }))
   writeFileSync(
     values.chart,
@@ -117,11 +117,11 @@ async function fillOn({ target }: ServerProcess, fill: NonNullable<Workload["fil
 async function compare(
   workload: string,
   { ours, peer, bare }: Servers,
-  load: Shaped,
+  load: LoadWithoutTarget,
   rounds: number,
-  mostWarmUps: number,
+  maxWarmUps: number,
 ) {
-  const areWarm = [await warm(ours, load, mostWarmUps), await warm(peer, load, mostWarmUps)]
+  const areWarm = [await warm(ours, load, maxWarmUps), await warm(peer, load, maxWarmUps)]
   const results: (LoadResult & { readonly server: ServerProcess })[] = []
   for (let round = 0; round < rounds; round++) {
     for (const server of round % 2 === 0 ? [ours, peer, bare] : [peer, ours, bare]) {
@@ -132,10 +132,10 @@ async function compare(
   const rate = (server: ServerProcess): number => median(of(server).map(({ requestsPerSecond }) => requestsPerSecond))
   const cpuUs = (server: ServerProcess): number =>
     median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
-  const open = { ...load, seconds: LATENCY_SECONDS, warmSeconds: 1, rate: LATENCY_SHARE * rate(peer) }
+  const open = { ...load, seconds: LATENCY_SECONDS, warmSeconds: 1, rate: LATENCY_LOAD_FRACTION * rate(peer) }
   const oursOpen: LoadResult[] = []
   const peerOpen: LoadResult[] = []
-  await Promise.all([ours, peer].map(({ pid }) => untilIdle(pid, LONGEST_SETTLING_MS)))
+  await Promise.all([ours, peer].map(({ pid }) => untilIdle(pid, MAX_SETTLING_MS)))
   for (let round = 0; round < rounds; round++) {
     oursOpen.push(await whilePaused(peer, () => runLoad({ ...ours.target, ...open })))
     peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
@@ -161,9 +161,9 @@ async function compare(
 }
 
 /** Repeats the load until throughput is steady. Returns false if it is still changing after `maxRuns` runs. */
-async function warm({ target }: ServerProcess, load: Shaped, mostRuns: number): Promise<boolean> {
+async function warm({ target }: ServerProcess, load: LoadWithoutTarget, maxRuns: number): Promise<boolean> {
   const rates: number[] = []
-  while (rates.length < mostRuns) {
+  while (rates.length < maxRuns) {
     rates.push((await runLoad({ ...target, ...load })).requestsPerSecond)
     const last = rates.slice(-STEADY_RUNS)
     if (last.length === STEADY_RUNS && Math.max(...last) < STEADY_SPREAD * Math.min(...last)) return true
@@ -172,9 +172,9 @@ async function warm({ target }: ServerProcess, load: Shaped, mostRuns: number): 
 }
 
 /** Describes the machine and the software versions, for the caption of the table and the chart. */
-function circumstances(heap: string): string[] {
-  const firstLine = (command: string, ...words: string[]): string =>
-    execFileSync(command, words, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string
+function describeEnvironment(heap: string): string[] {
+  const firstLine = (command: string, ...args: string[]): string =>
+    execFileSync(command, args, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string
   return [
     `${availableParallelism()} cores of ${cpus()[0]?.model}, ${Math.round(totalmem() / 2 ** 30)} GiB, load ${loadavg()[0]?.toFixed(1)} at the start`,
     `Belvedere ${firstLine("git", "describe", "--always", "--dirty")} on Node.js ${process.version}`,

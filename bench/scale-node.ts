@@ -27,21 +27,21 @@ export async function largeSchema(count: number): Promise<void> {
 async function createTables({ address, port, pid }: ServerProcess, count: number): Promise<void> {
   const connection = await CqlConnection.connect(address, port)
   await connection.query(KEYSPACE)
-  const figures = []
+  const measurements = []
   for (let made = 0; made < count;) {
     const some = Math.min(Math.ceil(count / REPORTS), count - made)
     const beforeUs = cpuTime(pid).allUs
     for (let left = some; left > 0; left--)
       await connection.query(`CREATE TABLE bench.t${++made} (k int PRIMARY KEY, v text)`)
-    figures.push({
+    measurements.push({
       tables: made,
       "CPU ms for one more": (cpuTime(pid).allUs - beforeUs) / some / 1000,
       "resident MiB": residentMiB(pid),
     })
-    console.log(JSON.stringify(figures.at(-1)))
+    console.log(JSON.stringify(measurements.at(-1)))
   }
   connection.close()
-  printTable(figures)
+  printTable(measurements)
 }
 
 /** Writes one partition of `bytes` bytes, compacts it into one SSTable, and reads from random positions in it. */
@@ -54,7 +54,7 @@ export async function widePartition(bytes: number): Promise<void> {
         KEYSPACE,
         "CREATE TABLE bench.wide (pk int, ck text, v text, PRIMARY KEY (pk, ck))",
       ])
-      const figures: Record<string, string | number>[] = []
+      const measurements: Record<string, string | number>[] = []
       const measure = async (what: string, statement: Statement, count?: number): Promise<void> => {
         const length =
           count === undefined ? { seconds: READ_SECONDS, warmSeconds: 1 } : { count, seconds: 0, warmSeconds: 0 }
@@ -65,14 +65,14 @@ export async function widePartition(bytes: number): Promise<void> {
           connections: 1,
           outstanding: count === undefined ? 1 : 64,
         })
-        figures.push({
+        measurements.push({
           what,
           "CPU us": serverAllUs ?? Number.NaN,
           "p99 ms": p99Ms,
           errors,
           "resident MiB": residentMiB(pid),
         })
-        console.log(JSON.stringify(figures.at(-1)))
+        console.log(JSON.stringify(measurements.at(-1)))
       }
       await measure(
         "write",
@@ -88,7 +88,7 @@ export async function widePartition(bytes: number): Promise<void> {
       }
       for (const [what, rest] of Object.entries(selections))
         await measure(what, { query: `SELECT * FROM bench.wide WHERE pk = 0 AND ${rest}`, values: `k${rows}` })
-      printTable(figures)
+      printTable(measurements)
     }),
   )
 }

@@ -22,7 +22,7 @@ import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
 import { largeSchema, widePartition } from "./scale-node.ts"
 import { withStoreOptions } from "./storage-belvedere.ts"
-import { inDirectory, turn } from "./storage-measure.ts"
+import { inDirectory, yieldToEventLoop } from "./storage-measure.ts"
 import { benchTable, mutationAt } from "./storage-rows.ts"
 
 const OPTIONS = {
@@ -32,7 +32,7 @@ const OPTIONS = {
   rows: { type: "string", default: "100000" },
   "partition-gigabytes": { type: "string", default: "10" },
 } as const
-const ROWS_PER_TURN = 1000
+const ROWS_PER_YIELD = 1000
 
 export async function benchScale(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -81,12 +81,12 @@ async function hugeFile(directory: string, bytes: number): Promise<void> {
 async function manyTables(directory: string, count: number, rows: number): Promise<void> {
   const { descriptor } = benchTable()
   const tables = Array.from({ length: count }, (_, index) => resolveTable({ ...descriptor, id: descriptor.id + index }))
-  const figures: Record<string, string | number>[] = []
+  const measurements: Record<string, string | number>[] = []
   let startedMs = performance.now()
   let before = cpuTime(process.pid)
   const note = (phase: string, stats: readonly { memtableBytes: number; sstables: number }[]): void => {
     const cpu = cpuTime(process.pid)
-    figures.push({
+    measurements.push({
       [`${count} tables`]: phase,
       seconds: (performance.now() - startedMs) / 1000,
       "main CPU s": (cpu.mainUs - before.mainUs) / 1e6,
@@ -101,7 +101,7 @@ async function manyTables(directory: string, count: number, rows: number): Promi
   await withStoreOptions(directory, { tables }, async (store) => {
     for (let row = 1; row <= rows; row++) {
       await store.apply(mutationAt(tables[row % count]!, row, rows), "client", null, Number.POSITIVE_INFINITY)
-      if (row % ROWS_PER_TURN === 0) await turn()
+      if (row % ROWS_PER_YIELD === 0) await yieldToEventLoop()
       if (row === count || row === rows)
         note(
           `${row} rows`,
@@ -120,5 +120,5 @@ async function manyTables(directory: string, count: number, rows: number): Promi
       tables.map(({ id }) => store.stats(id)),
     ),
   )
-  printTable(figures)
+  printTable(measurements)
 }

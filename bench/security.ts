@@ -37,8 +37,8 @@ export async function benchSecurity(args: readonly string[]): Promise<void> {
   }
   const servers = new Map<string, ServerProcess>()
   try {
-    for (const [name, words] of Object.entries(kinds)) {
-      servers.set(name, await startNode(`127.0.84.${servers.size + 1}`, null, ["--begin", ...words]))
+    for (const [name, args] of Object.entries(kinds)) {
+      servers.set(name, await startNode(`127.0.84.${servers.size + 1}`, null, ["--begin", ...args]))
       await createBenchKeyspace(servers.get(name)!, name === "open" ? SCHEMA : [...SCHEMA, ...ROLE])
     }
     process.env["BENCH_LOGIN"] = "app:app"

@@ -138,6 +138,6 @@ async function stop(child: ChildProcess, directory: string | null): Promise<void
   if (directory !== null) rmSync(directory, { recursive: true, force: true })
 }
 
-export async function nodetool(address: string, ...words: string[]): Promise<void> {
-  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, ...words])
+export async function nodetool(address: string, ...args: string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, ...args])
 }

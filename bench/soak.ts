@@ -30,17 +30,17 @@ const OPTIONS = {
   twin: { type: "string" },
 } as const
 /** The lowest acceptable throughput in the last period, relative to the first. */
-const LEAST_THROUGHPUT = 0.85
+const MIN_THROUGHPUT_RATIO = 0.85
 /** The limit on resident memory in the last period relative to the middle one. Caches are still filling before that. */
-const MOST_GROWTH = 1.1
-const MOST_BEHIND = 20
-const LOOK_EVERY_MS = 1000
-const LONGEST_SETTLING_MS = 600_000
+const MAX_MEMORY_GROWTH = 1.1
+const MAX_SSTABLES_BEHIND = 20
+const SAMPLE_INTERVAL_MS = 1000
+const MAX_SETTLING_MS = 600_000
 /**
  * The time slice with --twin: long enough to refill the CPU caches, and short enough that a change in the host's speed
  * affects both nodes alike.
  */
-const TURN_MS = 500
+const TIME_SLICE_MS = 500
 
 type Period = Omit<Awaited<ReturnType<typeof runPeriod>>, "p99 ms"> & { readonly "p99 ms": number | null }
 
@@ -72,7 +72,7 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
         runPeriod(twin, "the twin's 1", keys, 2 * seconds),
       ])
       await takeTurns(server, twin, both)
-      const [last, first] = (await both).map(ofHalfTheTime) as [Period, Period]
+      const [last, first] = (await both).map(correctForPauses) as [Period, Period]
       periods.push(last)
       twinsFirst = first
     }
@@ -87,12 +87,12 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   const errors = all.reduce((sum, period) => sum + period.errors, 0)
   const checks = [
     [
-      `throughput, last to ${twinsFirst === null ? "" : "the twin's "}first: at least ${LEAST_THROUGHPUT}`,
+      `throughput, last to ${twinsFirst === null ? "" : "the twin's "}first: at least ${MIN_THROUGHPUT_RATIO}`,
       throughput,
-      throughput >= LEAST_THROUGHPUT,
+      throughput >= MIN_THROUGHPUT_RATIO,
     ],
-    [`memory, last to middle: at most ${MOST_GROWTH}`, growth, growth <= MOST_GROWTH],
-    [`SSTables behind: at most ${MOST_BEHIND}`, behind, behind <= MOST_BEHIND],
+    [`memory, last to middle: at most ${MAX_MEMORY_GROWTH}`, growth, growth <= MAX_MEMORY_GROWTH],
+    [`SSTables behind: at most ${MAX_SSTABLES_BEHIND}`, behind, behind <= MAX_SSTABLES_BEHIND],
     ["errors: none", errors, errors === 0],
   ] as const
   printTable(checks.map(([check, found, holds]) => ({ check, found, holds: holds ? "yes" : "NO" })))
@@ -105,13 +105,16 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
  */
 async function fill({ target, pid }: ServerProcess, keys: number): Promise<void> {
   await runLoad({ ...target, ...rowsInOrder(keys), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
-  await untilIdle(pid, LONGEST_SETTLING_MS)
+  await untilIdle(pid, MAX_SETTLING_MS)
 }
 
 /** Pauses the two servers alternately until `until` resolves, so that only one of them runs at a time. */
 async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promise<unknown>): Promise<void> {
   for (let turn = 0; ; turn++) {
-    if ((await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TURN_MS, null)]))) !== null)
+    if (
+      (await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TIME_SLICE_MS, null)]))) !==
+      null
+    )
       return
   }
 }
@@ -120,7 +123,7 @@ async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promis
  * Corrects a period in which the server was paused half the time. It doubles the throughput and drops the latency,
  * which only reflects the pauses.
  */
-function ofHalfTheTime(period: Period): Period {
+function correctForPauses(period: Period): Period {
   return { ...period, "requests/s": 2 * period["requests/s"], "p99 ms": null }
 }
 
@@ -140,7 +143,7 @@ async function runPeriod(server: ServerProcess, period: string, keys: number, se
     behind = Math.max(behind, metric("belvedere_table_sstables_behind"))
     files.push(metric("cassandra_table_live_sstables"))
     resident = Math.max(resident, residentMiB(server.pid))
-  } while ((await Promise.race([running, sleep(LOOK_EVERY_MS, null)])) === null)
+  } while ((await Promise.race([running, sleep(SAMPLE_INTERVAL_MS, null)])) === null)
   const { requestsPerSecond, serverAllUs, clientUs, p99Ms, errors } = await running
   return {
     period,

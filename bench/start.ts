@@ -18,38 +18,38 @@ const RUNS = 3
 const MINUTE_MS = 60_000
 const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 
-export interface StartFigures {
+export interface StartMeasurement {
   readonly firstAnswerSeconds: number
   readonly memoryMiB: number
   readonly processes: number
 }
 
 /** Prints one line per run, and returns the measurements of all runs but the first. */
-export async function benchStart(args: readonly string[]): Promise<StartFigures[]> {
+export async function benchStart(args: readonly string[]): Promise<StartMeasurement[]> {
   const { values } = parseArgs({ args: [...args], options: { "idle-minutes": { type: "string", default: "1" } } })
-  const figures: StartFigures[] = []
+  const measurements: StartMeasurement[] = []
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
     console.log(
       `${run === 0 ? "first" : `run ${run}`}: first response after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`,
     )
-    if (run > 0) figures.push(result)
+    if (run > 0) measurements.push(result)
   }
-  return figures
+  return measurements
 }
 
 async function reportIdle(nodes: readonly number[], minute: number): Promise<void> {
   const before = nodes.map((pid) => ({ pid, ...cpuTime(pid) }))
   await sleep(MINUTE_MS)
   for (const { pid, allUs } of before) {
-    const share = (cpuTime(pid).allUs - allUs) / (1000 * MINUTE_MS)
+    const coreFraction = (cpuTime(pid).allUs - allUs) / (1000 * MINUTE_MS)
     console.log(
-      `idle node, minute ${minute}: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`,
+      `idle node, minute ${minute}: ${(100 * coreFraction).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`,
     )
   }
 }
 
-async function startOnce(idleMinutes: number): Promise<StartFigures> {
+async function startOnce(idleMinutes: number): Promise<StartMeasurement> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
   const child = spawn(

@@ -10,14 +10,14 @@ import { RealDisk } from "../runtime/real/real-disk.ts"
 import { RealJobs, moduleUrl } from "../runtime/real/real-jobs.ts"
 import { type StoreParts, openStore } from "../storage/open-store.ts"
 import type { Store } from "../storage/store.ts"
-import { type Measure, type StorageWork, inDirectory, inTurns, turn } from "./storage-measure.ts"
+import { type Measure, type StorageWork, inDirectory, runReads, yieldToEventLoop } from "./storage-measure.ts"
 import { benchTable, key, mutationAt, setKey } from "./storage-rows.ts"
 
 /** Disables automatic compaction, so that SSTables stay as they were flushed. */
 const NOT_COMPACTED = { class: "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy", enabled: "false" }
 const FILES_MISSED = 10
 const FILES_COMPACTED = 4
-const BATCHES_PER_TURN = 100
+const BATCHES_PER_YIELD = 100
 
 /** A sink that consumes rows as a client response would, by copying each row's values in one piece. */
 class CopySink implements RowSink {
@@ -92,7 +92,7 @@ export async function insert(
     }
     store.writeOut()
     // Yield to the event loop occasionally, as a server does between socket reads, so that timers and syncs run.
-    if ((at / batch) % BATCHES_PER_TURN === 0) await turn()
+    if ((at / batch) % BATCHES_PER_YIELD === 0) await yieldToEventLoop()
   }
 }
 
@@ -112,7 +112,7 @@ async function read(
   { rows, reads }: StorageWork,
 ): Promise<void> {
   const sink = new CopySink()
-  await inTurns(reads, (index) => {
+  await runReads(reads, (index) => {
     setKey(index * 37, rows, isPresent)
     const command: ReadCommand = { ...READ, table, target: { kind: "partition", token: tokenOf(key), key } }
     const done = store.read(command, sink)

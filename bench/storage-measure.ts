@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { median } from "./report.ts"
 
 /** The number of reads between yields to the event loop, which imitates requests that arrive from sockets. */
-export const READS_PER_TURN = 128
+export const READS_PER_YIELD = 128
 
 export interface StorageWork {
   readonly rows: number
@@ -18,7 +18,7 @@ export interface StorageWork {
 }
 
 /** One measurement. Printed as JSON; property names are part of the output format. */
-export interface Figure {
+export interface Measurement {
   readonly engine: string
   readonly what: string
   /** A rate per second, unless `what` names another unit. */
@@ -28,7 +28,7 @@ export interface Figure {
 
 /** Times the phases of one storage engine and collects the measurements. */
 export class Measure {
-  readonly figures: Figure[] = []
+  readonly measurements: Measurement[] = []
   readonly #engine: string
   readonly #rounds: number
   readonly #isQuiet: boolean
@@ -65,21 +65,21 @@ export class Measure {
     this.#add({ engine: this.#engine, what, value, cpuUs: null })
   }
 
-  #add(figure: Figure): void {
+  #add(measurement: Measurement): void {
     if (this.#isQuiet) return
-    this.figures.push(figure)
-    console.log(JSON.stringify(figure))
+    this.measurements.push(measurement)
+    console.log(JSON.stringify(measurement))
   }
 }
 
 export function summary(
-  figures: readonly Figure[],
+  measurements: readonly Measurement[],
   engines: readonly string[],
 ): Record<string, string | number | null>[] {
-  return [...new Set(figures.map(({ what }) => what))].map((what) => {
+  return [...new Set(measurements.map(({ what }) => what))].map((what) => {
     const row: Record<string, string | number | null> = { what }
     for (const engine of engines) {
-      const mine = figures.filter((each) => each.what === what && each.engine === engine)
+      const mine = measurements.filter((each) => each.what === what && each.engine === engine)
       const cpu = mine.flatMap(({ cpuUs }) => (cpuUs === null ? [] : [cpuUs]))
       row[engine] = mine.length === 0 ? null : median(mine.map(({ value }) => value))
       row[`${engine} cpu us`] = cpu.length === 0 ? null : median(cpu)
@@ -88,16 +88,16 @@ export function summary(
   })
 }
 
-export function turn(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
 /** Calls `read` for each index below `reads`, yielding to the event loop at regular intervals. */
-export async function inTurns(reads: number, read: (index: number) => void | Promise<void>): Promise<void> {
+export async function runReads(reads: number, read: (index: number) => void | Promise<void>): Promise<void> {
   for (let index = 0; index < reads; index++) {
     const waiting = read(index)
     if (waiting !== undefined) await waiting
-    if (index % READS_PER_TURN === 0) await turn()
+    if (index % READS_PER_YIELD === 0) await yieldToEventLoop()
   }
 }
 

@@ -1,7 +1,7 @@
 // Runs the workloads of bench/storage.ts on classic-level (LevelDB) and lmdb.
 import { ClassicLevel } from "classic-level"
 import { open as openLmdb } from "lmdb"
-import { type Measure, type StorageWork, bytesOnDisk, inTurns } from "./storage-measure.ts"
+import { type Measure, type StorageWork, bytesOnDisk, runReads } from "./storage-measure.ts"
 import { key, setKey, valueAt } from "./storage-rows.ts"
 
 export async function measureLevel(
@@ -11,7 +11,7 @@ export async function measureLevel(
 ): Promise<void> {
   const options = { keyEncoding: "buffer", valueEncoding: "buffer", compression: true } as const
   const read = (db: ClassicLevel<Buffer, Buffer>, isPresent: boolean): Promise<void> =>
-    inTurns(reads, (index) => {
+    runReads(reads, (index) => {
       setKey(index * 37, rows, isPresent)
       if ((db.getSync(key) !== undefined) !== isPresent) throw new Error("a row is missing")
     })
@@ -57,7 +57,7 @@ export async function measureLmdb(
     mapSize: 4 * 1024 ** 3,
   })
   const read = (isPresent: boolean): Promise<void> =>
-    inTurns(reads, (index) => {
+    runReads(reads, (index) => {
       setKey(index * 37, rows, isPresent)
       if ((db.getBinaryFast(key) !== undefined) !== isPresent) throw new Error("a row is missing")
     })

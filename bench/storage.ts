@@ -15,7 +15,7 @@ import { parseArgs } from "node:util"
 import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { measureBelvedere, measureOpen } from "./storage-belvedere.ts"
-import { type Figure, Measure, type StorageWork, inDirectory, summary } from "./storage-measure.ts"
+import { type Measurement, Measure, type StorageWork, inDirectory, summary } from "./storage-measure.ts"
 import { measureLevel, measureLmdb } from "./storage-peers.ts"
 
 const WARM_ROWS = 30_000
@@ -38,7 +38,7 @@ export async function benchStorage(args: readonly string[]): Promise<void> {
     },
   })
   const work: StorageWork = { ...SIZES, rows: Number(values.rows), reads: Number(values.reads) }
-  const figures: Figure[] = []
+  const measurements: Measurement[] = []
   const engines = values.only === "" ? [] : values.only.split(",")
   for (const engine of engines) {
     await inDirectory((directory) =>
@@ -47,13 +47,13 @@ export async function benchStorage(args: readonly string[]): Promise<void> {
     const measure = new Measure(engine, Number(values.rounds), false)
     await inDirectory((directory) => ENGINES[engine]!(directory, measure, work))
     measure.value("resident MiB of the process at the end", residentMiB(process.pid))
-    figures.push(...measure.figures)
+    measurements.push(...measure.measurements)
   }
   const gigabytes = Number(values["open-gigabytes"])
   if (gigabytes > 0) {
     const measure = new Measure("belvedere", 1, false)
     await inDirectory((directory) => measureOpen(directory, measure, gigabytes, work))
-    figures.push(...measure.figures)
+    measurements.push(...measure.measurements)
   }
-  printTable(summary(figures, engines.length === 0 ? ["belvedere"] : engines))
+  printTable(summary(measurements, engines.length === 0 ? ["belvedere"] : engines))
 }

@@ -12,7 +12,7 @@ const MILLION = 1_000_000
 const SETTLE_POLL_MS = 500
 const SETTLE_LIMIT_MS = 60_000
 /** A process counts as idle when it uses less than this fraction of one core in two consecutive polls. */
-const IDLE_SHARE = 0.03
+const IDLE_CORE_FRACTION = 0.03
 
 export async function benchSustained(address: string, rows: number): Promise<void> {
   const server = await startNode(address, null)
@@ -34,7 +34,7 @@ export async function benchSustained(address: string, rows: number): Promise<voi
     const result = await runLoad({ ...target, ...rowsInOrder(rows) })
     await untilIdle(server.pid)
     const cpu = cpuTime(server.pid)
-    const figure = {
+    const measurement = {
       workload: "sustained writes 8x128",
       rows,
       "requests/s": result.requestsPerSecond,
@@ -47,8 +47,8 @@ export async function benchSustained(address: string, rows: number): Promise<voi
       "MiB with 1M rows": residentOfMillion,
       "MiB at the end": residentMiB(server.pid),
     }
-    console.log(JSON.stringify(figure))
-    printTable([figure])
+    console.log(JSON.stringify(measurement))
+    printTable([measurement])
   } finally {
     await server.stop()
   }
@@ -75,7 +75,7 @@ export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise
   for (let waitedMs = 0; waitedMs < limitMs && quiet < 2; waitedMs += SETTLE_POLL_MS) {
     await new Promise((resolve) => setTimeout(resolve, SETTLE_POLL_MS))
     const now = cpuTime(pid).allUs
-    quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_SHARE && !isRunnable(pid) ? quiet + 1 : 0
+    quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_CORE_FRACTION && !isRunnable(pid) ? quiet + 1 : 0
     before = now
   }
   if (quiet < 2) console.error(`process ${pid} is still busy after ${limitMs / 1000} s`)

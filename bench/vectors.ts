@@ -25,7 +25,7 @@ const LATENT = 24
 const LIMIT = 10
 const RECALL_SEARCHES = 30
 const WRITES_AT_ONCE = 64
-const LONGEST_BUILD_MS = 3_600_000
+const MAX_BUILD_MS = 3_600_000
 const SEARCH = `SELECT id FROM bench.items ORDER BY embedding ANN OF ? LIMIT ${LIMIT}`
 
 export async function benchVectors(args: readonly string[]): Promise<void> {
@@ -74,33 +74,33 @@ async function measure(
   client: cassandra.Client,
   servers: readonly ServerProcess[],
   vectors: readonly Float32Array[],
-  questions: readonly Float32Array[],
+  queryVectors: readonly Float32Array[],
 ): Promise<Record<string, number>> {
   const cpuMs = (): number => servers.reduce((sum, { pid }) => sum + cpuTime(pid).allUs / 1000, 0)
   const search = async (wanted: Float32Array): Promise<number[]> =>
     (await client.execute(SEARCH, [bytesOf(wanted)])).rows.map((row) => row["id"] as number)
   const loadedMs = cpuMs()
   // A node loads its vectors into memory on its first search, so send one search per node and wait for the build.
-  for (const wanted of questions.slice(0, servers.length)) await search(wanted)
-  for (const { pid } of servers) await untilIdle(pid, LONGEST_BUILD_MS)
+  for (const wanted of queryVectors.slice(0, servers.length)) await search(wanted)
+  for (const { pid } of servers) await untilIdle(pid, MAX_BUILD_MS)
   const builtMs = cpuMs()
   let hits = 0
-  for (const [number, wanted] of questions.entries()) {
+  for (const [number, wanted] of queryVectors.entries()) {
     const found = await search(wanted)
     if (number < RECALL_SEARCHES) hits += nearestOf(vectors, wanted).filter((id) => found.includes(id)).length
   }
   const warmMs = cpuMs()
   const latenciesMs: number[] = []
-  for (const wanted of questions) {
+  for (const wanted of queryVectors) {
     const startedMs = performance.now()
     await search(wanted)
     latenciesMs.push(performance.now() - startedMs)
   }
   return {
     "build, CPU s": (builtMs - loadedMs) / 1000,
-    "CPU ms, all nodes": (cpuMs() - warmMs) / questions.length,
+    "CPU ms, all nodes": (cpuMs() - warmMs) / queryVectors.length,
     "median ms": median(latenciesMs),
-    recall: hits / LIMIT / Math.min(RECALL_SEARCHES, questions.length),
+    recall: hits / LIMIT / Math.min(RECALL_SEARCHES, queryVectors.length),
     "resident MiB": Math.max(...servers.map(({ pid }) => residentMiB(pid))),
   }
 }

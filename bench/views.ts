@@ -13,7 +13,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Client, types } from "cassandra-driver"
-import { addressAfter, allCpuUs, target, untilNothingIsOwed } from "./cluster.ts"
+import { addressAfter, allCpuUs, target, untilViewUpdatesDelivered } from "./cluster.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, startNode } from "./server-process.ts"
@@ -27,7 +27,7 @@ const CHECKED_ROWS = 10_001
 const WRITES = 50_000
 
 class ViewsBench {
-  readonly figures: { readonly what: string; readonly ms: number; readonly cpuUs: number }[] = []
+  readonly measurements: { readonly what: string; readonly ms: number; readonly cpuUs: number }[] = []
   readonly #nodes: readonly ServerProcess[]
   readonly #client: Client
   readonly #rounds: number
@@ -185,7 +185,7 @@ class ViewsBench {
     const shape = { count, connections, outstanding, seconds: 0, warmSeconds: 0 }
     const result = await runLoad({ ...target(this.#nodes), ...shape, query, values, consistency: quorum })
     if (result.errors > 0) throw new Error(`${query}: ${result.errors} errors`)
-    await untilNothingIsOwed(this.#nodes)
+    await untilViewUpdatesDelivered(this.#nodes)
     return result
   }
 
@@ -203,7 +203,7 @@ class ViewsBench {
   }
 
   #note(what: string, ms: number, cpuUs: number): void {
-    this.figures.push({ what, ms, cpuUs })
+    this.measurements.push({ what, ms, cpuUs })
     console.log(JSON.stringify({ what, ms, cpuUs }))
   }
 }
@@ -244,7 +244,7 @@ export async function benchViews(args: readonly string[]): Promise<void> {
     for (const part of ["build", "write", "read", "jobs", "plain"] as const)
       if (values.only.split(",").includes(part)) await bench[part](Number(values.rows))
     printTable(
-      [...Map.groupBy(bench.figures, ({ what }) => what)].map(([what, rounds]) => ({
+      [...Map.groupBy(bench.measurements, ({ what }) => what)].map(([what, rounds]) => ({
         what,
         "median ms": median(rounds.map(({ ms }) => ms)),
         "CPU us": median(rounds.map(({ cpuUs }) => cpuUs)),

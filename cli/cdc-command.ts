@@ -5,7 +5,7 @@ import { directoryPath } from "./options/path-option.ts"
 import { type ReadOptions, readChanges } from "../node/cdc/change-reader.ts"
 
 /** Runs the command. Sets the exit code to 1 for a usage error, and to 2 if the changes cannot be read or printed. */
-export async function runCdcCommand(words: readonly string[]): Promise<void> {
+export async function runCdcCommand(args: readonly string[]): Promise<void> {
   await new Command("cdc")
     .description("print one node's writes to tables WITH cdc = true, as JSON lines")
     .argument("[directory]", "the node's data directory", directoryPath, ".belvedere/node1")
@@ -13,7 +13,7 @@ export async function runCdcCommand(words: readonly string[]): Promise<void> {
     .option("-f, --follow", "keep running and print new changes")
     .option("--consume", "delete segments once they are printed, to free space for new ones")
     .action((directory: string, options: ReadOptions) => run(() => print(directory, options)))
-    .parseAsync(words, { from: "user" })
+    .parseAsync(args, { from: "user" })
 }
 
 async function print(directory: string, options: ReadOptions): Promise<void> {

@@ -9,8 +9,8 @@ import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "../node/settings/config.ts"
 import { ownVersion } from "../node/support/own-version.ts"
-import { type SecurityWords, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
-import { type StorageWords, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
+import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
+import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -21,23 +21,28 @@ export async function main(argv: readonly string[]): Promise<void> {
     .version(ownVersion())
   addStart(program)
   addNode(program)
-  addWords(program, "cqlsh", "run cqlsh with the given arguments", async (words: string[]) => {
-    process.exitCode = await (await import("./shell/cqlsh.ts")).runCqlsh(words)
+  addPassThroughCommand(program, "cqlsh", "run cqlsh with the given arguments", async (args: string[]) => {
+    process.exitCode = await (await import("./shell/cqlsh.ts")).runCqlsh(args)
   })
-  addWords(program, "shell", "run CQL statements without the real cqlsh: shell --help", async (words: string[]) => {
-    process.exitCode = await (await import("./shell/shell.ts")).runShell(words)
-  })
+  addPassThroughCommand(
+    program,
+    "shell",
+    "run CQL statements without the real cqlsh: shell --help",
+    async (args: string[]) => {
+      process.exitCode = await (await import("./shell/shell.ts")).runShell(args)
+    },
+  )
   addTestingCommands(program)
-  addWords(
+  addPassThroughCommand(
     program,
     "view",
     "verify and repair materialized views, and control their jobs: view --help",
-    async (words: string[]) => {
-      await (await import("./view-command.ts")).runViewCommand(words)
+    async (args: string[]) => {
+      await (await import("./view-command.ts")).runViewCommand(args)
     },
   )
-  addWords(program, "nodetool", "operate one node: nodetool --help", async (words: string[]) => {
-    await (await import("./nodetool/nodetool.ts")).runNodetool(words)
+  addPassThroughCommand(program, "nodetool", "operate one node: nodetool --help", async (args: string[]) => {
+    await (await import("./nodetool/nodetool.ts")).runNodetool(args)
   })
   addDataCommands(program)
   program
@@ -53,36 +58,36 @@ export async function main(argv: readonly string[]): Promise<void> {
 
 /** Commands that control, simulate or watch a test cluster. */
 function addTestingCommands(program: Command): void {
-  addWords(
+  addPassThroughCommand(
     program,
     "cluster",
     "control a local cluster that is running in another terminal: cluster --help",
-    async (words: string[]) => {
-      await (await import("./local/cluster-command.ts")).runClusterCommand(words)
+    async (args: string[]) => {
+      await (await import("./local/cluster-command.ts")).runClusterCommand(args)
     },
   )
-  addWords(
+  addPassThroughCommand(
     program,
     "fault",
     "inject faults into a local cluster that is running in another terminal: fault --help",
-    async (words: string[]) => {
-      await (await import("./local/fault-command.ts")).runFaultCommand(words)
+    async (args: string[]) => {
+      await (await import("./local/fault-command.ts")).runFaultCommand(args)
     },
   )
-  addWords(
+  addPassThroughCommand(
     program,
     "simulate",
     "simulate a cluster under load and faults, deterministically from a seed: simulate --help",
-    async (words: string[]) => {
-      await (await import("./simulate/simulate-command.ts")).runSimulateCommand(words)
+    async (args: string[]) => {
+      await (await import("./simulate/simulate-command.ts")).runSimulateCommand(args)
     },
   )
-  addWords(
+  addPassThroughCommand(
     program,
     "scenario",
     "run scenario files on the simulator, processes or containers: scenario --help",
-    async (words: string[]) => {
-      await (await import("./simulate/scenario-command.ts")).runScenarioCommand(words)
+    async (args: string[]) => {
+      await (await import("./simulate/scenario-command.ts")).runScenarioCommand(args)
     },
   )
   program
@@ -96,24 +101,39 @@ function addTestingCommands(program: Command): void {
 }
 
 function addDataCommands(program: Command): void {
-  addWords(
+  addPassThroughCommand(
     program,
     "backup",
     "take a point-in-time backup of a whole cluster: backup --help",
-    async (words: string[]) => {
-      await (await import("./backup/backup-command.ts")).runBackupCommand(words)
+    async (args: string[]) => {
+      await (await import("./backup/backup-command.ts")).runBackupCommand(args)
     },
   )
-  addWords(program, "restore", "restore a backup into a new cluster: restore --help", async (words: string[]) => {
-    await (await import("./backup/backup-command.ts")).runRestoreCommand(words)
-  })
-  addWords(program, "cdc", "print a node's captured changes as JSON lines: cdc --help", async (words: string[]) => {
-    await (await import("./cdc-command.ts")).runCdcCommand(words)
-  })
+  addPassThroughCommand(
+    program,
+    "restore",
+    "restore a backup into a new cluster: restore --help",
+    async (args: string[]) => {
+      await (await import("./backup/backup-command.ts")).runRestoreCommand(args)
+    },
+  )
+  addPassThroughCommand(
+    program,
+    "cdc",
+    "print a node's captured changes as JSON lines: cdc --help",
+    async (args: string[]) => {
+      await (await import("./cdc-command.ts")).runCdcCommand(args)
+    },
+  )
 }
 
 /** Adds a command that parses its own arguments, including options and --help. */
-function addWords(program: Command, name: string, description: string, run: (words: string[]) => Promise<void>): void {
+function addPassThroughCommand(
+  program: Command,
+  name: string,
+  description: string,
+  run: (args: string[]) => Promise<void>,
+): void {
   program
     .command(name)
     .description(description)
@@ -129,20 +149,20 @@ function addWords(program: Command, name: string, description: string, run: (wor
  * line overrides the file.
  */
 async function withConfig(argv: readonly string[]): Promise<string[]> {
-  const [runtime = "", script = "", command, ...words] = argv
-  const at = words.findIndex((word) => word === "--config" || word.startsWith("--config="))
+  const [runtime = "", script = "", command, ...args] = argv
+  const at = args.findIndex((arg) => arg === "--config" || arg.startsWith("--config="))
   if (command !== "node" || at === -1) return [...argv]
-  const path = (words[at] as string).slice("--config=".length) || words[at + 1]
+  const path = (args[at] as string).slice("--config=".length) || args[at + 1]
   if (path === undefined) return [...argv]
   try {
-    const { words: settings, ignored } = (await import("../node/settings/cassandra-yaml.ts")).readCassandraYaml(path)
+    const { args: settings, ignored } = (await import("../node/settings/cassandra-yaml.ts")).readCassandraYaml(path)
     return [
       runtime,
       script,
       command,
       ...settings,
       ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
-      ...words,
+      ...args,
     ]
   } catch (error) {
     process.stderr.write(`error: ${(error as Error).message}\n`)
@@ -154,7 +174,7 @@ function addStart(program: Command): void {
   program
     .command("start")
     .description("start a local cluster in the foreground, and load a sample data set unless --empty is given")
-    .argument("[options...]", "options of `belvedere node` for every node, given after --", nodeWord)
+    .argument("[options...]", "options of `belvedere node` for every node, given after --", collectNodeArg)
     .option("--nodes <count>", "number of nodes", integer(1, 100), 3)
     .option("--data-centers <count>", "assign nodes round-robin to datacenter1, datacenter2 …", integer(1, 100))
     .option("--racks <count>", "assign the nodes of each data centre round-robin to rack1, rack2 …", integer(1, 100))
@@ -194,7 +214,7 @@ function addNode(program: Command): void {
   addSecurityOptions(command)
 }
 
-interface NodeOptions extends StorageWords, SecurityWords {
+interface NodeOptions extends StorageOptions, SecurityOptions {
   readonly data: string
   readonly address: string
   readonly broadcastAddress?: string
@@ -238,13 +258,13 @@ interface NodeOptions extends StorageWords, SecurityWords {
 }
 
 /** Runs one node, or several with --nodes. Rejects with an error for the user if the settings conflict. */
-async function runNodes(options: NodeOptions, words: readonly string[]): Promise<void> {
+async function runNodes(options: NodeOptions, args: readonly string[]): Promise<void> {
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
   const isOwn = nodes === 1 && existsSync(`${data}/metadata`)
   if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
-  if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, words)
+  if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)
 }
@@ -267,7 +287,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     seeds: (options.seeds ?? `${broadcastAddress}:${options.listenPort}`).split(",").filter((seed) => seed !== ""),
     begin: options.begin === true,
     ...(options.replace === undefined ? {} : { replace: options.replace }),
-    ...(options.nodeNumber === undefined ? {} : { wishedNumber: options.nodeNumber }),
+    ...(options.nodeNumber === undefined ? {} : { preferredNodeNumber: options.nodeNumber }),
     onStaleData: options.onStaleData,
     dataCenter: options.dataCenter,
     rack: options.rack,
@@ -298,8 +318,8 @@ function nodeConfig(options: NodeOptions): NodeConfig {
  * Collects the node options of `start`, and catches a common mistake: npm consumes options before its own `--`, so `npm
  * start --nodes 5` passes only the 5.
  */
-function nodeWord(word: string, before: string[] | undefined): string[] {
-  if (before === undefined && !word.startsWith("-"))
+function collectNodeArg(arg: string, before: string[] | undefined): string[] {
+  if (before === undefined && !arg.startsWith("-"))
     throw new InvalidArgumentError("With npm, put options after --, as in `npm start -- --nodes 5`.")
-  return [...(before ?? []), word]
+  return [...(before ?? []), arg]
 }

@@ -6,9 +6,9 @@
 // supervises all of them.
 import { existsSync } from "node:fs"
 import type { NodeConfig } from "../node/settings/config.ts"
-import { LocalNode, type NodeWord } from "../node/local/local-node.ts"
+import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
 import { createLog } from "../node/support/log.ts"
-import { MEMORY_SHARES } from "../node/settings/memory.ts"
+import { NODE_COUNT_VARIABLE } from "../node/settings/memory.ts"
 import { onStopSignal } from "../node/process/stop-signals.ts"
 
 export interface MachineOptions {
@@ -19,7 +19,7 @@ export interface MachineOptions {
   readonly seeds?: string
 }
 
-type Place = Pick<
+type NodePlacement = Pick<
   NodeConfig,
   "address" | "broadcastAddress" | "nativeAddress" | "nativePort" | "listenPort" | "adminPort" | "dataDirectory"
 >
@@ -28,9 +28,9 @@ type Place = Pick<
  * Starts the nodes, and exits the process once they have stopped. `args` are the arguments after `belvedere node`.
  * Throws if the options conflict.
  */
-export function runSeveralNodes(config: NodeConfig, options: MachineOptions, words: readonly string[]): void {
+export function runSeveralNodes(config: NodeConfig, options: MachineOptions, args: readonly string[]): void {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
-  const places = placesOf(config, options)
+  const places = placementsOf(config, options)
   const own = places.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
   // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
   // would assume their own port.
@@ -39,7 +39,7 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
       ? own
       : config.seeds.map((seed) => (/:\d+$/.test(seed) ? seed : `${seed}:${config.listenPort}`))
   ).join(",")
-  process.env[MEMORY_SHARES] = String(places.length)
+  process.env[NODE_COUNT_VARIABLE] = String(places.length)
   process.stdout.on("error", () => undefined)
   const stop = async (code: number): Promise<void> => {
     for (const node of nodes) node.retire()
@@ -52,11 +52,11 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
         ...place,
         node: index + 1,
         onClaim: () => true,
-        words: () => [
-          ...words.filter((word) => index === 0 || word !== "--begin"),
+        args: () => [
+          ...args.filter((arg) => index === 0 || arg !== "--begin"),
           "--seeds",
           seeds,
-          ...wordsOf(place, config),
+          ...placementArgs(place, config),
         ],
         // Suppress each node's "Startup complete". Tools wait for that line, so it is logged once, when all nodes are
         // ready.
@@ -68,7 +68,7 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
         onReady: () => {
           if (nodes.some(({ state }) => state !== "running")) return
           log.info("Startup complete")
-          process.send?.({ ready: true } satisfies NodeWord)
+          process.send?.({ ready: true } satisfies NodeIpcMessage)
         },
         onEnd: ({ code, signal }) => {
           // Exit code 0 is not an error: Ctrl-C also reaches the nodes, possibly before it reaches this process.
@@ -83,7 +83,7 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
   for (const node of nodes) node.start().catch(() => undefined)
 }
 
-function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Place[] {
+function placementsOf(config: NodeConfig, { nodes, addresses }: MachineOptions): NodePlacement[] {
   const { dataDirectory } = config
   if (config.replace !== undefined)
     throw new Error("--replace applies to a single node: start that node on its own, with its directory and ports")
@@ -113,8 +113,8 @@ function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Pla
   })
 }
 
-function wordsOf(place: Place, config: NodeConfig): string[] {
-  const told = (config.broadcastNativePort ?? config.nativePort) + place.nativePort - config.nativePort
+function placementArgs(place: NodePlacement, config: NodeConfig): string[] {
+  const broadcastNativePort = (config.broadcastNativePort ?? config.nativePort) + place.nativePort - config.nativePort
   return [
     "--nodes",
     1,
@@ -127,7 +127,7 @@ function wordsOf(place: Place, config: NodeConfig): string[] {
     "--native-port",
     place.nativePort,
     "--broadcast-native-port",
-    told,
+    broadcastNativePort,
     "--listen-port",
     place.listenPort,
     "--admin-port",

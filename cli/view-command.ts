@@ -4,20 +4,20 @@
 import { Command } from "commander"
 import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
 import type { KnownFindings } from "../coordinator/views/jobs/view-jobs.ts"
-import { ask as askCluster } from "./local/cluster-command.ts"
+import { sendControlRequest as askCluster } from "./local/cluster-command.ts"
 import type { ClusterWatch } from "./local/cluster-watch.ts"
 import { DEFAULTS } from "../node/settings/config.ts"
-import { type Ask, type Target, askNode } from "../node/admin/admin-client.ts"
+import { type Requester, type Target, askNode } from "../node/admin/admin-client.ts"
 import { DEFAULT_DATA } from "./local/command-text.ts"
 
 const EXIT = { equal: 0, different: 1, trouble: 2 } as const
-const STEERING = {
+const JOB_CONTROLS = {
   pause: "pause a job",
   resume: "resume a paused job",
   cancel: "cancel a job; the repairs that it has made are kept",
 }
 
-interface Place {
+interface TargetOptions {
   readonly data: string
   readonly host?: string
   readonly port?: string
@@ -30,9 +30,9 @@ interface Progress {
 }
 
 /** Runs the command with the arguments that follow `view`, and sets the exit code. */
-export async function runViewCommand(words: readonly string[]): Promise<void> {
+export async function runViewCommand(args: readonly string[]): Promise<void> {
   try {
-    await viewCommand().parseAsync(words, { from: "user" })
+    await viewCommand().parseAsync(args, { from: "user" })
   } catch (error) {
     process.stderr.write(`error: ${(error as Error).message}\n`)
     process.exitCode = EXIT.trouble
@@ -48,8 +48,8 @@ function viewCommand(): Command {
     .configureHelp({ showGlobalOptions: true })
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.trouble))
   let target: Target | undefined
-  const ask: Ask = async (verb, parameters) =>
-    askNode((target ??= await targetOf(tool.opts<Place>())), `view${verb}`, parameters)
+  const ask: Requester = async (verb, parameters) =>
+    askNode((target ??= await targetOf(tool.opts<TargetOptions>())), `view${verb}`, parameters)
   const addJob = (verb: string, description: string): Command =>
     tool
       .command(`${verb} <keyspace.view>`)
@@ -82,7 +82,7 @@ function viewCommand(): Command {
         for (const row of (await ask(verb, []))["rows"] as unknown[]) console.log(JSON.stringify(row))
       })
   }
-  for (const [verb, description] of Object.entries(STEERING)) {
+  for (const [verb, description] of Object.entries(JOB_CONTROLS)) {
     tool
       .command(`${verb} <job>`)
       .description(description)
@@ -101,7 +101,7 @@ function viewCommand(): Command {
   return tool
 }
 
-async function targetOf({ data, host, port }: Place): Promise<Target> {
+async function targetOf({ data, host, port }: TargetOptions): Promise<Target> {
   if (host !== undefined || port !== undefined) {
     const [, name = host ?? "127.0.0.1", own = port ?? String(DEFAULTS.adminPort)] =
       /^([^:]+):(\d+)$/.exec(host ?? "") ?? []
@@ -115,11 +115,11 @@ async function targetOf({ data, host, port }: Place): Promise<Target> {
 }
 
 /** Polls the job until it ends, and prints its findings as they arrive. Resolves with the exit code. */
-async function follow(ask: Ask, id: string): Promise<number> {
+async function follow(ask: Requester, id: string): Promise<number> {
   if (/^(build|scrub)-/.test(id)) throw new Error("Builds and the background scrub are shown by `belvedere view jobs`")
   let known: KnownFindings = {}
   let printed = 0
-  for (let told = ""; ;) {
+  for (let lastStatus = ""; ;) {
     const counts = Object.entries(known).map(([node, count]) => [node, String(count)] as const)
     const progress = (await ask("progress", [["job", id], ...counts])) as unknown as Progress
     const { job, lines } = progress
@@ -128,9 +128,9 @@ async function follow(ask: Ask, id: string): Promise<number> {
     known = progress.known
     if (job.state === "running" || job.state === "paused") {
       const text = `${id}: ${Math.floor(job.progress_percent)} %, ${job.waits_for ?? job.state}`
-      if (text !== told)
+      if (text !== lastStatus)
         console.error(job.remaining_seconds === null ? text : `${text}, about ${job.remaining_seconds} s left`)
-      told = text
+      lastStatus = text
     } else if (lines.length === 0) return conclude(job, printed)
   }
 }

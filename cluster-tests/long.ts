@@ -164,7 +164,7 @@ const CAMPAIGNS: readonly Campaign[] = [
   },
   {
     name: "refusals of the simulated disk",
-    file: "storage/refusals.test.ts",
+    file: "storage/disk-errors.test.ts",
     unit: "sweeps of every operation, each with one of six errors",
     perRound: 2,
     environment: (first, count) => ({ REFUSAL_SWEEP: String(first), REFUSAL_SWEEPS: String(count) }),

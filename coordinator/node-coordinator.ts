@@ -2,7 +2,7 @@
 // side that serves other coordinators.
 import { CONSISTENCY, type Consistency, UnavailableError, type WriteType } from "../cql/errors.ts"
 import type { CasRequest } from "../cql/plan.ts"
-import type { FiguresSink } from "../cql/select/view-aggregates.ts"
+import type { AggregatesSink } from "../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
@@ -11,7 +11,7 @@ import type { ReportBug } from "../runtime/bugs.ts"
 import type { Epoch, TableId } from "../data/schema.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { NodeId } from "../runtime/network.ts"
-import type { Buffer, Maybe } from "../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { Completion, Coordinator } from "./requests/coordinator.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import { firstTable } from "../data/mutation-updates.ts"
@@ -20,12 +20,12 @@ import { reportUnexpected } from "./requests/failure.ts"
 import type { ClusterMetadata } from "./cluster/cluster-metadata.ts"
 import { ClusterView } from "./cluster/cluster-view.ts"
 import { isSerial } from "./cluster/consistency.ts"
-import type { VoidedTables } from "./cluster/voided-tables.ts"
+import type { TruncationBarrier } from "./cluster/truncation-barrier.ts"
 import { BatchLog, type BatchPart } from "./batchlog/batch-log.ts"
-import { KeptBatches } from "./batchlog/kept-batches.ts"
+import { BatchTracker } from "./batchlog/batch-tracker.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
 import { GroupRead, type GroupReadParts } from "./views/aggregates/group-reads.ts"
-import { KeptFigures } from "./views/aggregates/kept-figures.ts"
+import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
 import { Exchanges } from "./reads/exchanges.ts"
 import { IndexReads } from "./indexes/index-reads.ts"
@@ -41,18 +41,18 @@ import { RequestTable } from "./requests/request-table.ts"
 import type { CurrentTrace } from "./requests/trace.ts"
 import { TraceParts } from "./requests/trace-parts.ts"
 import { WriteTimestamps } from "./requests/write-timestamps.ts"
-import { LocalWrites, isVoid } from "./writes/local-writes.ts"
+import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 
 /**
  * A copy of rows from other nodes into this node's store. It remembers the metadata epoch at which the copy began, so
  * that rows read before a TRUNCATE or DROP are discarded.
  */
-export interface CopyTime {
+export interface CopySession {
   /** Applies one copied mutation. Returns false if a TRUNCATE or DROP has invalidated it. */
-  apply(mutation: Buffer): Maybe<boolean>
+  apply(mutation: Buffer): MaybePromise<boolean>
   /** Whether the table has been truncated or dropped since the copy began. */
-  isVoid(table: TableId): boolean
+  isTruncatedOrDropped(table: TableId): boolean
 }
 
 /** The entry point for all reads and writes that this node coordinates. */
@@ -65,12 +65,12 @@ export class NodeCoordinator implements Coordinator {
   /** Supplies timestamps for writes whose client gave none. */
   readonly timestamps: WriteTimestamps
   /** The cached partial aggregates of the aggregate views that this node is a replica of. */
-  readonly figures: KeptFigures
+  readonly aggregateCache: AggregateCache
   readonly #groupReads: GroupReadParts
   readonly #clock: Clock
   readonly #reportBug: ReportBug
   readonly #metadata: ClusterMetadata
-  readonly #voided: VoidedTables
+  readonly #truncationBarrier: TruncationBarrier
   readonly #local: LocalWrites
   readonly #view: ClusterView
   readonly #requests: RequestTable
@@ -104,14 +104,16 @@ export class NodeCoordinator implements Coordinator {
       addressOf: (node) => view.addressOf(node),
     })
     this.#metadata = deps.metadata
-    this.#voided = deps.voided
-    const keptBatches = new KeptBatches()
+    this.#truncationBarrier = deps.truncationBarrier
+    const keptBatches = new BatchTracker()
     this.#local = new LocalWrites(deps, keptBatches)
     this.#view = view
     const latency = new ReplicaLatency(deps.random.child("replica latency"))
-    this.figures = new KeptFigures(deps)
-    const readLocally = (command: ReadCommand, sink: RowSink): Maybe<void> =>
-      command.figures === undefined ? deps.store.read(command, sink) : this.figures.read(command, command.figures, sink)
+    this.aggregateCache = new AggregateCache(deps)
+    const readLocally = (command: ReadCommand, sink: RowSink): MaybePromise<void> =>
+      command.aggregateLevel === undefined
+        ? deps.store.read(command, sink)
+        : this.aggregateCache.read(command, command.aggregateLevel, sink)
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#exchanges = exchanges
     this.#writes = new WritePath(deps, view, this.#requests, this.#local)
@@ -138,8 +140,8 @@ export class NodeCoordinator implements Coordinator {
     return this.#requests.size
   }
   /** The bytes of replica responses held by reads in flight (reads/read-admission.ts). */
-  get heldAnswerBytes(): number {
-    return this.#exchanges.held.bytes
+  get heldResponseBytes(): number {
+    return this.#exchanges.admission.bytes
   }
 
   write(
@@ -157,8 +159,8 @@ export class NodeCoordinator implements Coordinator {
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
-    else if (command.figures !== undefined)
-      new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & FiguresSink, completion)
+    else if (command.aggregateLevel !== undefined)
+      new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & AggregatesSink, completion)
     else if (nearest !== undefined && command.target.kind === "range")
       this.#nearestReads.read(command, nearest, consistency, sink, completion)
     else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table")
@@ -249,26 +251,27 @@ export class NodeCoordinator implements Coordinator {
    * Begins a snapshot import. The returned function applies one mutation to this node's store, and returns false if a
    * TRUNCATE or DROP since this call has invalidated it.
    */
-  beginImport(): (mutation: Buffer) => Maybe<boolean> {
-    const madeAt = Math.max(this.#metadata.current().epoch, this.#voided.epoch)
+  beginImport(): (mutation: Buffer) => MaybePromise<boolean> {
+    const madeAt = Math.max(this.#metadata.current().epoch, this.#truncationBarrier.epoch)
     const batches = this.#metadata.current().schema.table("system", "batches")?.id
     return (mutation) =>
       this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
   }
 
   /** Begins a copy into this node's store. Call it before reading the rows from other nodes. */
-  beginCopy(): CopyTime {
+  beginCopy(): CopySession {
     const madeAt = this.#metadata.current().epoch
     return {
       apply: (mutation) => this.#local.apply(mutation, madeAt, "stream"),
       // While a table is being truncated on this node, the metadata does not show the TRUNCATE yet, so check both.
-      isVoid: (table) => this.#voided.has(table) || isVoid(table, madeAt, this.#metadata.current()),
+      isTruncatedOrDropped: (table) =>
+        this.#truncationBarrier.has(table) || isTruncatedOrDropped(table, madeAt, this.#metadata.current()),
     }
   }
 
   /** The delivery function to pass to Hints.start. */
   readonly deliverHint: DeliverHint = (keyspace, mutation, madeAt, to, completion, writtenAtSeconds) => {
-    const told: Completion = {
+    const reporting: Completion = {
       done: (error) => {
         reportUnexpected(error, this.#reportBug, `a hint for node ${to}`)
         completion.done(error)
@@ -276,8 +279,8 @@ export class NodeCoordinator implements Coordinator {
     }
     const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     // A node that has lost the hint's range must not receive data for it, so the current owners get the hint instead.
-    if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, madeAt, to, told)
-    else this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", told, madeAt, writtenAtSeconds)
+    if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, madeAt, to, reporting)
+    else this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", reporting, madeAt, writtenAtSeconds)
   }
 
   /** Returns an error if some range of the keyspace lacks a quorum of live replicas, and otherwise null. */

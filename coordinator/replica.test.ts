@@ -6,7 +6,7 @@ import type { Network, NetworkHandlers, NodeId } from "../runtime/network.ts"
 import { Buffer } from "../runtime/pure.ts"
 import { DiskError } from "../runtime/disk.ts"
 import { throwBug } from "../runtime/simulated/loud-bugs.ts"
-import { VoidedTables } from "./cluster/voided-tables.ts"
+import { TruncationBarrier } from "./cluster/truncation-barrier.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { ENVELOPE_SIZE, MessageRouter, VERB } from "./requests/messages.ts"
 import { Replica } from "./replica.ts"
@@ -40,7 +40,7 @@ class ReplicaBench {
       self: 1,
       router,
       derive: null,
-      voided: new VoidedTables(),
+      truncationBarrier: new TruncationBarrier(),
       waiting: new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() })),
       timeouts: { readMs: 1, rangeMs: 1, writeMs: 1 },
       clock: { atTurnEnd: (fn: () => void) => this.#turnEnd.push(fn), monotonicMs: () => 0 },

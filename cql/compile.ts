@@ -47,7 +47,7 @@ export function compileStatement(
     keyspace,
     plan,
     schemaVersion: schema.version,
-    hasMoment: context.variables.hasMoment,
+    usesCompileTime: context.variables.usesCompileTime,
     userFunctions: context.variables.userFunctions,
     warnings: [],
     needs: needsOf(statement, plan, schema, context.variables.userFunctions),

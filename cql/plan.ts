@@ -27,7 +27,7 @@ export interface Prepared extends PreparedDescription {
    * True if the literal 'now' was evaluated at compile time. The same text must then be recompiled when it is sent
    * again.
    */
-  readonly hasMoment: boolean
+  readonly usesCompileTime: boolean
   /** The user-defined functions and aggregates that the statement calls. */
   readonly userFunctions: readonly { readonly keyspace: string; readonly name: string }[]
   readonly warnings: readonly string[]
@@ -164,7 +164,7 @@ export interface Rewriting {
   /** The candidate views, best first. */
   readonly rewrites: readonly ViewRewrite[]
   /** The error message if the query cannot run on the base table, or null if it can. */
-  readonly refusal: string | null
+  readonly rejection: string | null
 }
 
 export interface ViewRewrite {

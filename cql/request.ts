@@ -76,7 +76,7 @@ export interface ClientState {
   readonly driverName: string
   readonly driverVersion: string
   /** False if the connection has closed, or has so much unsent data that requests with large responses are rejected. */
-  readonly takesAnswers: boolean
+  readonly acceptsResponses: boolean
   /** The client's knowledge of redefined prepared statements, by statement id. Absent if there are none. */
   definitions?: Map<string, KnownDefinition>
 }

@@ -1,6 +1,6 @@
 // Virtual tables, which have no storage: system.local, system_schema.* and system_views.*. The coordinator reads them
 // locally, whatever the consistency level. `node/` implements them.
-import type { Maybe } from "../runtime/pure.ts"
+import type { MaybePromise } from "../runtime/pure.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { TableSchema } from "../data/schema.ts"
@@ -11,5 +11,5 @@ export interface VirtualTable {
    * Behaves like LocalStore.read: returns partitions in token order and rows in clustering order, and applies limits
    * and slices.
    */
-  read(command: ReadCommand, sink: RowSink): Maybe<void>
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void>
 }

@@ -100,7 +100,7 @@ export class ByteReader {
  * The size limit of one response. Without it, a single statement could use all memory, and no protocol frame can hold 2
  * GiB.
  */
-export const MOST_ANSWER_BYTES = 512 * 1024 * 1024
+export const MAX_RESPONSE_BYTES = 512 * 1024 * 1024
 
 /** Thrown when a write would take a ByteWriter past its size limit. The failed write adds nothing to the writer. */
 export class TooLargeError extends Error {
@@ -113,12 +113,12 @@ export class TooLargeError extends Error {
 export class ByteWriter {
   buffer: Buffer
   length = 0
-  readonly #mostBytes: number
+  readonly #maxBytes: number
 
   /** A write that has to grow the buffer to hold more than `maxBytes` throws TooLargeError. */
-  constructor(capacity = 256, mostBytes = Infinity) {
+  constructor(capacity = 256, maxBytes = Infinity) {
     this.buffer = Buffer.allocUnsafe(capacity)
-    this.#mostBytes = mostBytes
+    this.#maxBytes = maxBytes
   }
 
   reset(): void {
@@ -183,9 +183,9 @@ export class ByteWriter {
   }
 
   #enlarge(needed: number): void {
-    if (needed > this.#mostBytes)
+    if (needed > this.#maxBytes)
       throw new TooLargeError(
-        `A response is limited to ${this.#mostBytes} bytes: request fewer rows or columns, or smaller pages`,
+        `A response is limited to ${this.#maxBytes} bytes: request fewer rows or columns, or smaller pages`,
       )
     let capacity = this.buffer.length * 2
     while (capacity < needed) capacity *= 2
@@ -199,7 +199,7 @@ export class ByteWriter {
  * Returns a copy with its own memory, for long-lived data. `Buffer.from` allocates from the Node.js buffer pool, so a
  * copy of a few bytes would keep a whole 8 KiB pool alive.
  */
-export function lastingCopy(bytes: Uint8Array): Buffer {
+export function unpooledCopy(bytes: Uint8Array): Buffer {
   const copy = Buffer.alloc(bytes.length)
   copy.set(bytes)
   return copy

@@ -61,7 +61,7 @@ export function shardValue(count: bigint, timestampHigh: number, timestampLow: n
 /**
  * Returns the shard with the client timestamp in place of its logical clock. A shard without one is returned unchanged.
  */
-export function asWritten(shard: Cell): Cell {
+export function withClientTimestamp(shard: Cell): Cell {
   const { value } = shard
   if (value === null || value.length < 16) return shard
   const view = Buffer.from(value.buffer, value.byteOffset, value.byteLength)

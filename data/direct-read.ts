@@ -41,5 +41,5 @@ export interface DirectSink {
    * Returns true if the row at `bytes[at, …)` is enough to serve a single-row read: versions with lower timestamps
    * cannot change the result. The store can then skip older SSTables.
    */
-  answersAlone(bytes: Buffer, at: number): boolean
+  isSufficientAlone(bytes: Buffer, at: number): boolean
 }

@@ -231,7 +231,7 @@ interface Entry {
 }
 
 /** Derives view entries with the object-based code in view-entry.ts. */
-function plainly(
+function entriesFromObjects(
   base: TableSchema,
   view: TableSchema,
   p: Buffer,
@@ -249,7 +249,13 @@ function plainly(
 }
 
 /** Derives view entries with flat-entry.ts. */
-function flatly(base: TableSchema, view: TableSchema, p: Buffer, existing: Row | null, incoming: Row): Entry[] {
+function entriesFromFlatRows(
+  base: TableSchema,
+  view: TableSchema,
+  p: Buffer,
+  existing: Row | null,
+  incoming: Row,
+): Entry[] {
   const shape = flatViewOf(base, view)!
   const old = existing === null ? null : flat(existing)
   const part = flat(incoming)
@@ -265,7 +271,7 @@ function flatly(base: TableSchema, view: TableSchema, p: Buffer, existing: Row |
   const writer = new MutationWriter(8)
   return Array.from({ length: keys.count }, (_, index) => {
     writer.reset()
-    entries.place(shape, parts, keys.rows[index]!, keys.cells[index]!)
+    entries.locateWithToken(shape, parts, keys.rows[index]!, keys.cells[index]!)
     entries.write(
       writer,
       shape,
@@ -319,7 +325,9 @@ describe("view entries derived from flat rows", () => {
       fc.property(fc.option(row), row, (first, incoming) => {
         const existing = first === null ? null : mergeRows([first], null)
         const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null) as Row
-        expect(flatly(BASE, view, P, existing, incoming)).toEqual(plainly(BASE, view, P, existing, incoming, merged))
+        expect(entriesFromFlatRows(BASE, view, P, existing, incoming)).toEqual(
+          entriesFromObjects(BASE, view, P, existing, incoming, merged),
+        )
       }),
       { numRuns: 1500 },
     )
@@ -346,8 +354,8 @@ describe("view entries derived from flat rows", () => {
       fc.property(fc.option(padded), padded, (first, incoming) => {
         const existing = first === null ? null : mergeRows([first], null)
         const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null) as Row
-        expect(rowsOf(flatly(base, view, P, existing, incoming))).toEqual(
-          rowsOf(plainly(base, view, P, existing, incoming, merged)),
+        expect(rowsOf(entriesFromFlatRows(base, view, P, existing, incoming))).toEqual(
+          rowsOf(entriesFromObjects(base, view, P, existing, incoming, merged)),
         )
       }),
       { numRuns: 500 },
@@ -378,8 +386,8 @@ describe("view entries derived from flat rows", () => {
         simpleRow.filter(({ cells }) => cells.length > 0),
         (given) => {
           const incoming = { ...given, clustering: Buffer.alloc(0) }
-          const entries = flatly(base, view, key, null, incoming)
-          expect(entries).toEqual(plainly(base, view, key, null, incoming, incoming))
+          const entries = entriesFromFlatRows(base, view, key, null, incoming)
+          expect(entries).toEqual(entriesFromObjects(base, view, key, null, incoming, incoming))
           if (entries.length > 0) expect(entries[0]!.key.slice(1)).toEqual(["left", "right"])
         },
       ),
@@ -390,8 +398,8 @@ describe("view entries derived from flat rows", () => {
     const view = makeView({ keys: ["a"], select: ["b"] })
     for (const size of [0xffff, 0x10000]) {
       const incoming: Row = { ...SIMPLE, cells: [{ ...SIMPLE.cells[0]!, value: Buffer.alloc(size, 1) }] }
-      const entries = flatly(BASE, view, P, null, incoming)
-      expect(entries).toEqual(plainly(BASE, view, P, null, incoming, incoming))
+      const entries = entriesFromFlatRows(BASE, view, P, null, incoming)
+      expect(entries).toEqual(entriesFromObjects(BASE, view, P, null, incoming, incoming))
       expect(entries).toHaveLength(size === 0xffff ? 1 : 0)
     }
   })

@@ -231,7 +231,7 @@ export class FlatEntryWriter {
   tokenLow = 0
 
   /** Calls `locate`, and also computes the token of the key. */
-  place(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
+  locateWithToken(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
     this.locate(view, parts, row, cell)
     murmur3Token(this.#keyBytes, this.#keyStart, this.#keyEnd - this.#keyStart)
     this.tokenHigh = tokenHigh
@@ -288,7 +288,7 @@ export class FlatEntryWriter {
     writer.out.grow(HEADER_BYTES)
     for (let index = view.partitionParts; index < view.parts.length; index++)
       writeValue(writer.out, view.parts[index] as number, parts, row, cell)
-    const matches = isAt(view, row, cell, merged)
+    const matches = matchesViewKey(view, row, cell, merged)
     if (matches && view.keyForm !== null) writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
     this.#project(view, matches, merged)
     endFlatItem(this.#entry, writer.out, at)
@@ -321,7 +321,7 @@ export class FlatEntryWriter {
 }
 
 /** Returns true if the base row `merged` belongs at the view key (row, cell). */
-function isAt(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): boolean {
+function matchesViewKey(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): boolean {
   if (view.newKey < 0) return true
   const own = merged.find(view.newKey, 0)
   if (own < 0 || merged.kinds[own] === CELL_KIND.tombstone) return false

@@ -105,8 +105,8 @@ export class FlatRow {
    */
   merge(a: FlatRow, b: FlatRow, mayDiffer: boolean): void {
     // Choose which clustering bytes to keep, like shownClustering in reconcile.ts.
-    const forms = mayDiffer ? compareForms(a, b) : 0
-    const shown = forms === 0 || (compareAges(a, b) || forms) > 0 ? a : b
+    const forms = mayDiffer ? compareClusteringBytes(a, b) : 0
+    const shown = forms === 0 || (compareNewestTimestamps(a, b) || forms) > 0 ? a : b
     this.clear(shown.clusteringIn, shown.clusteringStart, shown.clusteringEnd)
     if (a.hasDeletion && (!b.hasDeletion || compareDeletionsOf(a, b) >= 0))
       this.setDeletion(a.deletionHigh, a.deletionLow, a.deletionTime)
@@ -118,11 +118,11 @@ export class FlatRow {
     let bAt = 0
     while (at < a.count || bAt < b.count) {
       const places = at === a.count ? 1 : bAt === b.count ? -1 : (a.columns[at] as number) - (b.columns[bAt] as number)
-      if (places < 0) this.#takeStanding(a, at++)
-      else if (places > 0) this.#takeStanding(b, bAt++)
+      if (places < 0) this.#addUnlessShadowed(a, at++)
+      else if (places > 0) this.#addUnlessShadowed(b, bAt++)
       else {
-        if (compareFlatCells(a, at, b, bAt) >= 0) this.#takeStanding(a, at)
-        else this.#takeStanding(b, bAt)
+        if (compareFlatCells(a, at, b, bAt) >= 0) this.#addUnlessShadowed(a, at)
+        else this.#addUnlessShadowed(b, bAt)
         at++
         bAt++
       }
@@ -135,7 +135,7 @@ export class FlatRow {
     if (row.hasDeletion) this.setDeletion(row.deletionHigh, row.deletionLow, row.deletionTime)
     this.#takeMarker(row)
     this.reserve(row.count)
-    for (let index = 0; index < row.count; index++) this.#takeStanding(row, index)
+    for (let index = 0; index < row.count; index++) this.#addUnlessShadowed(row, index)
   }
 
   #takeMarker(row: FlatRow): void {
@@ -146,7 +146,7 @@ export class FlatRow {
     this.setMarker(row.markerHigh, row.markerLow, row.markerTtl, row.markerExpiresAt)
   }
 
-  #takeStanding(row: FlatRow, index: number): void {
+  #addUnlessShadowed(row: FlatRow, index: number): void {
     if (
       this.hasDeletion &&
       compareStamps(row.highs[index] as number, row.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0
@@ -276,7 +276,7 @@ export function compareValues(a: FlatRow, at: number, b: FlatRow, bAt: number): 
 }
 
 /** Compares the clusterings of two rows as unsigned bytes. */
-function compareForms(a: FlatRow, b: FlatRow): number {
+function compareClusteringBytes(a: FlatRow, b: FlatRow): number {
   const x = a.clusteringIn
   const y = b.clusteringIn
   const size = a.clusteringEnd - a.clusteringStart
@@ -290,7 +290,7 @@ function compareForms(a: FlatRow, b: FlatRow): number {
 }
 
 /** Compares two rows by the newest timestamp in each. */
-function compareAges(a: FlatRow, b: FlatRow): number {
+function compareNewestTimestamps(a: FlatRow, b: FlatRow): number {
   const [x, y] = [newestStamp(a), newestStamp(b)]
   return compareStamps(x[0], x[1], y[0], y[1])
 }

@@ -273,7 +273,7 @@ export function decodeEntry(clustering: Uint8Array): EntryPosition {
  * Converts an entry's clustering from any release to the current form, in which the `row` component is in key form.
  * `form` is the indexed table's `keyForms.clustering`.
  */
-export function formedEntry(entry: Uint8Array, form: (clustering: Uint8Array) => Buffer): Buffer {
+export function normalizeEntry(entry: Uint8Array, form: (clustering: Uint8Array) => Buffer): Buffer {
   const values = decodeClustering(entry)
   return encodeClustering([...values.slice(0, -1), form(values.at(-1) as Buffer)])
 }

@@ -62,7 +62,7 @@ export function indexEntries(
     if ("index" in source && index !== source.index) continue
     const anyRow = row.isStatic || index.column.kind === "partition_key"
     visitTerms(table, index, key, row, (term, cell) => {
-      const marker = cell === null ? byLog : life(cell)
+      const marker = cell === null ? byLog : markerOfCell(cell)
       const rowPart = anyRow ? NO_BYTES : form === null ? row.clustering : form(row.clustering)
       if (index.sasi === null) add(entryOf(index, analyze(index, term), ENTRY_CLASS.term, token, key, rowPart, marker))
       else
@@ -156,6 +156,6 @@ function termOf({ column, descriptor }: IndexSchema, cell: Cell): Uint8Array {
   }
 }
 
-function life({ timestampHigh, timestampLow, ttlSeconds, expiresAt, kind }: Cell): Marker {
+function markerOfCell({ timestampHigh, timestampLow, ttlSeconds, expiresAt, kind }: Cell): Marker {
   return { timestampHigh, timestampLow, ttlSeconds, expiresAt: kind === CELL_KIND.expiring ? expiresAt : 0 }
 }

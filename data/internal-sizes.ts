@@ -3,7 +3,7 @@
 // thousands in production. It seeds each draw with the property's name.
 //
 // These sizes are not user settings, and sizes that are part of a format do not belong here. Clients can observe only
-// rowsPerShare and selectCommandRows: a larger read of one partition is not isolated from concurrent writes.
+// rowsPerChunk and selectCommandRows: a larger read of one partition is not isolated from concurrent writes.
 
 export const DEFAULT_SIZES = {
   /**
@@ -11,12 +11,12 @@ export const DEFAULT_SIZES = {
    * counts as one more row. A driver's default page of small rows fits in one chunk, and is therefore read at a single
    * point in time.
    */
-  rowsPerShare: 10_000,
+  rowsPerChunk: 10_000,
   /**
    * A deletion that covers at least this many rows of a table with views derives its view updates in chunks of this
    * size.
    */
-  deletedRowsPerShare: 200,
+  deletedRowsPerChunk: 200,
   /**
    * The limits of one cursor step, in view builds, index sweeps, view scrubs and digests. Callers may request fewer
    * rows.

@@ -74,12 +74,12 @@ export function viewEqualForms(
  * Normalizes a view key: converts every value to its key form, except in columns that are compared by bytes. Two keys
  * identify the same view row exactly if their normalized values have equal bytes.
  */
-export function nameOfViewKey(view: TableSchema, key: readonly Buffer[]): readonly Buffer[] {
+export function normalizeViewKey(view: TableSchema, key: readonly Buffer[]): readonly Buffer[] {
   const { clustering, partition } = view.keyForms
   if (clustering === null) return key
   const columns = view.partitionKey.length
   return [
-    ...namedPartition(partition, key.slice(0, columns)),
+    ...normalizePartitionKey(partition, key.slice(0, columns)),
     ...decodeClustering(clustering(encodeClustering(key.slice(columns)))),
   ]
 }
@@ -87,7 +87,7 @@ export function nameOfViewKey(view: TableSchema, key: readonly Buffer[]): readon
 /**
  * Converts the values of a view's partition key to their key forms. Returns the same array if no column has a key form.
  */
-export function namedPartition(partition: KeyForms["partition"], values: readonly Buffer[]): readonly Buffer[] {
+export function normalizePartitionKey(partition: KeyForms["partition"], values: readonly Buffer[]): readonly Buffer[] {
   return partition === null ? values : values.map((value, index) => partition[index]?.(value) ?? value)
 }
 

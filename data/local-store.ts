@@ -3,7 +3,7 @@
 //
 // An obligation is a pending view update, which is stored in the commit log record of the base write. The rules F2, F3
 // and F6 are in section 7 of docs/internals/views.md.
-import type { Buffer, Maybe } from "../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { ByteWriter } from "./bytes.ts"
 import type { DirectRead, DirectSink } from "./direct-read.ts"
 import type { FlatRow } from "./flat-row.ts"
@@ -86,7 +86,7 @@ export interface Derive {
 /** View derivation on FlatRows, which allocates no objects per row or cell. */
 export interface FlatDerive {
   /** Returns true if every view of the table can be derived from FlatRows. */
-  takes(table: TableSchema): boolean
+  supports(table: TableSchema): boolean
   /**
    * Derives the view updates for one base row, whose partition key is `key[keyStart, keyEnd)`. The rows and the key are
    * valid only during the call.
@@ -195,7 +195,7 @@ export interface StoreEvents {
    * Compaction purges nothing from these partitions, because the updates are built from the stored rows, tombstones
    * included (rule F2). It is called only for tables with views. The default is "all".
    */
-  owed?(table: TableId): readonly Token[] | "all"
+  pendingViewTokens?(table: TableId): readonly Token[] | "all"
   /**
    * Returns the second before which all of the table's tombstones are known to be repaired, or 0 if that is unknown
    * (the default). It is called only for tables that purge only repaired tombstones.
@@ -262,7 +262,7 @@ export interface ScrubStore {
    * Applies the mutation in the current event loop iteration, provided that the watched row is untouched. Returns null
    * if the row was touched or the store has no room for the write.
    */
-  applyUntouched(watch: RowWatch, mutation: Buffer): Maybe<LogPosition> | null
+  applyUntouched(watch: RowWatch, mutation: Buffer): MaybePromise<LogPosition> | null
   /**
    * Atomically replaces those of the rows that are still untouched, and resolves to their number. This repairs rows
    * that hold wrong data, which a merge would keep. REQUIRES: no view update that could resurrect a row is in flight
@@ -272,7 +272,7 @@ export interface ScrubStore {
   /** Makes the next write to each large row send the whole entry to its views, not only the added cells. */
   deriveInFull(): void
   /** Returns how many of the table's SSTables have been quarantined as unreadable since the node started. */
-  filesAside(table: TableId): number
+  quarantinedFiles(table: TableId): number
   /**
    * Returns a counter that increases whenever the table is written to or loses data. It starts at 0 when the node
    * starts.
@@ -313,7 +313,12 @@ export interface LocalStore {
    * Throws or rejects if the log has failed or the disk is full, either before any change or with CommitLogError.
    * REQUIRES: the store knows every table in the mutation. Otherwise it throws UnknownTableError and changes nothing.
    */
-  apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs?: number): Maybe<LogPosition>
+  apply(
+    mutation: MutationBytes,
+    source: ApplySource,
+    derive: Derive | null,
+    timeoutMs?: number,
+  ): MaybePromise<LogPosition>
   /**
    * Writes buffered commit log records to the operating system, so that they survive a kill of the process. Code that
    * sends acknowledgements must call this first; it is cheap if nothing is buffered. The order within an event loop
@@ -327,7 +332,7 @@ export interface LocalStore {
    * Runs a read, and returns a promise only if it cannot finish at once. The sink may start another read, but must not
    * write, because a write would move rows while the read iterates over them.
    */
-  read(command: ReadCommand, sink: RowSink): Maybe<void>
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void>
   /**
    * Tries to serve a read synchronously on the direct path (direct-read.ts). If it returns false, the caller must
    * discard what the sink received and use `read`.
@@ -358,7 +363,7 @@ export interface LocalStore {
    */
   obligationsTaken(derive: Derive): void
   /** Returns the number of deferred deletions: large deletions whose view updates are not all derived yet. */
-  untoldDeletions?(): number
+  deferredDeletionCount?(): number
   /**
    * Calls `visit` for each obligation in a log segment, in order, so that the caller can reload obligations that it did
    * not keep in memory. `bytes` is a copy, which `visit` may keep. Rejects if the segment cannot be read. REQUIRES: the
@@ -428,6 +433,6 @@ export interface TableStats {
    * The number of quarantined SSTables, which are unreadable and which reads skip (disk_failure_policy best_effort).
    * Unset means none.
    */
-  readonly filesAside?: number
+  readonly quarantinedFiles?: number
   readonly diskBytes: number
 }

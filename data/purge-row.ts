@@ -14,14 +14,14 @@ export interface PurgeRules {
    * Returns true if data with this timestamp that was deleted or expired at `second` is old enough to purge and shadows
    * nothing.
    */
-  mayGo(timestampHigh: number, timestampLow: number, second: number): boolean
+  canPurge(timestampHigh: number, timestampLow: number, second: number): boolean
   /** Returns true if data with this timestamp shadows nothing elsewhere, regardless of when it died. */
-  isUnneeded(timestampHigh: number, timestampLow: number): boolean
+  shadowsNothing(timestampHigh: number, timestampLow: number): boolean
   /**
    * Applies to views. If true, retractions (entries without a witness) may be purged even if they hold live context
    * cells.
    */
-  readonly masks: boolean
+  readonly purgesRetractions: boolean
 }
 
 /**
@@ -29,10 +29,10 @@ export interface PurgeRules {
  * the row is not a view entry.
  */
 export function purgeRow(row: Row, rules: PurgeRules): Row | null {
-  const marker = mayMarkerGo(row.marker, rules) ? null : row.marker
-  const deletion = mayDeletionGo(row.deletion, rules) ? null : row.deletion
-  const complexDeletions = row.complexDeletions.filter((item) => !mayDeletionGo(item.deletion, rules))
-  const cells = row.cells.filter((cell) => !mayCellGo(cell, rules))
+  const marker = canPurgeMarker(row.marker, rules) ? null : row.marker
+  const deletion = canPurgeDeletion(row.deletion, rules) ? null : row.deletion
+  const complexDeletions = row.complexDeletions.filter((item) => !canPurgeDeletion(item.deletion, rules))
+  const cells = row.cells.filter((cell) => !canPurgeCell(cell, rules))
   if (
     marker === row.marker &&
     deletion === row.deletion &&
@@ -52,14 +52,14 @@ export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Ro
   const shape = viewShape(view)
   const witness = entry.cells.find((cell) => isWitness(cell, shape))
   if (witness === undefined)
-    return isWhollyUnneeded(entry, rules) && (rules.masks || isWhollyDead(entry, rules)) ? null : entry
-  if (hasExpiredContext(entry, shape, rules)) return isWhollyUnneeded(entry, rules) ? null : entry
-  const marker = mayMarkerGo(entry.marker, rules) ? null : entry.marker
-  const deletion = mayDeletionGo(entry.deletion, rules) ? null : entry.deletion
-  const complexDeletions = entry.complexDeletions.filter((item) => !mayDeletionGo(item.deletion, rules))
+    return entryShadowsNothing(entry, rules) && (rules.purgesRetractions || isWhollyDead(entry, rules)) ? null : entry
+  if (hasExpiredContext(entry, shape, rules)) return entryShadowsNothing(entry, rules) ? null : entry
+  const marker = canPurgeMarker(entry.marker, rules) ? null : entry.marker
+  const deletion = canPurgeDeletion(entry.deletion, rules) ? null : entry.deletion
+  const complexDeletions = entry.complexDeletions.filter((item) => !canPurgeDeletion(item.deletion, rules))
   // This filter keeps the context, since a purgeable context cell was handled above. It also keeps the witness, a plain
   // cell.
-  const cells = entry.cells.filter((cell) => !mayCellGo(cell, rules))
+  const cells = entry.cells.filter((cell) => !canPurgeCell(cell, rules))
   if (
     marker === entry.marker &&
     deletion === entry.deletion &&
@@ -77,20 +77,20 @@ function isWitness(cell: Cell, shape: ViewShape): boolean {
   return cell.column === shape.witness && cell.path === null
 }
 
-function mayMarkerGo(marker: Marker | null, rules: PurgeRules): boolean {
+function canPurgeMarker(marker: Marker | null, rules: PurgeRules): boolean {
   return (
     marker !== null &&
     marker.expiresAt !== 0 &&
-    rules.mayGo(marker.timestampHigh, marker.timestampLow, marker.expiresAt)
+    rules.canPurge(marker.timestampHigh, marker.timestampLow, marker.expiresAt)
   )
 }
 
-function mayDeletionGo(deletion: Deletion | null, rules: PurgeRules): boolean {
-  return deletion !== null && rules.mayGo(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
+function canPurgeDeletion(deletion: Deletion | null, rules: PurgeRules): boolean {
+  return deletion !== null && rules.canPurge(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
 }
 
-function mayCellGo(cell: Cell, rules: PurgeRules): boolean {
-  return cell.kind !== CELL_KIND.plain && rules.mayGo(cell.timestampHigh, cell.timestampLow, cell.expiresAt)
+function canPurgeCell(cell: Cell, rules: PurgeRules): boolean {
+  return cell.kind !== CELL_KIND.plain && rules.canPurge(cell.timestampHigh, cell.timestampLow, cell.expiresAt)
 }
 
 /**
@@ -99,24 +99,24 @@ function mayCellGo(cell: Cell, rules: PurgeRules): boolean {
  */
 function hasExpiredContext(entry: Row, shape: ViewShape, rules: PurgeRules): boolean {
   return entry.cells.some(
-    (cell) => cell.path === null && shape.contextColumns.includes(cell.column) && mayCellGo(cell, rules),
+    (cell) => cell.path === null && shape.contextColumns.includes(cell.column) && canPurgeCell(cell, rules),
   )
 }
 
 /**
  * Returns true if no part of the entry shadows data elsewhere. The witness only repeats another timestamp of the entry.
  */
-function isWhollyUnneeded({ marker, deletion, complexDeletions, cells }: Row, rules: PurgeRules): boolean {
+function entryShadowsNothing({ marker, deletion, complexDeletions, cells }: Row, rules: PurgeRules): boolean {
   const isUnneeded = ({ timestampHigh, timestampLow }: { timestampHigh: number; timestampLow: number }): boolean =>
-    rules.isUnneeded(timestampHigh, timestampLow)
+    rules.shadowsNothing(timestampHigh, timestampLow)
   if ((marker !== null && !isUnneeded(marker)) || (deletion !== null && !isUnneeded(deletion))) return false
   return complexDeletions.every((item) => isUnneeded(item.deletion)) && cells.every(isUnneeded)
 }
 
 /** Returns true if a retraction consists only of purgeable deletions and expired cells. */
-function isWhollyDead(mask: Row, rules: PurgeRules): boolean {
+function isWhollyDead(retraction: Row, rules: PurgeRules): boolean {
   return (
-    (mask.deletion === null || mayDeletionGo(mask.deletion, rules)) &&
-    mask.cells.every((cell) => mayCellGo(cell, rules))
+    (retraction.deletion === null || canPurgeDeletion(retraction.deletion, rules)) &&
+    retraction.cells.every((cell) => canPurgeCell(cell, rules))
   )
 }

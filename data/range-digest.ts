@@ -44,7 +44,7 @@ export interface LeafDigest {
 }
 
 /** Describes the digests to compute. */
-export interface DigestOrder {
+export interface RangeDigestSpec {
   /** The token range, which must not wrap around. */
   readonly range: TokenRange
   /** The subranges of `range`, in token order. Each gets its own digest. */
@@ -59,7 +59,7 @@ export interface FileDigests {
    * Computes digests that cover every write applied before the call. Resolves to null if that takes longer than
    * `timeoutMs`, and to "declined" if the caller should use `digestRange` instead.
    */
-  digestFiles(table: TableId, order: DigestOrder, patienceMs: number): Promise<LeafDigest[] | null | "declined">
+  digestFiles(table: TableId, order: RangeDigestSpec, timeoutMs: number): Promise<LeafDigest[] | null | "declined">
 }
 
 /**
@@ -69,7 +69,7 @@ export interface FileDigests {
 export async function digestRange(
   cursor: RowCursor,
   table: TableSchema,
-  { leaves, cut }: DigestOrder,
+  { leaves, cut }: RangeDigestSpec,
   pause: () => Promise<boolean>,
 ): Promise<LeafDigest[] | null> {
   const sink = new LeafDigests(table, leaves, cut)
@@ -97,9 +97,9 @@ class LeafDigests implements RowSink {
   #stepBytes = 0
   #key: Buffer | null = null
   /** True if the current partition continues from an earlier cursor step. */
-  #goesOn = false
+  #isResumed = false
   /** True once the current partition's key has been added to the digest. */
-  #isTold = false
+  #isKeyWritten = false
 
   constructor(table: TableSchema, leaves: readonly TokenRange[], cut: number) {
     this.#table = table
@@ -112,18 +112,18 @@ class LeafDigests implements RowSink {
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
-    this.#goesOn = this.#key?.equals(key) === true
-    if (this.#goesOn) return
+    this.#isResumed = this.#key?.equals(key) === true
+    if (this.#isResumed) return
     this.#moveTo(token)
     this.#key = Buffer.from(key)
-    this.#isTold = false
+    this.#isKeyWritten = false
     if (deletion === null || deletion.localDeletionTime < this.#cut) return
     this.#begin(ITEM.deletion)
     this.#deletion(deletion)
   }
 
   rangeTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): void {
-    if (this.#goesOn || deletion.localDeletionTime < this.#cut) return
+    if (this.#isResumed || deletion.localDeletionTime < this.#cut) return
     this.#begin(ITEM.rangeTombstone)
     this.#out.uint8((startInclusive ? 1 : 0) | (endInclusive ? 2 : 0))
     this.#sized(this.#formed(start))
@@ -134,16 +134,16 @@ class LeafDigests implements RowSink {
   row(source: Uint8Array, from: number, to: number): boolean {
     const bytes = source as Buffer
     const isStatic = (itemFlags(bytes, from) & FLAG.static) !== 0
-    if (isStatic && this.#goesOn) return true
+    if (isStatic && this.#isResumed) return true
     this.#rows++
     this.#bytes += to - from
     this.#stepBytes += to - from
     if (!hasDead(bytes, from, this.#cut)) this.#row(bytes, from, to)
     else {
       const left = purgeRow(decodeRow(new ByteReader(bytes, from)), {
-        masks: false,
-        isUnneeded: () => true,
-        mayGo: (_high, _low, second) => second < this.#cut,
+        purgesRetractions: false,
+        shadowsNothing: () => true,
+        canPurge: (_high, _low, second) => second < this.#cut,
       })
       if (left !== null) {
         const canonical = rowBytes(left)
@@ -169,8 +169,8 @@ class LeafDigests implements RowSink {
   }
 
   #begin(item: number): void {
-    if (!this.#isTold) {
-      this.#isTold = true
+    if (!this.#isKeyWritten) {
+      this.#isKeyWritten = true
       this.#out.uint8(ITEM.partition)
       this.#sized(this.#key as Buffer)
     }

@@ -5,7 +5,7 @@ import {
   addDisjoint,
   coveringDeletion,
   disjointRangeTombstones,
-  firstBehind,
+  firstAfterSlice,
   firstTouching,
   tombstoneTouches,
 } from "./range-tombstones.ts"
@@ -134,7 +134,7 @@ test("the disjoint tombstones that touch a slice are contiguous", () => {
       expect(
         disjoint.slice(
           firstTouching(disjoint, slice, compare),
-          Math.max(firstTouching(disjoint, slice, compare), firstBehind(disjoint, slice, compare)),
+          Math.max(firstTouching(disjoint, slice, compare), firstAfterSlice(disjoint, slice, compare)),
         ),
       ).toEqual(touching)
     }),

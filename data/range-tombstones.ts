@@ -34,7 +34,7 @@ export function strongerDeletion(a: Deletion | null, b: Deletion | null): Deleti
 }
 
 /** Returns a deep copy of the tombstone, which stays valid after the buffer that it was read from is reused. */
-export function ownTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {
+export function copyTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {
   return { start: Buffer.from(start), startInclusive, end: Buffer.from(end), endInclusive, deletion }
 }
 
@@ -96,7 +96,7 @@ export function disjointRangeTombstones(
   covering: Deletion | null,
   compare: CompareClustering,
 ): RangeTombstone[] {
-  if (areApart(tombstones, covering, compare)) return [...tombstones]
+  if (isAlreadyDisjoint(tombstones, covering, compare)) return [...tombstones]
   const edges: Edge[] = []
   for (const tombstone of tombstones) {
     if (covering !== null && compareDeletions(tombstone.deletion, covering) <= 0) continue
@@ -128,7 +128,7 @@ export function disjointRangeTombstones(
  * Returns true if the list is already in disjoint form, as a list from an SSTable is, and so needs no sorting: the
  * tombstones are in order, none is empty or shadowed by `covering`, and none touches the next.
  */
-function areApart(
+function isAlreadyDisjoint(
   tombstones: readonly RangeTombstone[],
   covering: Deletion | null,
   compare: CompareClustering,
@@ -243,7 +243,11 @@ export function firstTouching(tombstones: readonly RangeTombstone[], slice: Slic
  * Returns the index of the first tombstone that lies entirely after the slice. REQUIRES: the list is disjoint and
  * sorted.
  */
-export function firstBehind(tombstones: readonly RangeTombstone[], slice: Slice, compare: CompareClustering): number {
+export function firstAfterSlice(
+  tombstones: readonly RangeTombstone[],
+  slice: Slice,
+  compare: CompareClustering,
+): number {
   return firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), sliceEnd(slice), compare) >= 0)
 }
 

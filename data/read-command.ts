@@ -62,12 +62,12 @@ export interface ReadCommand {
   /**
    * The replica's part of a vector search: it responds with the primary keys of its nearest rows instead of with rows.
    */
-  readonly namesOf?: Nearest | undefined
+  readonly nearestKeys?: Nearest | undefined
   /**
    * If set, the command requests partial aggregates for its single slice instead of rows. The value is the level of the
    * spans (runs of entries) to aggregate; see coordinator/views/aggregates/spans.ts.
    */
-  readonly figures?: number | undefined
+  readonly aggregateLevel?: number | undefined
   /**
    * If set, only one page is read: each replica stops after examining about this many bytes, and the sink's `cut`
    * receives the position. If unset, the coordinator reads page after page and joins them.
@@ -84,7 +84,7 @@ export const NO_LIMIT = 0x7fffffff
 /**
  * Returns a copy of the command with its own buffers, for a read that outlives the message that carried the command.
  */
-export function ownReadCommand(command: ReadCommand): ReadCommand {
+export function copyReadCommand(command: ReadCommand): ReadCommand {
   const { target, slices, after } = command
   return {
     ...command,

@@ -115,17 +115,18 @@ export function shownClustering(rows: readonly Row[]): Uint8Array {
   const first = rows[0] as Row
   let haveOneForm = true
   for (let index = 1; index < rows.length && haveOneForm; index++)
-    haveOneForm = compareForms(rows[index] as Row, first) === 0
+    haveOneForm = compareClusteringBytes(rows[index] as Row, first) === 0
   if (haveOneForm) return first.clustering
-  return rows.reduce((shown, row) => ((compareAges(row, shown) || compareForms(row, shown)) > 0 ? row : shown))
-    .clustering
+  return rows.reduce((shown, row) =>
+    (compareNewestTimestamps(row, shown) || compareClusteringBytes(row, shown)) > 0 ? row : shown,
+  ).clustering
 }
 
-function compareForms({ clustering: a }: Row, { clustering: b }: Row): number {
+function compareClusteringBytes({ clustering: a }: Row, { clustering: b }: Row): number {
   return a === b ? 0 : compareBytes(a, 0, a.length, b, 0, b.length)
 }
 
-function compareAges(a: Row, b: Row): number {
+function compareNewestTimestamps(a: Row, b: Row): number {
   const x = newestTimestamp(a)
   const y = newestTimestamp(b)
   return x === null || y === null

@@ -5,7 +5,7 @@ import { ByteReader, ByteWriter, CorruptionError } from "./bytes.ts"
 import { CELL_KIND, type RangeTombstone } from "./row.ts"
 import {
   FLAG,
-  behindPath,
+  skipPath,
   cellKindOf,
   clusteringEnd,
   clusteringStart,
@@ -82,8 +82,8 @@ describe("rows", () => {
     expect(decodeRow(new ByteReader(bytes))).toEqual(row)
     // Step over the cells in the same way as the code that scans rows without decoding them.
     const first = clusteringEnd(bytes, 0) + 6
-    const second = behindPath(bytes, first + 15, bytes[first + 2] as number)
-    const third = behindPath(bytes, second + 11, bytes[second + 2] as number)
+    const second = skipPath(bytes, first + 15, bytes[first + 2] as number)
+    const third = skipPath(bytes, second + 11, bytes[second + 2] as number)
     expect([first, second, third].map((at) => [bytes.readUInt16BE(at), cellKindOf(bytes[at + 2] as number)])).toEqual([
       [3, CELL_KIND.tombstone],
       [3, CELL_KIND.plain],

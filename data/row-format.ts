@@ -124,7 +124,7 @@ export function someCell(
     const kindByte = bytes[to + 2] as number
     const kind = cellKindOf(kindByte)
     to += 11 + (kind === CELL_KIND.expiring ? 8 : kind === CELL_KIND.tombstone ? 4 : 0)
-    to = behindPath(bytes, to, kindByte)
+    to = skipPath(bytes, to, kindByte)
   }
   return false
 }
@@ -134,7 +134,7 @@ export function cellKindOf(kindByte: number): number {
   return kindByte & KIND_MASK
 }
 /** Skips the path that starts at `at`, if the cell has one, and returns the end offset of the cell's header. */
-export function behindPath(bytes: Uint8Array, at: number, kindByte: number): number {
+export function skipPath(bytes: Uint8Array, at: number, kindByte: number): number {
   if ((kindByte & HAS_PATH) === 0) return at
   return (kindByte & LONG_PATH) === 0 ? at + 2 + readUint16(bytes, at) : at + 4 + readUint32(bytes, at)
 }

@@ -30,7 +30,7 @@ export interface RowMutation {
 export class RowMutations {
   readonly #writer = new MutationWriter()
   readonly #table: TableId
-  readonly #mostBytes: number
+  readonly #maxBytes: number
   readonly #hidden: CellFilter | null
   #key: Buffer | null = null
   #token: Token = { high: 0, low: 0 }
@@ -40,7 +40,7 @@ export class RowMutations {
   constructor(table: TableId, limitBytes: number, hidden: CellFilter | null = null) {
     this.#table = table
     this.#hidden = hidden
-    this.#mostBytes = Math.min(MAX_BYTES, limitBytes / 4)
+    this.#maxBytes = Math.min(MAX_BYTES, limitBytes / 4)
   }
 
   /**
@@ -75,14 +75,14 @@ export class RowMutations {
   /** Adds a row to the current mutation, to a new one if it does not fit, or to several if it is too large for one. */
   *#add(bytes: Buffer, at: number): Generator<RowMutation> {
     const size = itemSize(bytes, at)
-    if (this.#items > 0 && (this.#items >= MAX_ITEMS || this.#writer.out.length + size > this.#mostBytes))
+    if (this.#items > 0 && (this.#items >= MAX_ITEMS || this.#writer.out.length + size > this.#maxBytes))
       yield this.#take()
-    if (size <= this.#mostBytes) {
+    if (size <= this.#maxBytes) {
       this.#begin()
       this.#writer.item(bytes, at, at + size)
       return
     }
-    for (const part of partsOf(decodeRow(new ByteReader(bytes, at)), this.#mostBytes)) {
+    for (const part of partsOf(decodeRow(new ByteReader(bytes, at)), this.#maxBytes)) {
       this.#begin()
       this.#writer.row(part)
       yield this.#take()
@@ -90,7 +90,7 @@ export class RowMutations {
   }
 
   /** Yields the partition's last, partly filled mutation, if there is one. */
-  *rest(): Generator<RowMutation> {
+  *flush(): Generator<RowMutation> {
     if (this.#items > 0) yield this.#take()
   }
 
@@ -114,12 +114,12 @@ export class RowMutations {
  * Splits a row's cells over several rows of about `maxBytes`. The first also carries the row marker and the deletions.
  * They cannot shadow cells in later parts, because a merged row holds no shadowed cells.
  */
-function partsOf(row: Row, mostBytes: number): Row[] {
+function partsOf(row: Row, maxBytes: number): Row[] {
   const parts: Cell[][] = [[]]
   let bytes = 0
   for (const cell of row.cells) {
     const size = CELL_BYTES + (cell.path?.length ?? 0) + (cell.value?.length ?? 0)
-    if (bytes > 0 && bytes + size > mostBytes) {
+    if (bytes > 0 && bytes + size > maxBytes) {
       parts.push([])
       bytes = 0
     }

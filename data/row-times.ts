@@ -1,7 +1,7 @@
 // Reads the timestamps, expiry times and local deletion times of an encoded row without decoding it.
 import type { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
-import { FLAG, behindPath, cellKindOf, clusteringEnd, itemFlags, simpleTimestampAt } from "./row-format.ts"
+import { FLAG, skipPath, cellKindOf, clusteringEnd, itemFlags, simpleTimestampAt } from "./row-format.ts"
 import { CELL_KIND } from "./row.ts"
 
 /**
@@ -62,6 +62,6 @@ export function visitTimes(
           : Number.POSITIVE_INFINITY,
     )
     to += kind === CELL_KIND.expiring ? 19 : kind === CELL_KIND.tombstone ? 15 : 11
-    to = behindPath(bytes, to, kindByte)
+    to = skipPath(bytes, to, kindByte)
   }
 }

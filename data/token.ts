@@ -49,13 +49,13 @@ export function wrapsAround(range: TokenRange): boolean {
 
 export function rangeContains(range: TokenRange, high: number, low: number): boolean {
   const { start, end } = range
-  const afterStart = isSeam(start) || compareInt64(high, low, start.high, start.low) > 0
-  const upToEnd = isSeam(end) || compareInt64(high, low, end.high, end.low) <= 0
-  if (isSeam(start) || isSeam(end)) return afterStart && upToEnd
+  const afterStart = isMinToken(start) || compareInt64(high, low, start.high, start.low) > 0
+  const upToEnd = isMinToken(end) || compareInt64(high, low, end.high, end.low) <= 0
+  if (isMinToken(start) || isMinToken(end)) return afterStart && upToEnd
   return wrapsAround(range) ? afterStart || upToEnd : afterStart && upToEnd
 }
 
-function isSeam(token: Token): boolean {
+function isMinToken(token: Token): boolean {
   return token.high === MIN_TOKEN.high && token.low === 0
 }
 
@@ -63,7 +63,7 @@ function isSeam(token: Token): boolean {
 export function unwrap(range: TokenRange): TokenRange[] {
   if (!wrapsAround(range)) return [range]
   const parts: TokenRange[] = []
-  if (!isSeam(range.end)) parts.push({ start: MIN_TOKEN, end: range.end })
+  if (!isMinToken(range.end)) parts.push({ start: MIN_TOKEN, end: range.end })
   if (!equalTokens(range.start, MAX_TOKEN)) parts.push({ start: range.start, end: MAX_TOKEN })
   return parts
 }
@@ -80,7 +80,7 @@ export function rangesIntersect(a: TokenRange, b: TokenRange): boolean {
 
 /** Returns the preceding token. The minimum token has no predecessor, and is returned unchanged. */
 export function tokenBefore(token: Token): Token {
-  if (isSeam(token)) return token
+  if (isMinToken(token)) return token
   return token.low > 0 ? { high: token.high, low: token.low - 1 } : { high: token.high - 1, low: 0xffffffff }
 }
 
@@ -95,7 +95,7 @@ export function commonRange(a: TokenRange, b: TokenRange): TokenRange | null {
  * Returns the part of the range from `token` (inclusive) to its end, or null if that is empty. REQUIRES: the range does
  * not wrap around.
  */
-export function restOf(range: TokenRange, token: Token): TokenRange | null {
+export function rangeFromToken(range: TokenRange, token: Token): TokenRange | null {
   return commonRange(range, { start: tokenBefore(token), end: MAX_TOKEN })
 }
 

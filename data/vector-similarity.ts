@@ -13,7 +13,7 @@ export type Similarity = (typeof SIMILARITIES)[number]
 export interface Nearest {
   /** The id of the vector column. */
   readonly column: number
-  readonly wanted: WantedVector
+  readonly wanted: QueryVector
   readonly count: number
 }
 
@@ -50,7 +50,7 @@ export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
  * Every implementation, including runtime/packed-vectors.ts, must sum the terms in element order. Similarities decide
  * which rows are read, so equal vectors must give bit-identical results.
  */
-export class WantedVector {
+export class QueryVector {
   readonly floats: Float32Array
   readonly similarity: Similarity
   readonly #length: number
@@ -74,7 +74,7 @@ export class WantedVector {
    * Returns the similarity to a vector in the native protocol's encoding, or null if it is undefined (cosine with a
    * zero vector).
    */
-  to(value: Buffer): number | null {
+  similarityTo(value: Buffer): number | null {
     // This runs for every row of a table, so it is a plain loop over a DataView. It takes 0.6 us for 384 floats,
     // against 30 us with readFloatBE and a function call per term, which would be nine tenths of the search time.
     const { floats: wanted, isEuclidean } = this
@@ -93,11 +93,11 @@ export class WantedVector {
         length += float * float
       }
     }
-    return this.ofSums(sum, length)
+    return this.similarityFromSums(sum, length)
   }
 
   /** Converts a distance from the vector graph (runtime/vector-graph.ts) to a similarity. */
-  ofDistance(distance: number): number {
+  similarityFromDistance(distance: number): number {
     return this.isEuclidean ? 1 / (1 + distance) : 1 - distance / 2
   }
 
@@ -105,7 +105,7 @@ export class WantedVector {
    * Computes the similarity from sums. `sum` is the squared distance for euclidean similarity, and the dot product
    * otherwise. `length` is the other vector's sum of squares.
    */
-  ofSums(sum: number, length: number): number | null {
+  similarityFromSums(sum: number, length: number): number | null {
     if (this.similarity === "euclidean") return 1 / (1 + sum)
     if (this.similarity === "dot_product") return (1 + sum) / 2
     const lengths = this.#length * length

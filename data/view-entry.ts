@@ -27,7 +27,7 @@
 // The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a SIMPLE base row
 // (row-format.ts) produces a SIMPLE entry. Every merge recomputes it, and the deletion never shadows it.
 import { Buffer, assert } from "../runtime/pure.ts"
-import { nameOfViewKey, writtenClustering } from "./key-forms.ts"
+import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
 import type { RowView } from "./local-store.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "./partition-key.ts"
 import { strongerDeletion } from "./range-tombstones.ts"
@@ -113,7 +113,7 @@ class KeySet {
   }
   add(found: Buffer[] | null): void {
     if (found === null) return
-    const key = nameOfViewKey(this.#view, found)
+    const key = normalizeViewKey(this.#view, found)
     if (!this.keys.some((known) => equalKeys(known, key))) this.keys.push(key)
   }
 }
@@ -255,9 +255,9 @@ export function projectEntry(base: TableSchema, view: TableSchema, row: RowView,
   const source = mergeRows([row.row], null) ?? row.row
   const primaryKey = baseKeyValues(base, row)
   const key = keyOf(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
-  const name = nameOfViewKey(view, viewKey)
+  const name = normalizeViewKey(view, viewKey)
   const matches =
-    key !== null && equalKeys(nameOfViewKey(view, key), name) && matchesFilters(base, shape, primaryKey, source)
+    key !== null && equalKeys(normalizeViewKey(view, key), name) && matchesFilters(base, shape, primaryKey, source)
   const marker = matches && shape.newKeys.length === 0 ? source.marker : null
   const cells = isFlat(source) ? projectFlatCells(shape, source, matches) : projectCells(shape, source, matches)
   if (matches) insertCell(cells, witnessCell(shape, cells, marker))
@@ -398,7 +398,7 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   if (!matches)
     return {
       ...first,
-      clustering: unseenClustering(view, first),
+      clustering: invisibleClustering(view, first),
       marker: null,
       deletion,
       complexDeletions: [],
@@ -411,7 +411,7 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const isDead = kept.length === 0 && keptMarker === null && (merged?.complexDeletions.length ?? 0) === 0
   return {
     ...first,
-    clustering: isDead ? unseenClustering(view, first) : shownClustering(witnesses),
+    clustering: isDead ? invisibleClustering(view, first) : shownClustering(witnesses),
     marker: keptMarker,
     deletion,
     complexDeletions: merged?.complexDeletions ?? [],
@@ -423,7 +423,7 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
  * Returns the clustering for an invisible entry. It is the key form, so that it does not depend on which versions were
  * merged.
  */
-function unseenClustering({ keyForms }: TableSchema, { clustering }: Row): Uint8Array {
+function invisibleClustering({ keyForms }: TableSchema, { clustering }: Row): Uint8Array {
   return keyForms.clustering === null ? clustering : keyForms.clustering(clustering)
 }
 

@@ -44,7 +44,7 @@ export const GROUP_LEVEL = 3
  * The sizes of the aggregate cache. Simulations make them small. Nodes with different sizes return the same results,
  * but more slowly.
  */
-export interface FigureSizes {
+export interface AggregateSizes {
   /**
    * On average, a span on level 0 has 2^leafBits entries, and a higher span has 2^fanoutBits spans of the level below.
    */
@@ -53,7 +53,7 @@ export interface FigureSizes {
   /** After a replica has aggregated this many entries for one request, it responds with what it has so far. */
   readonly entriesPerRead: number
   /** The memory limit for all cached spans on a node. */
-  readonly mostBytes: number
+  readonly maxBytes: number
 }
 
 /**

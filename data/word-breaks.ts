@@ -135,14 +135,14 @@ class Scan {
       case KIND.digit:
       case KIND.katakana:
       case KIND.connector:
-        return this.#rest(first)
+        return this.#finishWord(first)
       default:
         return first === KIND.han || first === KIND.hiragana
     }
   }
 
   /** Advances to the end of the current word. Returns false if it consists only of connectors, such as underscores. */
-  #rest(first: Kind): boolean {
+  #finishWord(first: Kind): boolean {
     let previous = first
     let isWord = first !== KIND.connector
     for (;;) {

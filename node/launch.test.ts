@@ -22,15 +22,15 @@ function machineNode(): { readonly path: string; readonly major: number } | null
   return match === null ? null : { path: match[1] as string, major: Number(match[2]) }
 }
 
-function belvedere(...words: readonly string[]): ReturnType<typeof launch> {
-  return spawnSync(process.execPath, [LAUNCHER, ...words], { encoding: "utf8" })
+function belvedere(...args: readonly string[]): ReturnType<typeof launch> {
+  return spawnSync(process.execPath, [LAUNCHER, ...args], { encoding: "utf8" })
 }
 
 function launch(
   node: string,
-  words: readonly string[],
+  args: readonly string[],
 ): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
-  return spawnSync(node, [...words, LAUNCHER, "start", "--no-such-option"], { encoding: "utf8" })
+  return spawnSync(node, [...args, LAUNCHER, "start", "--no-such-option"], { encoding: "utf8" })
 }
 
 const STARTED = { status: 1, stderr: expect.stringContaining("unknown option '--no-such-option'") }

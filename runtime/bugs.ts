@@ -41,6 +41,6 @@ export function kindOfError(error: unknown): ErrorKind {
  * Returns the error to rethrow from code that was changing shared state. A bug is wrapped in a SharedStateError, which
  * ends the process. An expected error is returned as it is, because such errors are thrown before anything has changed.
  */
-export function ofSharedState(error: unknown): unknown {
+export function escalateIfBug(error: unknown): unknown {
   return kindOfError(error) === "request" ? new SharedStateError(error) : error
 }

@@ -135,12 +135,12 @@ describe.each([
     client.connection!.pause()
     const piece = Buffer.alloc(64 * 1024, "x")
     let written = 0
-    let goesOn = true
-    while (goesOn && written < 200 * 1024 * 1024) {
-      goesOn = server.connection!.write(Buffer.from(piece))
+    let shouldContinue = true
+    while (shouldContinue && written < 200 * 1024 * 1024) {
+      shouldContinue = server.connection!.write(Buffer.from(piece))
       written += piece.length
     }
-    expect(goesOn).toBe(false)
+    expect(shouldContinue).toBe(false)
     expect(server.drains).toBe(0)
     client.connection!.resume()
     await until(() => server.drains === 1 && client.receivedBytes === written)

@@ -2,8 +2,8 @@
 export type Timer = { readonly brand: "timer" }
 
 /** The interval between a node's periodic wake-ups. IDLE_TICK_MS replaces it while the node is idle. */
-export const BEAT_MS = 200
-export const RESTING_BEAT_MS = 1000
+export const CLOCK_TICK_MS = 200
+export const IDLE_TICK_MS = 1000
 
 /**
  * The only source of time and timers in the system, so that the simulator can replace it.
@@ -28,7 +28,7 @@ export interface Clock {
    * Enters or leaves the idle state, in which every period of `every` is stretched to at least IDLE_TICK_MS. After the
    * idle state ends, each timer fires within 1.5 times its normal period.
    */
-  rest(isResting: boolean): void
+  setIdle(isIdle: boolean): void
   cancel(timer: Timer): void
   /** Calls `fn` at the end of this event loop iteration, after the pending events. Used to flush batched output. */
   atTurnEnd(fn: () => void): void

@@ -49,7 +49,7 @@ describe("clients", () => {
     return { port, connections }
   }
   /** Sends `text` and returns the response or the error. With null options, it connects without TLS. */
-  function say(port: number, options: ConnectionOptions | null, text = "\x04hello"): Promise<string> {
+  function roundTrip(port: number, options: ConnectionOptions | null, text = "\x04hello"): Promise<string> {
     return new Promise((resolve) => {
       const socket =
         options === null
@@ -68,31 +68,32 @@ describe("clients", () => {
 
   test("are served only over TLS", async () => {
     const { port, connections } = await serve()
-    expect(await say(port, {})).toBe("\x04hello")
+    expect(await roundTrip(port, {})).toBe("\x04hello")
     expect(connections[0]!.encryption).toMatchObject({
       protocol: "TLSv1.3",
       cipherSuite: expect.stringContaining("TLS_"),
     })
     expect(connections[0]!.hasSentAll).toBe(false)
-    expect(await say(port, null)).not.toContain("hello")
+    expect(await roundTrip(port, null)).not.toContain("hello")
     expect(connections).toHaveLength(1)
   })
 
   test("may connect with or without TLS when encryption is optional", async () => {
     const { port, connections } = await serve({ isOptional: true })
-    expect(await say(port, null)).toBe("\x04hello")
-    expect(await say(port, {})).toBe("\x04hello")
+    expect(await roundTrip(port, null)).toBe("\x04hello")
+    expect(await roundTrip(port, {})).toBe("\x04hello")
     expect(connections.map(({ encryption }) => encryption?.protocol ?? null)).toEqual([null, "TLSv1.3"])
   })
 
   test("are checked for required or optional certificates, and untrusted ones are rejected", async () => {
     const { port } = await serve({ clientCertificates: "required" })
-    expect(await say(port, own(certificates.client))).toBe("\x04hello")
-    for (const options of [{}, own(certificates.stranger)]) expect(await say(port, options)).not.toContain("hello")
+    expect(await roundTrip(port, own(certificates.client))).toBe("\x04hello")
+    for (const options of [{}, own(certificates.untrusted)])
+      expect(await roundTrip(port, options)).not.toContain("hello")
     const { port: relaxed } = await serve({ clientCertificates: "optional" })
-    expect(await say(relaxed, own(certificates.client))).toBe("\x04hello")
-    expect(await say(relaxed, {})).toBe("\x04hello")
-    expect(await say(relaxed, own(certificates.stranger))).not.toContain("hello")
+    expect(await roundTrip(relaxed, own(certificates.client))).toBe("\x04hello")
+    expect(await roundTrip(relaxed, {})).toBe("\x04hello")
+    expect(await roundTrip(relaxed, own(certificates.untrusted))).not.toContain("hello")
   })
 
   test("see renewed certificates without a restart, and invalid files are ignored", async () => {
@@ -193,7 +194,7 @@ describe("nodes", () => {
     ).toEqual(both)
   })
   test("are rejected with an untrusted certificate or none", async () => {
-    for (const other of [tls(certificates.stranger), {}])
+    for (const other of [tls(certificates.untrusted), {}])
       expect((await link(tls(certificates.server), other)).received).toEqual([])
   })
 })

@@ -340,9 +340,9 @@ const compress: WasmFunction = wasmFunction(
       set("at", get("start")),
       set("anchor", get("start")),
       set("to", get("target")),
-      block((rest) =>
+      block((finalLiterals) =>
         loop((again) => [
-          findMatch(local, rest),
+          findMatch(local, finalLiterals),
           // Extend the match backwards over literals that also match.
           block((done) =>
             loop((back) => [
@@ -358,7 +358,7 @@ const compress: WasmFunction = wasmFunction(
           ),
           writeLiterals(local),
           writeMatch(local),
-          branchIf(rest, above(get("at"), get("last"))),
+          branchIf(finalLiterals, above(get("at"), get("last"))),
           // Also add a position near the end of the match to the hash table.
           store32(slotOf(subtract(get("at"), constant(2))), subtract(get("at"), constant(2))),
           branch(again),

@@ -12,7 +12,7 @@ import { realCluster } from "./real/testing-cluster.ts"
 import { WsNetwork } from "./real/ws-network.ts"
 import { Scheduler } from "./simulated/scheduler.ts"
 import { SimulatedClock } from "./simulated/simulated-clock.ts"
-import { CALM, SimulatedHub } from "./simulated/simulated-network.ts"
+import { HEALTHY_LINK, SimulatedHub } from "./simulated/simulated-network.ts"
 import { SimulatedRandom } from "./simulated/simulated-random.ts"
 import { Trace } from "./simulated/trace.ts"
 import { CLUSTER_ID, type Cluster, MAX_QUEUE_BYTES, Node, hostIdOf } from "./testing-network.ts"
@@ -224,18 +224,18 @@ describe("WebSocket network", () => {
   it("rejects a wrong cluster id or host id, and logs it on both sides", async () => {
     const cluster = await linked(realCluster(2))
     const dial = { node: 1, hostId: hostIdOf(1), address: "127.0.0.1", port: cluster.nodes[0]!.port }
-    const stranger = cluster.create(2, { clusterId: "cluster-two" })
+    const foreign = cluster.create(2, { clusterId: "cluster-two" })
     const double = cluster.create(2, { hostId: "host-x", incarnation: 2 })
     const deceived = cluster.create(3)
-    stranger.setPeers([dial])
+    foreign.setPeers([dial])
     double.setPeers([dial])
     deceived.setPeers([{ ...dial, hostId: "host-y" }])
-    for (const network of [stranger, double, deceived])
+    for (const network of [foreign, double, deceived])
       network.start({ message: () => {}, link: () => expect.fail("no link") })
     await cluster.until(() => cluster.log.length >= 5)
     // The nodes keep dialling, but each rejection is logged only once.
     await cluster.until(() =>
-      [stranger, double, deceived].every((network) => (network.linkFigures()[0]?.outgoing.attempts ?? 0) >= 3),
+      [foreign, double, deceived].every((network) => (network.linkStats()[0]?.outgoing.attempts ?? 0) >= 3),
     )
     expect(cluster.log.map((line) => line.replaceAll(/:\d{4,}/g, "")).toSorted()).toEqual([
       "connection from 127.0.0.1 rejected: cluster id cluster-two, ours is cluster-one",
@@ -373,7 +373,7 @@ describe("WebSocket network", () => {
       sleep: (delayMs) => clock.sleep(delayMs / 100),
       after: (delayMs, fn) => clock.after(delayMs / 100, fn),
       every: (periodMs, fn) => clock.every(periodMs / 100, fn),
-      rest: (isResting) => clock.rest(isResting),
+      setIdle: (isIdle) => clock.setIdle(isIdle),
     }
     // This server acts like a suspended process: the connection stays open, but nothing arrives.
     const server = new WebSocketServer({ host: "127.0.0.1", port: 0, autoPong: false })
@@ -442,7 +442,7 @@ describe("simulated network", () => {
 
   it("drops the configured fraction of messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
-    hub.conditions = { ...CALM, dropRate: 0.3 }
+    hub.conditions = { ...HEALTHY_LINK, dropRate: 0.3 }
     for (const text of hundred) nodes[0]!.send(2, text)
     await hub.scheduler.run(1000)
     expect(nodes[1]!.received.length).toBeGreaterThan(50)
@@ -451,7 +451,7 @@ describe("simulated network", () => {
 
   it("duplicates the configured fraction of messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
-    hub.setConditions(1, 2, { ...CALM, duplicateRate: 0.3 })
+    hub.setConditions(1, 2, { ...HEALTHY_LINK, duplicateRate: 0.3 })
     for (const text of hundred) nodes[0]!.send(2, text)
     await hub.scheduler.run(1000)
     expect(nodes[1]!.received.length).toBeGreaterThan(110)
@@ -460,7 +460,7 @@ describe("simulated network", () => {
 
   it("delays and reorders messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
-    hub.conditions = { ...CALM, delayMinMs: 5, delayMaxMs: 50 }
+    hub.conditions = { ...HEALTHY_LINK, delayMinMs: 5, delayMaxMs: 50 }
     const start = hub.scheduler.nowMicros
     const delays: number[] = []
     nodes[1]!.onMessage = () => delays.push((hub.scheduler.nowMicros - start) / 1000)
@@ -507,7 +507,7 @@ describe("simulated network", () => {
 
   it("does not deliver messages for an old process to its successor", async () => {
     const { nodes, hub, clocks, until } = await linked(simulatedCluster(2))
-    hub.conditions = { ...CALM, delayMinMs: 100, delayMaxMs: 100 }
+    hub.conditions = { ...HEALTHY_LINK, delayMinMs: 100, delayMaxMs: 100 }
     nodes[0]!.send(2, "for the old one")
     clocks[1]!.kill()
     const again = new Node(hub.network(2), "10.0.0.2", 7000)

@@ -29,7 +29,7 @@ export interface Network {
    * message that has been queued for longer than `timeoutMs` may also be dropped; if that is 0 or omitted, it never
    * expires.
    */
-  send(to: NodeId, lane: Lane, bytes: Uint8Array, patienceMs?: number): boolean
+  send(to: NodeId, lane: Lane, bytes: Uint8Array, timeoutMs?: number): boolean
   /** REQUIRES: called once, before the first event. */
   start(handlers: NetworkHandlers): void
   stop(): Promise<void>

@@ -5,7 +5,7 @@ import type { NodeId, PeerAddress } from "./network.ts"
 
 export class PeerBook {
   /** The addresses in the latest cluster metadata. */
-  #told: ReadonlyMap<NodeId, PeerAddress> = new Map()
+  #fromMetadata: ReadonlyMap<NodeId, PeerAddress> = new Map()
   readonly #current = new Map<NodeId, PeerAddress>()
 
   get peers(): Iterable<PeerAddress> {
@@ -16,20 +16,20 @@ export class PeerBook {
   }
 
   /** Sets the complete list of peers from the cluster metadata. */
-  tell(peers: readonly PeerAddress[]): void {
-    const told = new Map(peers.map((peer) => [peer.node, peer]))
-    for (const node of this.#current.keys()) if (!told.has(node)) this.#current.delete(node)
+  updateFromMetadata(peers: readonly PeerAddress[]): void {
+    const fromMetadata = new Map(peers.map((peer) => [peer.node, peer]))
+    for (const node of this.#current.keys()) if (!fromMetadata.has(node)) this.#current.delete(node)
     for (const peer of peers) {
-      const before = this.#told.get(peer.node)
+      const before = this.#fromMetadata.get(peer.node)
       // An unchanged metadata entry, repeated because another peer changed, must not override an address that the peer
       // itself has reported since.
       if (before === undefined || !isSame(before, peer)) this.#current.set(peer.node, peer)
     }
-    this.#told = told
+    this.#fromMetadata = fromMetadata
   }
 
   /** Records the address from a peer's handshake. Returns true if the address of a known peer changed. */
-  heard({ node, hostId, address, port }: PeerAddress): boolean {
+  updateFromHandshake({ node, hostId, address, port }: PeerAddress): boolean {
     const known = this.#current.get(node)
     if (known === undefined || known.hostId !== hostId || (known.address === address && known.port === port))
       return false

@@ -14,9 +14,9 @@ export { LZ4_MAX_BYTES }
 export { Buffer, isUtf8 }
 
 /** A value that is usually available synchronously. It is a promise only if it needs the disk or another node. */
-export type Maybe<T> = T | Promise<T>
+export type MaybePromise<T> = T | Promise<T>
 
-export function isPromise<T>(value: Maybe<T>): value is Promise<T> {
+export function isPromise<T>(value: MaybePromise<T>): value is Promise<T> {
   return value instanceof Promise
 }
 

@@ -15,9 +15,9 @@ function program() {
   onTestFinished(() => rmSync(root, { recursive: true }))
   const cache = join(root, "cache")
   mkdirSync(cache)
-  const say = (word: string): void =>
+  const writePart = (word: string): void =>
     writeFileSync(join(root, "part.cjs"), `exports.said = () => require("node:path").basename("/${word}")`)
-  say("first")
+  writePart("first")
   writeFileSync(join(root, "main.cjs"), 'exports.main = () => require("./part.cjs").said()')
   const run = (moment: string): string =>
     execFileSync(
@@ -33,7 +33,7 @@ function program() {
       { encoding: "utf8" },
     ).trim()
   const cached = (): string => join(cache, readdirSync(cache).find((name) => name.endsWith("part.cjs")) as string)
-  return { cache, say, run, cached }
+  return { cache, say: writePart, run, cached }
 }
 
 test("the code cache is written once, and rewritten only by a run that gets further", () => {
@@ -46,9 +46,9 @@ test("the code cache is written once, and rewritten only by a run that gets furt
 })
 
 test("a changed source of the same length does not run stale cached code", () => {
-  const { say, run } = program()
+  const { say: writePart, run } = program()
   run("started")
-  say("other")
+  writePart("other")
   expect(run("started")).toBe("other")
 })
 

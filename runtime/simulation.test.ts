@@ -168,8 +168,8 @@ describe("ambient stubs", () => {
   ]
 
   it("do not affect code that the simulation did not start", async () => {
-    const stranger = new Promise((resolve) => setTimeout(resolve, 1)).then(() => calls.map((call) => call()))
-    expect(await withAmbientStubs(() => stranger)).toHaveLength(calls.length)
+    const outside = new Promise((resolve) => setTimeout(resolve, 1)).then(() => calls.map((call) => call()))
+    expect(await withAmbientStubs(() => outside)).toHaveLength(calls.length)
   })
 
   it("apply inside every simulated event", () =>

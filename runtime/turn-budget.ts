@@ -2,7 +2,7 @@
 // after a time. Simulated time does not pass while a node computes, so in a simulation only rows and bytes count, and
 // the run stays deterministic.
 import { type Clock, turnEnd } from "./clock.ts"
-import type { Maybe } from "./pure.ts"
+import type { MaybePromise } from "./pure.ts"
 
 /** Long-running work yields after this much time, however few rows it has processed. */
 export const MAX_TURN_MS = 10
@@ -29,7 +29,7 @@ export class TurnBudget {
    * Charges completed work to the budget. If the budget is used up, returns a promise that resolves when this turn
    * ends.
    */
-  spend(rows: number, bytes: number): Maybe<void> {
+  spend(rows: number, bytes: number): MaybePromise<void> {
     this.#rows += rows + bytes / (1 << ROW_BYTES_SHIFT)
     if (this.#rows < this.#rowsPerTurn && this.#clock.monotonicMs() - this.#begunMs < MAX_TURN_MS) return
     return turnEnd(this.#clock).then(() => {

@@ -298,7 +298,7 @@ test("a read error at any point of startup is reported, and the next start recov
 })
 
 test("a flipped bit is either reported with its file or harmless, and never yields wrong data", async () => {
-  let told = 0
+  let reported = 0
   const counts = { log: 0, manifest: 0, tables: 0 }
   for (let seed = FIRST_SEED; seed < FIRST_SEED + 30 * Math.max(SEEDS, 1); seed++) {
     const simulation = await ended(FIRST_SEED)
@@ -315,10 +315,10 @@ test("a flipped bit is either reported with its file or harmless, and never yiel
     } catch (error) {
       if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError)) throw error
       expect(error.message).toContain(path)
-      told++
+      reported++
     }
   }
-  expect(Math.min(told, counts.log, counts.tables)).toBeGreaterThan(2)
+  expect(Math.min(reported, counts.log, counts.tables)).toBeGreaterThan(2)
 })
 
 function filesOf(disk: SimulatedDisk, directory = "data"): string[] {

@@ -186,13 +186,13 @@ function specOf({ key, deletion, ranges, rows }: Write, table: TableSchema): Mut
 class ModelSink extends TextSink {
   readonly tombstones: { readonly key: string; readonly tombstone: RangeTombstone }[] = []
   #rows = 0
-  readonly #most: number
-  constructor(most: number) {
+  readonly #maxRows: number
+  constructor(maxRows: number) {
     super()
-    this.#most = most
+    this.#maxRows = maxRows
   }
   get isFull(): boolean {
-    return this.#rows >= this.#most
+    return this.#rows >= this.#maxRows
   }
   override rangeTombstone(tombstone: RangeTombstone): void {
     this.tombstones.push({ key: (this.lines.at(-1) as string).split(" ")[0] as string, tombstone })
@@ -201,7 +201,7 @@ class ModelSink extends TextSink {
     super.row(bytes, from, to, live)
     if (clusteringStart(from) === clusteringEnd(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength), from))
       return true
-    return ++this.#rows < this.#most
+    return ++this.#rows < this.#maxRows
   }
 }
 
@@ -210,10 +210,10 @@ class DirectLines implements DirectSink {
   lines: string[] = []
   after: Buffer | null = null
   readonly #nowSeconds: number
-  readonly #most: number
-  constructor(nowSeconds: number, most: number) {
+  readonly #maxRows: number
+  constructor(nowSeconds: number, maxRows: number) {
     this.#nowSeconds = nowSeconds
-    this.#most = most
+    this.#maxRows = maxRows
   }
   directRow(bytes: Buffer, at: number): boolean {
     const row = decodeRow(new ByteReader(bytes, at))
@@ -225,9 +225,9 @@ class DirectLines implements DirectSink {
     )
     this.after = Buffer.from(row.clustering)
     this.lines.push(shownLine(this.after.readInt32BE(4), this.#nowSeconds, (column) => cells.get(column)))
-    return this.lines.length < this.#most
+    return this.lines.length < this.#maxRows
   }
-  answersAlone(bytes: Buffer, at: number): boolean {
+  isSufficientAlone(bytes: Buffer, at: number): boolean {
     return (
       decodeRow(new ByteReader(bytes, at)).cells.filter(({ column }) => column === COLUMN.a || column === COLUMN.b)
         .length === 2
@@ -308,7 +308,7 @@ class Subject {
       alwaysWaitForDisk: this.#alwaysWait,
       commitlogSegmentBytes: 4096,
       memtableSpaceBytes: this.#memtableSpaceBytes,
-      rowsPerShare: this.#alwaysWait ? 3 : 10_000,
+      rowsPerChunk: this.#alwaysWait ? 3 : 10_000,
     }
     this.#store = await this.settle(
       openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options, events }),
@@ -380,8 +380,8 @@ class Subject {
     const slices = spec.slices?.map(([start, end]) => slice(start, end)) ?? EVERY_ROW
     const isOneRow = spec.slices?.length === 1 && spec.slices[0]?.[0] === spec.slices[0]?.[1]
     for (let after: Buffer | null = null; ;) {
-      const most = spec.page === 0 || isOneRow ? Number.POSITIVE_INFINITY : spec.page
-      const sink = new DirectLines(spec.nowSeconds, most)
+      const maxRows = spec.page === 0 || isOneRow ? Number.POSITIVE_INFINITY : spec.page
+      const sink = new DirectLines(spec.nowSeconds, maxRows)
       const read: DirectRead = {
         table: this.#table,
         tokenHigh: high,
@@ -395,7 +395,7 @@ class Subject {
       }
       if (!this.store.readDirect(read, sink)) return null
       lines.push(...sink.lines)
-      if (sink.lines.length < most) return lines
+      if (sink.lines.length < maxRows) return lines
       after = sink.after
     }
   }
@@ -422,7 +422,7 @@ class Subject {
     }
     const directRow = (row: Buffer, at: number): boolean =>
       lines.push(`  ${rowText(decodeRow(new ByteReader(row, at)))}`) === 0
-    return this.store.readDirect(read, { directRow, answersAlone: () => false }) ? lines : null
+    return this.store.readDirect(read, { directRow, isSufficientAlone: () => false }) ? lines : null
   }
 
   async walk(): Promise<string[]> {
@@ -521,7 +521,7 @@ function checkTombstones(sink: ModelSink, model: Model, spec: Read): void {
   for (const key of new Set(
     sink.lines.filter((line) => !line.startsWith(" ")).map((line) => line.split(" ")[0] as string),
   )) {
-    const told = sink.tombstones.filter((each) => each.key === key).map((each) => each.tombstone)
+    const returned = sink.tombstones.filter((each) => each.key === key).map((each) => each.tombstone)
     for (let clustering = 0; clustering < CLUSTERINGS; clustering++) {
       if (spec.slices !== null && !spec.slices.some(([start, end]) => clustering >= start && clustering <= end))
         continue
@@ -529,7 +529,7 @@ function checkTombstones(sink: ModelSink, model: Model, spec: Read): void {
       const expected = wanted !== null && wanted > (model.partitionDeletion(key) ?? -1) ? wanted : null
       const bound = (bytes: Uint8Array): number | null =>
         bytes.length === 0 ? null : Buffer.from(bytes).readInt32BE(4)
-      const covering = told.filter((tombstone) =>
+      const covering = returned.filter((tombstone) =>
         covers({ ...tombstone, start: bound(tombstone.start), end: bound(tombstone.end), timestamp: 0 }, clustering),
       )
       if (spec.page === 0) expect(covering.length, `disjoint at ${key} ${clustering}`).toBeLessThanOrEqual(1)

@@ -18,7 +18,7 @@ import { Manifest } from "./directory/manifest.ts"
 import { MemorySpace } from "./memtable/memory-space.ts"
 import { TombstoneSpace } from "./merge/range-tombstone-cache.ts"
 import { applyMutation, checkTablesKnown } from "./apply/mutation-apply.ts"
-import { ReadPace } from "./sstable/read-pace.ts"
+import { BlockingReadPolicy } from "./sstable/blocking-read-policy.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options.ts"
 import { SSTable } from "./sstable/sstable.ts"
 import { Store } from "./store.ts"
@@ -53,7 +53,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const manifest = Manifest.open(disk, directory.manifestPath)
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
-    const pace = new ReadPace(clock, options.alwaysWaitForDisk)
+    const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
     const tombstoneSpace = new TombstoneSpace(options.rangeTombstoneCacheBytes)
     const stored = options.tables.filter((table) => table.kind !== "virtual")
     const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace)]))
@@ -62,8 +62,15 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     removeOrphans(directory, manifest, (error) => events.failed?.(error))
     // The previous process may have been killed after creating a table's directory but before syncing its entry.
     await syncDirectory(disk, directory.tablesPath)
-    const goesOnWithout = options.diskFailurePolicy === "best_effort" || options.diskFailurePolicy === "ignore"
-    openSSTables(directory, manifest, tables, cache, pace, goesOnWithout ? (error) => events.diskFailed?.(error) : null)
+    const quarantinesFiles = options.diskFailurePolicy === "best_effort" || options.diskFailurePolicy === "ignore"
+    openSSTables(
+      directory,
+      manifest,
+      tables,
+      cache,
+      readPolicy,
+      quarantinesFiles ? (error) => events.diskFailed?.(error) : null,
+    )
     const ignoreDamage =
       options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
     const scanned = await scanCommitLog(disk, directory.commitLogPath, manifest.state.durableSegment, ignoreDamage)
@@ -82,22 +89,22 @@ export async function openStore(parts: StoreParts): Promise<Store> {
       space,
       tombstoneSpace,
       cache,
-      pace,
+      readPolicy,
     }
     const files: TableFiles = new TableFiles(state)
-    const owed = new Map<number, SegmentHold>()
+    const pendingHolds = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {
       mutation(bytes, at, position, kind) {
         checkTablesKnown(bytes, at, (id) => tables.has(id) || wasDropped(id), directory.commitLogPath)
         applyMutation(bytes, at, tables, position, true, kind === RECORD_KIND.largeDeletion)
       },
       obligation(bytes, position) {
-        if (!owed.has(position.segment)) owed.set(position.segment, log.hold(position))
+        if (!pendingHolds.has(position.segment)) pendingHolds.set(position.segment, log.hold(position))
         events.obligation(Buffer.from(bytes), position, true)
       },
       chunkEnds: (end) => files.replayed(end),
     })
-    const holds = [...owed.values()]
+    const holds = [...pendingHolds.values()]
     files.replayEnded()
     return new Store(state, files, holds)
   } catch (error) {
@@ -197,24 +204,24 @@ function openSSTables(
   manifest: Manifest,
   tables: ReadonlyMap<TableId, TableStore>,
   cache: BlockCache,
-  pace: ReadPace,
-  leftAside: ((error: Error) => void) | null,
+  readPolicy: BlockingReadPolicy,
+  onQuarantined: ((error: Error) => void) | null,
 ): void {
-  for (const { id, replayFrom, withheld, sstables, purgedUpTo, late } of manifest.state.tables) {
+  for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late } of manifest.state.tables) {
     const table = tables.get(id) as TableStore
     table.replayFrom = replayFrom
-    table.withheld.restore(withheld ?? [])
+    table.deferred.restore(deferred ?? [])
     table.late.restore(purgedUpTo, late)
-    for (const place of sstables) table.places.set(place.number, place)
+    for (const place of sstables) table.manifestEntries.set(place.number, place)
     for (const { number } of sstables) {
       try {
         table.sstables.push(
-          SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, pace),
+          SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, readPolicy),
         )
       } catch (error) {
-        if (leftAside === null || !(error instanceof CorruptFileError || error instanceof DiskError)) throw error
-        table.filesAside++
-        leftAside(error)
+        if (onQuarantined === null || !(error instanceof CorruptFileError || error instanceof DiskError)) throw error
+        table.quarantinedFiles++
+        onQuarantined(error)
       }
     }
   }

@@ -38,7 +38,7 @@ export function* mutationsOf(
       const cursor = new SSTableCursor(sstable, table)
       for (let found = cursor.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false); found; found = cursor.next()) {
         const isWanted = ranges.some((range) => rangeContains(range, cursor.tokenHigh, cursor.tokenLow))
-        if (isWanted) yield* ofPartition(cursor, mutations)
+        if (isWanted) yield* partitionMutations(cursor, mutations)
       }
     } finally {
       sstable.retire()
@@ -46,7 +46,7 @@ export function* mutationsOf(
   }
 }
 
-function* ofPartition(cursor: PartitionCursor, mutations: RowMutations): Generator<RowMutation> {
+function* partitionMutations(cursor: PartitionCursor, mutations: RowMutations): Generator<RowMutation> {
   const source = cursor.open()
   mutations.partition(cursor.key, { high: cursor.tokenHigh, low: cursor.tokenLow })
   if (source.deletion !== null) yield* mutations.partitionDeletion(source.deletion)
@@ -58,6 +58,6 @@ function* ofPartition(cursor: PartitionCursor, mutations: RowMutations): Generat
   for (const [index, bytes] of fragments.buffers.entries()) yield* mutations.item(bytes, fragments.at[index] as number)
   source.openRows(EVERY_ROW, false)
   while (source.nextRow()) yield* mutations.item(source.bytes, source.at)
-  yield* mutations.rest()
+  yield* mutations.flush()
   source.close()
 }

@@ -4,19 +4,19 @@
 // wins, and views, indexes and the commit log are updated as for any write. To get exactly the snapshot's contents,
 // truncate the table first. Drawback: an import costs as much as writing the data again.
 import { kindOfError } from "../runtime/bugs.ts"
-import { type Buffer, type Maybe, assert } from "../runtime/pure.ts"
+import { type Buffer, type MaybePromise, assert } from "../runtime/pure.ts"
 import { pushAll } from "../data/arrays.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
-import type { DigestOrder, FileDigests } from "../data/range-digest.ts"
+import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
 import type { TableDescriptor, TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
-import type { CacheFigures } from "./sstable/block-cache.ts"
+import type { CacheStats } from "./sstable/block-cache.ts"
 import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
 import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
-import { optionsOf } from "./tables/compaction-inputs.ts"
+import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
 import { digestFiles } from "./read/file-digests.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import type { StoreState } from "./tables/store-state.ts"
@@ -42,7 +42,7 @@ export interface ImportResult {
   readonly rows: number
 }
 
-export interface SSTableFigures {
+export interface SSTableSummaryStats {
   readonly bytes: number
   /** Microseconds between the oldest and the newest timestamp in it. */
   readonly spanMicros: number
@@ -109,17 +109,17 @@ export class StoreOperations implements FileDigests {
     await this.#files.ingest(table, rows)
   }
 
-  digestFiles(table: TableId, order: DigestOrder, patienceMs: number): ReturnType<typeof digestFiles> {
-    return digestFiles(this.#state, this.#files, this.#table(table), order, patienceMs)
+  digestFiles(table: TableId, order: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {
+    return digestFiles(this.#state, this.#files, this.#table(table), order, timeoutMs)
   }
 
-  cacheFigures(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheFigures>> {
+  cacheStats(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheStats>> {
     const { cache } = this.#state
-    return { blocks: cache.figures, indexBlocks: cache.index.figures, filterBlocks: cache.filters.figures }
+    return { blocks: cache.stats, indexBlocks: cache.index.stats, filterBlocks: cache.filters.stats }
   }
 
   /** Returns statistics for each of the table's live SSTables. */
-  sstableFigures(table: TableId): SSTableFigures[] {
+  sstableStats(table: TableId): SSTableSummaryStats[] {
     return this.#table(table).sstables.map(({ bytes, filter, statistics }) => ({
       bytes,
       spanMicros: Number(BigInt(statistics.maxTimestamp) - BigInt(statistics.minTimestamp)),
@@ -142,7 +142,7 @@ export class StoreOperations implements FileDigests {
     return this.#files.compactor
   }
   compactionOptions(table: TableId): CompactionOptions {
-    return optionsOf(this.#table(table))
+    return compactionOptionsOf(this.#table(table))
   }
   /** Overrides compaction options on this node until the store is closed. REQUIRES: the options are valid. */
   overrideCompaction(id: TableId, options: Readonly<Record<string, string>>): void {
@@ -186,8 +186,12 @@ export class StoreOperations implements FileDigests {
       // Start the flush in a turn of the event loop in which no table has a deferred deletion. Otherwise the snapshot
       // would contain the deleted rows as well as later writes. Loop, because another deletion may arrive during the
       // wait.
-      for (let telling = this.#withholding(tables); telling !== undefined; telling = this.#withholding(tables))
-        await this.#told(telling, untilMs)
+      for (
+        let deferring = this.#findDeferringTable(tables);
+        deferring !== undefined;
+        deferring = this.#findDeferringTable(tables)
+      )
+        await this.#awaitDeferredDeletions(deferring, untilMs)
       await this.flush(tables.map(({ id }) => id))
     }
     const sources = tables.map(({ id, createStatement }): SnapshotSource => {
@@ -197,17 +201,17 @@ export class StoreOperations implements FileDigests {
     await this.#snapshots.take(name, sources, this.#state.clock.nowMicros())
   }
 
-  #withholding(tables: readonly SnapshotTable[]): TableStore | undefined {
-    return tables.map(({ id }) => this.#table(id)).find(({ withheld }) => withheld.all.length > 0)
+  #findDeferringTable(tables: readonly SnapshotTable[]): TableStore | undefined {
+    return tables.map(({ id }) => this.#table(id)).find(({ deferred }) => deferred.all.length > 0)
   }
   /** Resolves when the table's current deferred deletions are complete. Throws SnapshotError at `untilMs`. */
-  async #told({ schema, withheld }: TableStore, untilMs: number): Promise<void> {
+  async #awaitDeferredDeletions({ schema, deferred }: TableStore, untilMs: number): Promise<void> {
     const { clock } = this.#state
-    const isTold = await Promise.race([
-      withheld.settled().then(() => true),
+    const isComplete = await Promise.race([
+      deferred.settled().then(() => true),
       clock.sleep(Math.max(untilMs - clock.monotonicMs(), 0)).then(() => false),
     ])
-    if (!isTold)
+    if (!isComplete)
       throw new SnapshotError(
         `views of ${schema.keyspace}.${schema.name} are still being updated for a large deletion: take the snapshot later`,
       )
@@ -244,7 +248,7 @@ export class StoreOperations implements FileDigests {
     name: string,
     from: TableId,
     table: TableId,
-    apply: (mutation: Buffer) => Maybe<unknown>,
+    apply: (mutation: Buffer) => MaybePromise<unknown>,
   ): Promise<ImportResult> {
     const { schema } = this.#table(table)
     const info = this.#snapshots.find(name, from)

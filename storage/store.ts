@@ -7,9 +7,9 @@
 //
 // A read merges memtables and SSTables, newest first. It also prefetches missing blocks and then runs synchronously,
 // unless it is long enough to be split into chunks (read/read-run.ts).
-import { ofSharedState } from "../runtime/bugs.ts"
+import { escalateIfBug } from "../runtime/bugs.ts"
 import { turnEnd } from "../runtime/clock.ts"
-import { Buffer, type Maybe } from "../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../runtime/pure.ts"
 import { asBuffer, readUint32 } from "../data/bytes.ts"
 import type {
   ApplySource,
@@ -27,7 +27,7 @@ import type {
 } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import { keepUpdates, tablesOf } from "../data/mutation-updates.ts"
-import { NO_LIMIT, type ReadCommand, ownReadCommand } from "../data/read-command.ts"
+import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../data/read-command.ts"
 import type { TableId, TableSchema } from "../data/schema.ts"
 import { FULL_RANGE } from "../data/token.ts"
 import type { TokenRange } from "../data/topology.ts"
@@ -39,7 +39,7 @@ import { DerivedWrites } from "./apply/derived-writes.ts"
 import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
 import { ObservedEntries } from "./read/observed-entries.ts"
-import { bringIn, bringInFrom, warm } from "./sstable/missing-blocks.ts"
+import { loadMissingBlocks, loadMissingPartitionBlocks, warm } from "./sstable/missing-blocks.ts"
 import { StoreClosedError, TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
 import { readObligations } from "./log/log-obligations.ts"
@@ -83,7 +83,7 @@ export class Store implements LocalStore {
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
-    this.#directReader = new DirectReader(state.options.rowsPerShare)
+    this.#directReader = new DirectReader(state.options.rowsPerChunk)
     this.#log = state.log
     this.#tables = state.tables
     this.#space = state.space
@@ -99,7 +99,7 @@ export class Store implements LocalStore {
     this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null), this.#writes.contexts)
   }
 
-  apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {
+  apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, timeoutMs = 0): MaybePromise<LogPosition> {
     // A caller that reads before it writes, such as a Paxos step, may finish its disk read after the node has stopped.
     if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
     const bytes = asBuffer(mutation)
@@ -109,27 +109,27 @@ export class Store implements LocalStore {
       this.scrub.reached(bytes)
       return this.#log.last
     }
-    if (this.#space.isOverfull) return this.#applyWithRoom(bytes, source, derive, patienceMs)
+    if (this.#space.isOverfull) return this.#applyWithRoom(bytes, source, derive, timeoutMs)
     // Never throttle view entries: their base write was already accepted, and the view scrub relies on them being
     // applied immediately. Writes to the base table are throttled instead.
     if (this.#files.throttle.isOn && source !== "view") {
-      const admitted = this.#files.throttle.admit(bytes, patienceMs)
+      const admitted = this.#files.throttle.admit(bytes, timeoutMs)
       if (admitted !== null) return this.#applyLater(admitted, bytes, source, derive)
     }
     if (hasViews && derive !== null) {
-      const waiting = this.#state.pace.shouldWait() ? this.#loadExistingRows(bytes) : null
+      const waiting = this.#state.readPolicy.shouldWait() ? this.#loadExistingRows(bytes) : null
       if (waiting !== null) return this.#applyLater(this.#loaded(waiting), bytes, source, derive)
       return this.#writes.apply(bytes, derive)
     }
-    return this.#keep(bytes)
+    return this.#logAndApply(bytes)
   }
 
   /** Prefetches the blocks of the rows that the mutation changes. Returns null if they are already cached. */
   #loadExistingRows(borrowed: Buffer): Promise<void> | null {
-    // `bringIn` calls back after each wait. By then the caller has reused its buffer, and a table may have been
-    // dropped.
+    // `loadMissingBlocks` calls back after each wait. By then the caller has reused its buffer, and a table may have
+    // been dropped.
     const mutation = Buffer.from(borrowed.subarray(0, readUint32(borrowed, 0)))
-    return bringIn((into) => {
+    return loadMissingBlocks((into) => {
       if (tablesOf(mutation).every((id) => this.#tables.has(id))) addMissingForDerive(mutation, this.#tables, into)
     })
   }
@@ -139,16 +139,16 @@ export class Store implements LocalStore {
     bytes: Buffer,
     source: ApplySource,
     derive: Derive | null,
-    patienceMs: number,
+    timeoutMs: number,
   ): Promise<LogPosition> {
-    const waiting = this.#takeAlong(bytes)
+    const waiting = this.#copyForWait(bytes)
     const { copy } = waiting
     const sinceMs = this.#state.clock.monotonicMs()
     // Loop, because other waiting writes may have taken the room.
-    while (this.#space.isOverfull) await this.#files.room(copy.length, sinceMs, patienceMs)
+    while (this.#space.isOverfull) await this.#files.waitForRoom(copy.length, sinceMs, timeoutMs)
     // Often it is a TRUNCATE that has freed the room, and its table must not receive this write.
-    const left = this.#leftOf(waiting)
-    return left === copy ? this.apply(copy, source, derive) : this.#applyRest(left, source, derive)
+    const left = this.#withoutTruncated(waiting)
+    return left === copy ? this.apply(copy, source, derive) : this.#applyRemainder(left, source, derive)
   }
 
   /**
@@ -161,19 +161,19 @@ export class Store implements LocalStore {
     source: ApplySource,
     derive: Derive | null,
   ): Promise<LogPosition> {
-    const waiting = this.#takeAlong(bytes)
+    const waiting = this.#copyForWait(bytes)
     const { copy } = waiting
     await wait
     if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
-    const left = this.#leftOf(waiting)
-    if (left !== copy) return this.#applyRest(left, source, derive)
+    const left = this.#withoutTruncated(waiting)
+    if (left !== copy) return this.#applyRemainder(left, source, derive)
     if (this.#space.isOverfull) return this.apply(copy, source, derive)
     if (checkMutation(copy, 0, this.#tables) && derive !== null) return this.#writes.apply(copy, derive)
-    return this.#keep(copy)
+    return this.#logAndApply(copy)
   }
 
   /** Copies a mutation that has to wait, and records its tables' generations in order to detect a truncation. */
-  #takeAlong(bytes: Buffer): WaitingMutation {
+  #copyForWait(bytes: Buffer): WaitingMutation {
     const copy = Buffer.from(bytes.subarray(0, bytes.readUInt32BE(0)))
     return { copy, generations: new Map(tablesOf(copy).map((id) => [id, this.#tables.get(id)?.generation])) }
   }
@@ -181,11 +181,11 @@ export class Store implements LocalStore {
    * Removes the updates to tables that were truncated or dropped during the wait, since they would survive the
    * TRUNCATE. Returns the same buffer if there were none, and null if nothing remains.
    */
-  #leftOf({ copy, generations }: WaitingMutation): Buffer | null {
+  #withoutTruncated({ copy, generations }: WaitingMutation): Buffer | null {
     return keepUpdates(copy, (id) => generations.get(id) === this.#tables.get(id)?.generation)
   }
   /** Applies the updates to the remaining tables, and then reports the truncation to the caller. */
-  async #applyRest(left: Buffer | null, source: ApplySource, derive: Derive | null): Promise<never> {
+  async #applyRemainder(left: Buffer | null, source: ApplySource, derive: Derive | null): Promise<never> {
     if (left !== null) await this.apply(left, source, derive)
     throw new TableTruncatedError()
   }
@@ -194,14 +194,14 @@ export class Store implements LocalStore {
    * Logs and applies a mutation that needs no view updates. Unlike an earlier error, an error here may leave the commit
    * log and the memtables partly changed.
    */
-  #keep(bytes: Buffer): Maybe<LogPosition> {
+  #logAndApply(bytes: Buffer): MaybePromise<LogPosition> {
     try {
       const position = this.#log.append(bytes, 0, readUint32(bytes, 0), null)
       applyMutation(bytes, 0, this.#tables, position, false, false)
       if (this.#space.isFull) this.#files.makeRoom()
       return this.#log.acknowledge(position)
     } catch (error) {
-      throw ofSharedState(error)
+      throw escalateIfBug(error)
     }
   }
 
@@ -209,23 +209,23 @@ export class Store implements LocalStore {
     try {
       this.#log.writeOut()
     } catch (error) {
-      throw ofSharedState(error)
+      throw escalateIfBug(error)
     }
   }
   hasUnwritten(): boolean {
     return this.#log.hasUnwritten
   }
 
-  read(command: ReadCommand, sink: RowSink): Maybe<void> {
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     const { id } = command.table
     const table = this.#table(id, "a read")
     const { target } = command
     if (target.kind === "range") return this.#range(table, command, sink, null)
-    if (table.sstables.length > 0 && this.#state.pace.shouldWait()) {
-      const own = ownReadCommand(command)
+    if (table.sstables.length > 0 && this.#state.readPolicy.shouldWait()) {
+      const own = copyReadCommand(command)
       const { high, low } = target.token
       const key = asBuffer(own.target.kind === "partition" ? own.target.key : target.key)
-      const waiting = bringInFrom(table, (sstable, into) =>
+      const waiting = loadMissingPartitionBlocks(table, (sstable, into) =>
         sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into),
       )
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(own, sink, null))
@@ -235,11 +235,11 @@ export class Store implements LocalStore {
 
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const table = this.#table(read.table.id, "a read")
-    if (table.sstables.length > 0 && this.#state.pace.shouldWait()) return false
+    if (table.sstables.length > 0 && this.#state.readPolicy.shouldWait()) return false
     try {
       return this.#directReader.read(table, read, sink)
     } catch (error) {
-      throw this.#failures.noted(error)
+      throw this.#failures.report(error)
     }
   }
 
@@ -262,7 +262,7 @@ export class Store implements LocalStore {
     const { schema } = this.#table(table, "a cursor")
     const read: Read = (command, sink, isEnough) => this.#range(this.#table(table, "a cursor"), command, sink, isEnough)
     const { clock, options } = this.#state
-    return new StoreCursor(schema, range, from, read, options, new TurnBudget(clock, options.rowsPerShare))
+    return new StoreCursor(schema, range, from, read, options, new TurnBudget(clock, options.rowsPerChunk))
   }
 
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
@@ -275,12 +275,12 @@ export class Store implements LocalStore {
     return this.#log.last
   }
   obligationsTaken(derive: Derive): void {
-    void this.#writes.largeDeletions.work(derive)
+    void this.#writes.largeDeletions.startPending(derive)
     for (const hold of this.#replayHolds.splice(0)) hold.release()
     this.#files.recycle()
   }
 
-  untoldDeletions(): number {
+  deferredDeletionCount(): number {
     return this.#writes.largeDeletions.size
   }
 
@@ -359,26 +359,26 @@ export class Store implements LocalStore {
 
   #loaded(waiting: Promise<void>): Promise<void> {
     return waiting.catch((error: unknown) => {
-      throw this.#failures.noted(error)
+      throw this.#failures.report(error)
     })
   }
 
   /** Runs a range read. While the disk is slow, first prefetches the data for one page into the page cache. */
-  #range(table: TableStore, command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {
+  #range(table: TableStore, command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): MaybePromise<void> {
     const { target } = command
-    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.pace.shouldWait())
+    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.readPolicy.shouldWait())
       return this.#run(command, sink, isEnough)
-    const own = ownReadCommand(command)
+    const own = copyReadCommand(command)
     const from = own.after?.token ?? target.range.start
-    return warm(table.sstables, from.high, from.low, Math.min(own.limit, this.#state.options.rowsPerShare)).then(() =>
+    return warm(table.sstables, from.high, from.low, Math.min(own.limit, this.#state.options.rowsPerChunk)).then(() =>
       this.#run(own, sink, isEnough),
     )
   }
 
-  #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {
-    const run = this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerShare, this.#state.clock)
+  #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): MaybePromise<void> {
+    const run = this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerChunk, this.#state.clock)
     run.begin(command, sink, isEnough)
-    if (!this.#runShare(run, command)) return this.#runOn(run, command)
+    if (!this.#runChunk(run, command)) return this.#runRemainingChunks(run, command)
     this.#idleRuns.push(run)
   }
 
@@ -386,19 +386,19 @@ export class Store implements LocalStore {
    * Runs the remaining chunks of a long read, one per turn of the event loop, so that other requests are served. The
    * run is not returned to the pool: any number may be in progress, and each retains its largest row.
    */
-  async #runOn(run: ReadRun, command: ReadCommand): Promise<void> {
+  async #runRemainingChunks(run: ReadRun, command: ReadCommand): Promise<void> {
     do await turnEnd(this.#state.clock)
-    while (!this.#runShare(run, command))
+    while (!this.#runChunk(run, command))
   }
 
   /** Runs one chunk of a read, and returns false if more remain. A run that throws is not reused. */
-  #runShare(run: ReadRun, command: ReadCommand): boolean {
+  #runChunk(run: ReadRun, command: ReadCommand): boolean {
     const table = this.#table(command.table.id, "a read")
     if (this.#areFilesClosed && table.sstables.length > 0) throw new StoreClosedError("the store is closed")
     try {
       return run.run(table)
     } catch (error) {
-      throw this.#failures.noted(error)
+      throw this.#failures.report(error)
     }
   }
 

@@ -65,7 +65,7 @@ export class Machine {
         directory: "data",
         hostId,
         clusterName,
-        options: { tables: [TABLE], rowsPerShare: 1_000_000, ...options },
+        options: { tables: [TABLE], rowsPerChunk: 1_000_000, ...options },
         events: { obligation: () => undefined, failed: (error) => this.failures.push(error), ...events },
       }),
     )

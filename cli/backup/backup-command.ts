@@ -25,7 +25,7 @@ Exit codes:
   3  nodes are down; the backup has every write at QUORUM or LOCAL_QUORUM
   4  nodes are down; the backup is incomplete in the token ranges that it names`
 
-export async function runBackupCommand(words: readonly string[]): Promise<void> {
+export async function runBackupCommand(args: readonly string[]): Promise<void> {
   await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory")
     .option(
       "--hosts <list>",
@@ -43,10 +43,10 @@ export async function runBackupCommand(words: readonly string[]): Promise<void> 
         process.exitCode = PARTIAL_EXIT_CODE[gaps.incompleteRanges.length === 0 ? "nodesMissing" : "rangesIncomplete"]
       }),
     )
-    .parseAsync(words, { from: "user" })
+    .parseAsync(args, { from: "user" })
 }
 
-export async function runRestoreCommand(words: readonly string[]): Promise<void> {
+export async function runRestoreCommand(args: readonly string[]): Promise<void> {
   await commandOf("restore", "restore a backup into a new cluster of any size")
     .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
     .action((directory: string, options: Target & { replicationFactor?: string }) =>
@@ -58,7 +58,7 @@ export async function runRestoreCommand(words: readonly string[]): Promise<void>
         for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
       }),
     )
-    .parseAsync(words, { from: "user" })
+    .parseAsync(args, { from: "user" })
 }
 
 function commandOf(name: string, description: string): Command {

@@ -47,7 +47,7 @@ export async function restoreBackup(
   const view = viewWithNewRules(manifest.schema)
   if (view !== null) await checkUpgraded(target, view)
   await askNode(target, "restoretables", factor, definitions)
-  for (const body of inRequests(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
+  for (const body of toRequestBodies(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
   await askNode(target, "restorerest", factor, definitions)
   return { rows, manifest }
 }
@@ -116,7 +116,7 @@ function manifestToken(text: string): Token {
 }
 
 /** Concatenates mutations into request bodies of about REQUEST_BYTES. */
-function* inRequests(mutations: Iterable<RowMutation>): Generator<Buffer> {
+function* toRequestBodies(mutations: Iterable<RowMutation>): Generator<Buffer> {
   const gathered: Buffer[] = []
   let bytes = 0
   for (const { mutation } of mutations) {

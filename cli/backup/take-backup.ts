@@ -15,7 +15,7 @@ import { dirname } from "node:path"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
-import { type BackupGaps, gapsOf, joined } from "../../node/admin/backup-gaps.ts"
+import { type BackupGaps, gapsOf, mergeAdjacentRanges } from "../../node/admin/backup-gaps.ts"
 import {
   type BackupManifest,
   type NodeBackup,
@@ -48,7 +48,7 @@ export async function takeBackup(given: readonly Target[], directory: string): P
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const partial: Parameters = isPartial ? [["partial", ""]] : []
   const tag: Parameters = [["tag", `backup-${Date.now()}-${process.pid}`], ...partial]
-  const everywhere = (verb: string) => allEnded(targets.map((target) => askNode(target, verb, tag)))
+  const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
   try {
     const heldAtMs = Date.now()
@@ -58,7 +58,9 @@ export async function takeBackup(given: readonly Target[], directory: string): P
     const heldMs = Date.now() - heldAtMs
     checkOneCluster(parts, isPartial)
     const ring = isPartial ? agreedRing(parts) : null
-    const sizes = await allEnded(parts.map((part, index) => fetchPart(targets[index] as Target, tag, part, directory)))
+    const sizes = await allAfterSettling(
+      parts.map((part, index) => fetchPart(targets[index] as Target, tag, part, directory)),
+    )
     const [{ schema, roles }] = parts
     const nodes = parts.map((part) => filesOf(part, ring))
     const gaps =
@@ -81,7 +83,7 @@ export async function takeBackup(given: readonly Target[], directory: string): P
  * Like Promise.all, but waits for every promise to settle before it rejects, so that the caller's cleanup cannot race
  * with work that is still running.
  */
-async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
+async function allAfterSettling<T>(work: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(work)
   return Promise.all(work)
 }
@@ -112,7 +114,10 @@ function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeF
   if (ring?.isMoving !== true) return { hostId, tables }
   const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember
   const ownedRanges = ring.keyspaces.flatMap(({ name, ranges }) =>
-    joined(ranges.filter(({ write }) => write.includes(node))).map((range) => ({ keyspace: name, ...range })),
+    mergeAdjacentRanges(ranges.filter(({ write }) => write.includes(node))).map((range) => ({
+      keyspace: name,
+      ...range,
+    })),
   )
   return { hostId, tables, ownedRanges }
 }
@@ -131,7 +136,7 @@ async function fetchPart(target: Target, tag: Parameters, part: NodeBackup, dire
       )
       total += bytes
     }
-    for (const path of [folder, dirname(folder)]) syncNames(path)
+    for (const path of [folder, dirname(folder)]) syncDirectory(path)
   }
   return total
 }
@@ -158,11 +163,11 @@ function writeManifest(directory: string, manifest: BackupManifest): void {
   const path = manifestPath(directory)
   writeFileSync(`${path}.new`, `${JSON.stringify(manifest)}\n`, { flush: true, mode: 0o600 })
   renameSync(`${path}.new`, path)
-  for (const folder of [directory, dirname(directory)]) syncNames(folder)
+  for (const folder of [directory, dirname(directory)]) syncDirectory(folder)
 }
 
 /** Syncs a directory, so that the names of new files survive a power failure. Skipped on Windows. */
-function syncNames(folder: string): void {
+function syncDirectory(folder: string): void {
   if (process.platform === "win32") return
   const descriptor = openSync(folder, "r")
   fsyncSync(descriptor)

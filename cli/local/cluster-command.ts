@@ -8,7 +8,7 @@ import { maxOf } from "../../data/arrays.ts"
 import { ipv4 } from "../options/address-option.ts"
 import { directoryPath } from "../options/path-option.ts"
 import type { JournalLine } from "./journal.ts"
-import { type ControlPlace, readControlPlace } from "../../node/local/control-place.ts"
+import { type ControlEndpoint, readControlEndpoint } from "../../node/local/control-endpoint.ts"
 import type { NodeReport, NodeVerb } from "./local-control.ts"
 import { DEFAULT_DATA } from "./command-text.ts"
 
@@ -26,7 +26,7 @@ const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
 }
 
 /** Runs the command with the arguments that follow `cluster`, and sets the exit code. */
-export async function runClusterCommand(words: readonly string[]): Promise<void> {
+export async function runClusterCommand(args: readonly string[]): Promise<void> {
   const tool = new Command("belvedere cluster").description(
     "control a local cluster that is running in another terminal",
   )
@@ -35,7 +35,7 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
       .command(usage)
       .description(description)
       .option("--data <directory>", "the cluster's data directory", directoryPath, DEFAULT_DATA)
-  add("status", "show the state of each node").action(({ data }: { data: string }) => run(() => showStatus(data)))
+  add("status", "show the state of each node").action(({ data }: { data: string }) => runAction(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
     const command = add(`${verb} <nodes...>`, `${description} (node1 has the first address)`)
     if (verb === "start" || verb === "restart") {
@@ -45,40 +45,42 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
     command.action(async (names: string[], { data, onStaleData }: { data: string; onStaleData?: string }) => {
       const path = `${verb}${onStaleData === undefined ? "" : `?on-stale-data=${onStaleData}`}`
       // Send the commands concurrently, because a starting node may wait for the others.
-      await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
+      await Promise.all(
+        names.map((name) => runAction(() => postCommand(data, `/nodes/${encodeURIComponent(name)}/${path}`))),
+      )
     })
   }
   add("add", "add a node and wait until it has bootstrapped").action(({ data }: { data: string }) =>
-    run(() => tell(data, "/nodes")),
+    runAction(() => postCommand(data, "/nodes")),
   )
   add("reset", "clear all faults, delete all data and restart with the same number of nodes").action(
-    ({ data }: { data: string }) => run(() => tell(data, "/reset")),
+    ({ data }: { data: string }) => runAction(() => postCommand(data, "/reset")),
   )
   add("snapshot <name>", "take a point-in-time copy of the data of all nodes").action(
-    (name: string, { data }: { data: string }) => run(() => snapshot(name, data)),
+    (name: string, { data }: { data: string }) => runAction(() => snapshot(name, data)),
   )
   add("fork <name>", "start a second cluster from a snapshot, in the foreground")
     .option("--into <directory>", "data directory of the second cluster (default: DATA-NAME)", directoryPath)
     .option("--first-address <address>", "loopback address of its first node (default: a free one)", ipv4)
-    .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
+    .action((name: string, options: ForkOptions) => runAction(() => fork(name, options)))
   add("logs [nodes...]", "show the nodes' log output")
     .option("-f, --follow", "keep running and print new lines", false)
     .action((names: string[], { data, follow }: { data: string; follow: boolean }) =>
-      run(() => showLogs(data, names, follow)),
+      runAction(() => showLogs(data, names, follow)),
     )
-  await tool.parseAsync([...words], { from: "user" })
+  await tool.parseAsync([...args], { from: "user" })
 }
 
 /** Posts a command to the cluster's control server and prints the result message. */
-export async function tell(data: string, path: string, body?: unknown): Promise<void> {
-  process.stdout.write(`${String((await ask(data, "POST", path, body))["done"])}\n`)
+export async function postCommand(data: string, path: string, body?: unknown): Promise<void> {
+  process.stdout.write(`${String((await sendControlRequest(data, "POST", path, body))["done"])}\n`)
 }
 
 async function snapshot(name: string, data: string): Promise<void> {
   const { checkSnapshotName } = await import("./cluster-copies.ts")
   // Validate the name here as well as on the server, because URL normalization would swallow the name "..".
   checkSnapshotName(name)
-  await tell(data, `/snapshots/${name}`)
+  await postCommand(data, `/snapshots/${name}`)
 }
 
 interface ForkOptions {
@@ -88,10 +90,10 @@ interface ForkOptions {
 }
 
 async function fork(name: string, { data, into, firstAddress }: ForkOptions): Promise<void> {
-  const { copySnapshot, freePlace } = await import("./cluster-copies.ts")
+  const { copySnapshot, findFreeAddresses } = await import("./cluster-copies.ts")
   const target = resolve(into ?? `${resolve(data)}-${name}`)
   const numbers = await copySnapshot(resolve(data), name, target)
-  const place = await freePlace(maxOf(numbers))
+  const place = await findFreeAddresses(maxOf(numbers))
   const { start } = await import("./start.ts")
   process.exit(
     await start({
@@ -110,10 +112,14 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
 async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
   // Exit quietly if the reader closes the pipe, as in `logs -f | head`.
   process.stdout.on("error", () => process.exit(0))
-  const known = ((await ask(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(({ name }) => name)
+  const known = ((await sendControlRequest(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(
+    ({ name }) => name,
+  )
   let last = 0
   do {
-    const { lines } = (await ask(data, "GET", `/logs?after=${last}`)) as unknown as { lines: readonly JournalLine[] }
+    const { lines } = (await sendControlRequest(data, "GET", `/logs?after=${last}`)) as unknown as {
+      lines: readonly JournalLine[]
+    }
     // A removed node is not in `known`, but may still have log lines.
     const unknown =
       last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
@@ -125,7 +131,7 @@ async function showLogs(data: string, names: readonly string[], isFollowing: boo
 }
 
 async function showStatus(data: string): Promise<void> {
-  const { nodes } = (await ask(data, "GET", "/nodes")) as unknown as { nodes: readonly NodeReport[] }
+  const { nodes } = (await sendControlRequest(data, "GET", "/nodes")) as unknown as { nodes: readonly NodeReport[] }
   const places = nodes.map(({ address, nativePort }) => `${address}:${nativePort}`)
   const nameWidth = maxOf(nodes.map(({ name }) => name.length))
   const placeWidth = maxOf(places.map((place) => place.length))
@@ -147,28 +153,31 @@ function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): st
 export class UsageError extends Error {}
 
 /** Extracts `--data DIRECTORY` and returns it with the remaining arguments. Throws UsageError if it has no value. */
-export function dataOf(given: readonly string[]): { readonly data: string; readonly words: readonly string[] } {
-  const words = [...given]
-  const at = words.findIndex((word) => word === "--data" || word.startsWith("--data="))
-  if (at === -1) return { data: DEFAULT_DATA, words }
-  const [word] = words.splice(at, 1) as [string]
-  const data = word === "--data" ? words.splice(at, 1)[0] : word.slice("--data=".length)
+export function extractDataOption(given: readonly string[]): {
+  readonly data: string
+  readonly args: readonly string[]
+} {
+  const args = [...given]
+  const at = args.findIndex((arg) => arg === "--data" || arg.startsWith("--data="))
+  if (at === -1) return { data: DEFAULT_DATA, args }
+  const [arg] = args.splice(at, 1) as [string]
+  const data = arg === "--data" ? args.splice(at, 1)[0] : arg.slice("--data=".length)
   if (data === undefined || data === "") throw new UsageError("--data needs a directory")
-  return { data, words }
+  return { data, args }
 }
 
 /**
  * Sends a request to the control server of the cluster whose data directory is `data`, and returns the JSON response.
  * On failure, throws an error whose message is meant for the user.
  */
-export async function ask(
+export async function sendControlRequest(
   data: string,
   method: string,
   path: string,
   body?: unknown,
 ): Promise<Record<string, unknown>> {
   const directory = resolve(data)
-  const place = readControlPlace(directory)
+  const place = readControlEndpoint(directory)
   if (place === null)
     throw new Error(
       `no cluster is running in ${directory}: \`npm start\` or \`belvedere start\` starts one; use --data to name another data directory`,
@@ -182,19 +191,22 @@ export async function ask(
   }
   const response = await fetch(place.url + path, request).catch(() => null)
   // A 403 also means that the cluster is gone: another program may be listening on its port.
-  if (response === null || response.status === 403) throw new Error(lostText(directory, place))
-  const answer = (await response.json().catch(() => ({ error: lostText(directory, place) }))) as Record<string, unknown>
+  if (response === null || response.status === 403) throw new Error(clusterGoneText(directory, place))
+  const answer = (await response.json().catch(() => ({ error: clusterGoneText(directory, place) }))) as Record<
+    string,
+    unknown
+  >
   if (response.status === 404 || response.status === 400) throw new UsageError(String(answer["error"]))
   if (!response.ok || answer["error"] !== undefined) throw new Error(String(answer["error"]))
   return answer
 }
 
-function lostText(directory: string, { pid }: ControlPlace): string {
+function clusterGoneText(directory: string, { pid }: ControlEndpoint): string {
   return `the cluster in ${directory} has ended: process ${pid}, which ran its nodes, does not respond`
 }
 
 /** Runs a command's action. If it throws, prints the error and sets the exit code: 1 for a UsageError, otherwise 2. */
-export async function run(action: () => Promise<unknown>): Promise<void> {
+export async function runAction(action: () => Promise<unknown>): Promise<void> {
   try {
     await action()
   } catch (error) {

@@ -54,7 +54,7 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
   const running = nodes.filter((node) => node.process !== null && !node.isPaused)
   for (const node of running) node.pause()
   try {
-    await Promise.all(running.map((node) => standsStill(node.process?.pid as number)))
+    await Promise.all(running.map((node) => waitUntilStopped(node.process?.pid as number)))
     // Copy synchronously, so that no other control command can run in between.
     for (const { dataDirectory } of nodes)
       if (existsSync(dataDirectory)) copy(dataDirectory, `${unfinished}/${basename(dataDirectory)}`)
@@ -71,11 +71,11 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
  * Waits until every thread of the paused process has stopped. A thread that is in the middle of a write completes the
  * write first.
  */
-async function standsStill(pid: number): Promise<void> {
+async function waitUntilStopped(pid: number): Promise<void> {
   const tasks = `/proc/${pid}/task`
   if (!existsSync(tasks)) return sleep(SETTLE_MS)
-  const isStill = (task: string): boolean => /^\d+ \(.*\) [TtZX]/s.test(readFileSync(`${tasks}/${task}/stat`, "utf8"))
-  for (let left = MAX_SETTLE_MS; !readdirSync(tasks).every(isStill); left--) {
+  const isStopped = (task: string): boolean => /^\d+ \(.*\) [TtZX]/s.test(readFileSync(`${tasks}/${task}/stat`, "utf8"))
+  for (let left = MAX_SETTLE_MS; !readdirSync(tasks).every(isStopped); left--) {
     if (left === 0) throw new Error(`process ${pid} did not pause in time`)
     await sleep(1)
   }
@@ -140,7 +140,7 @@ function copy(from: string, to: string): void {
   cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter })
 }
 
-export interface ClusterPlace {
+export interface ClusterAddresses {
   readonly firstAddress: string
   readonly nativePort: number
   readonly listenPort: number
@@ -151,7 +151,7 @@ export interface ClusterPlace {
  * Finds addresses and ports for a cluster of `nodes` nodes that do not clash with running clusters. It tries the next
  * blocks of loopback addresses, or of ports if only 127.0.0.1 exists.
  */
-export async function freePlace(nodes: number): Promise<ClusterPlace> {
+export async function findFreeAddresses(nodes: number): Promise<ClusterAddresses> {
   const { nativePort, listenPort, adminPort } = DEFAULTS
   const hasOwnAddresses = await canBind("127.0.0.11")
   for (let step = 1; step < 20; step++) {

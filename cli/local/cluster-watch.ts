@@ -60,11 +60,11 @@ export interface ClusterWatch {
 
 /** The timeout of a request to a node. It is long enough that a node on a busy machine is not shown as unresponsive. */
 const NODE_TIMEOUT_MS = 2000
-const COPIES = 3
-const MOST_VIEW_KEYS = 3
+const ASSUMED_REPLICATION_FACTOR = 3
+const MAX_VIEW_KEYS = 3
 
 export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterWatch, "faults" | "events">> {
-  const answers = await Promise.all(cluster.nodes.map((node) => askNode(node)))
+  const answers = await Promise.all(cluster.nodes.map((node) => fetchNodeWatch(node)))
   const nameOf = names(cluster.nodes)
   const nodes = cluster.nodes.map((node, index): WatchedNode => {
     const { name, address, nativePort, adminPort, state, isPaused } = node
@@ -78,10 +78,10 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
     }
     if (given === null) return { ...shown, figures: null }
     if (given.stoppedBy !== null) return { ...shown, state: "failed", figures: null }
-    const { ring: _, ...figures } = given
-    const up = figures.up.map(nameOf)
-    const sent = Object.fromEntries(Object.entries(figures.sent).map(([place, count]) => [nameOf(place), count]))
-    return { ...shown, figures: { ...figures, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
+    const { ring: _, ...stats } = given
+    const up = stats.up.map(nameOf)
+    const sent = Object.fromEntries(Object.entries(stats.sent).map(([place, count]) => [nameOf(place), count]))
+    return { ...shown, figures: { ...stats, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
   })
   const ring = answers.find((answer) => answer !== null)?.ring ?? []
   return {
@@ -97,7 +97,7 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
  * whose replicas are the nodes that are down.
  */
 export function levelsOf(nodes: number, up: number): readonly string[] {
-  const copies = Math.min(COPIES, nodes)
+  const copies = Math.min(ASSUMED_REPLICATION_FACTOR, nodes)
   const left = copies - (nodes - up)
   const needed = { ALL: copies, QUORUM: Math.floor(copies / 2) + 1, ONE: 1 }
   return WATCHED_LEVELS.filter((level) => left >= needed[level])
@@ -128,11 +128,11 @@ function names(nodes: readonly LocalNode[]): (place: string) => string {
  * Returns why the node rejects clients although its process is running, or null if it is serving or does not respond.
  */
 export async function failureOf(node: LocalNode): Promise<string | null> {
-  return (await askNode(node))?.stoppedBy ?? null
+  return (await fetchNodeWatch(node))?.stoppedBy ?? null
 }
 
 /** Fetches the node's own report. Returns null if the node is not running or does not respond. */
-async function askNode(node: LocalNode): Promise<NodeWatch | null> {
+async function fetchNodeWatch(node: LocalNode): Promise<NodeWatch | null> {
   if (node.state !== "running" || node.isPaused) return null
   return (await get(node, "/watch").catch(() => null)) as NodeWatch | null
 }
@@ -159,7 +159,7 @@ export interface FoundKey {
  * Finds the replicas of a partition, and the replicas of its rows in each view. `key` is the partition key as a user
  * types it (see findKey). Error messages are meant for the user.
  */
-export async function findCopies(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
+export async function findReplicas(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
   if (node === undefined) throw new Error("no node is running")
   const nameOf = names(cluster.nodes)
@@ -200,7 +200,7 @@ export async function findCopies(cluster: LocalCluster, table: string, key: stri
         `SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`,
       )
       const keys = new Set(rows.map((row) => JSON.stringify(row.values())))
-      for (const viewKey of [...keys].slice(0, MOST_VIEW_KEYS)) {
+      for (const viewKey of [...keys].slice(0, MAX_VIEW_KEYS)) {
         const values = JSON.parse(viewKey) as string[]
         // A row with a null in a view key column is not in the view.
         if (!values.includes("null")) found.push((await find(name, values)).found)

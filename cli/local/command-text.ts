@@ -12,10 +12,10 @@ export function commandText(command: "cluster" | "cqlsh"): string {
 }
 
 /** Returns the command line that runs `belvedere cluster` with `args` against the cluster in `directory`. */
-export function clusterCommandText(words: string, directory: string): string {
+export function clusterCommandText(args: string, directory: string): string {
   const data =
     directory === resolve(DEFAULT_DATA)
       ? ""
       : ` --data ${/^[\w./-]+$/.test(directory) ? directory : JSON.stringify(directory)}`
-  return `${commandText("cluster")} ${words}${data}`
+  return `${commandText("cluster")} ${args}${data}`
 }

@@ -1,11 +1,11 @@
 // The `belvedere fault` command: injects faults into a local cluster that is running in another terminal, and heals
-// them. The fault syntax is defined in node/faults/fault-words.ts.
+// them. The fault syntax is defined in node/faults/fault-parser.ts.
 import { maxOf } from "../../data/arrays.ts"
-import { UsageError, ask, dataOf, run, tell } from "./cluster-command.ts"
-import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
+import { UsageError, sendControlRequest, extractDataOption, runAction, postCommand } from "./cluster-command.ts"
+import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
 import type { FaultReport } from "./cluster-watch.ts"
 
-const OTHERS: readonly (readonly [string, string])[] = [
+const OTHER_USAGE: readonly (readonly [string, string])[] = [
   ["pause node2", "suspend the process, like a long garbage collection pause; its sockets stay open"],
   ["resume node2", "resume a paused process"],
   ["kill node2", "kill the process immediately; `cluster start node2` starts it again"],
@@ -15,38 +15,40 @@ const OTHERS: readonly (readonly [string, string])[] = [
 
 /** Runs the command with the arguments that follow `fault`, and sets the exit code. */
 export async function runFaultCommand(given: readonly string[]): Promise<void> {
-  await run(async () => {
-    const { data, words } = dataOf(given)
-    const [verb, ...rest] = words
-    if (verb === undefined || words.includes("--help") || words.includes("-h"))
-      return void process.stdout.write(usage())
+  await runAction(async () => {
+    const { data, args } = extractDataOption(given)
+    const [verb, ...rest] = args
+    if (verb === undefined || args.includes("--help") || args.includes("-h")) return void process.stdout.write(usage())
     if (verb === "list" && rest.length > 0) throw new UsageError(`unexpected arguments: ${rest.join(" ")}`)
     if (verb === "list") return showFaults(data)
     if (verb === "pause" || verb === "resume" || verb === "kill") {
       if (rest.length === 0) throw new UsageError(`expected a node, as in \`fault ${verb} node2\``)
       // Try every node, even if the command fails for one of them.
-      await Promise.all(rest.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${verb}`))))
+      await Promise.all(
+        rest.map((name) => runAction(() => postCommand(data, `/nodes/${encodeURIComponent(name)}/${verb}`))),
+      )
       return
     }
-    await tell(data, "/faults", words)
+    await postCommand(data, "/faults", args)
   })
 }
 
 async function showFaults(data: string): Promise<void> {
-  const { faults } = (await ask(data, "GET", "/faults")) as unknown as { faults: readonly FaultReport[] }
+  const { faults } = (await sendControlRequest(data, "GET", "/faults")) as unknown as { faults: readonly FaultReport[] }
   if (faults.length === 0) process.stdout.write("no active faults\n")
-  for (const { number, words } of faults) process.stdout.write(`${number === null ? "-" : number}  ${words}\n`)
+  for (const { number, words: description } of faults)
+    process.stdout.write(`${number === null ? "-" : number}  ${description}\n`)
 }
 
 function usage(): string {
-  const lines = [...FAULT_USAGE, ...OTHERS]
-  const width = maxOf(lines.map(([words]) => words.length))
+  const lines = [...FAULT_USAGE, ...OTHER_USAGE]
+  const width = maxOf(lines.map(([syntax]) => syntax.length))
   return [
     "Usage: belvedere fault <args...> [--data <directory>]",
     "",
     "Injects faults into a local cluster that is running in another terminal. node1 has the first address.",
     "",
-    ...lines.map(([words, what]) => `  ${words.padEnd(width)}  ${what}`),
+    ...lines.map(([syntax, what]) => `  ${syntax.padEnd(width)}  ${what}`),
     "",
   ].join("\n")
 }

@@ -11,14 +11,14 @@ export interface JournalLine {
 }
 
 export class Journal {
-  readonly #most: number
+  readonly #capacity: number
   #lines: JournalLine[] = []
   #last = 0
   #waiting: (() => void)[] = []
 
   /** Keeps at least the newest `capacity` lines, and fewer than twice as many. */
-  constructor(most: number) {
-    this.#most = most
+  constructor(capacity: number) {
+    this.#capacity = capacity
   }
 
   get last(): number {
@@ -27,7 +27,7 @@ export class Journal {
 
   add(node: string | null, text: string): void {
     this.#lines.push({ number: ++this.#last, atMs: Date.now(), node, text })
-    if (this.#lines.length >= 2 * this.#most) this.#lines = this.#lines.slice(-this.#most)
+    if (this.#lines.length >= 2 * this.#capacity) this.#lines = this.#lines.slice(-this.#capacity)
     const waiting = this.#waiting
     this.#waiting = []
     for (const wake of waiting) wake()
@@ -39,10 +39,10 @@ export class Journal {
   }
 
   /** Like `after`, but waits for the next line if there is none yet. Resolves with an empty list after `timeoutMs`. */
-  async next(number: number, mostMs: number): Promise<readonly JournalLine[]> {
+  async next(number: number, timeoutMs: number): Promise<readonly JournalLine[]> {
     if (this.#last <= number) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, mostMs)
+        const timer = setTimeout(resolve, timeoutMs)
         this.#waiting.push(() => {
           clearTimeout(timer)
           resolve()

@@ -15,7 +15,7 @@
 //   GET  /watch?after=N       a ClusterWatch (cluster-watch.ts), with the events after line N
 //   GET  /copies?table=&key=  {"copies": [FoundKey, …]}
 //   GET  /faults              {"faults": [FaultReport, …]}
-//   POST /faults              the body is a list of arguments (faults/fault-words.ts), ["heal"] or ["heal", "3"]
+//   POST /faults              the body is a list of arguments (faults/fault-parser.ts), ["heal"] or ["heal", "3"]
 //
 // A POST responds with {"done": "…"} when the operation has finished. Errors are {"error": "…"}, with status 404 for an
 // unknown node or verb, 400 for invalid arguments, and 409 for an operation that failed.
@@ -31,9 +31,9 @@ import type { IncomingMessage, ServerResponse } from "node:http"
 import { createServer } from "../../runtime/real/http.ts"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
-import { FaultWordsError } from "../../node/faults/fault-words.ts"
-import { type FaultReport, failureOf, findCopies, watchCluster } from "./cluster-watch.ts"
-import { CONTROL_FILE, type ControlPlace } from "../../node/local/control-place.ts"
+import { FaultWordsError } from "../../node/faults/fault-parser.ts"
+import { type FaultReport, failureOf, findReplicas, watchCluster } from "./cluster-watch.ts"
+import { CONTROL_FILE, type ControlEndpoint } from "../../node/local/control-endpoint.ts"
 import type { Journal } from "./journal.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode, LocalNodeState } from "../../node/local/local-node.ts"
@@ -67,16 +67,16 @@ export type NodeVerb = (typeof NODE_VERBS)[number]
 /**
  * Performs one verb on a node and resolves with a result message. `args` are extra options for a node that it starts.
  */
-type NodeAction = (node: LocalNode, cluster: LocalCluster, words: readonly string[]) => Promise<string>
+type NodeAction = (node: LocalNode, cluster: LocalCluster, args: readonly string[]) => Promise<string>
 
-const DO: Readonly<Record<NodeVerb, NodeAction>> = {
-  async start(node, cluster, words) {
-    if (node.state === "running" && (await failureOf(node)) !== null) return DO.restart(node, cluster, words)
-    if (node.state === "running" && words.length > 0) {
-      throw new Error(`${node.name} is already running: \`cluster restart\` also accepts ${words.join(" ")}`)
+const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
+  async start(node, cluster, args) {
+    if (node.state === "running" && (await failureOf(node)) !== null) return NODE_ACTIONS.restart(node, cluster, args)
+    if (node.state === "running" && args.length > 0) {
+      throw new Error(`${node.name} is already running: \`cluster restart\` also accepts ${args.join(" ")}`)
     }
     if (node.state === "running") return `${node.name} is already running (process ${node.process?.pid})`
-    await node.start(words)
+    await node.start(args)
     return `${node.name} is running (process ${node.process?.pid})`
   },
   async stop(node) {
@@ -90,15 +90,15 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     await node.kill()
     return `${node.name} was killed`
   },
-  async restart(node, _, words) {
+  async restart(node, _, args) {
     await node.stop()
-    await node.start(words)
+    await node.start(args)
     return `${node.name} was restarted (process ${node.process?.pid})`
   },
   async replace(node, cluster) {
-    const others = othersAwake(cluster, node)
+    const others = otherActiveNodes(cluster, node)
     if (others.length === 0) throw new Error(`no other node is running to stream the data of ${node.name} from`)
-    const voters = await askVoters(others)
+    const voters = await fetchVoters(others)
     // Do not await between this count and the replacement, or concurrent replace commands could all pass the check.
     const left = cluster.nodes.filter(
       (each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`),
@@ -118,12 +118,12 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
   async resume(node, cluster) {
     if (!node.isPaused) throw new Error(`${node.name} is not paused`)
     node.resume()
-    await cluster.faults.tell(node)
+    await cluster.faults.sendTo(node)
     return `${node.name} was resumed`
   },
   async remove(node, cluster) {
     if (node.isPaused) throw new Error(`${node.name} is paused: resume it or kill it first`)
-    const [other] = othersAwake(cluster, node)
+    const [other] = otherActiveNodes(cluster, node)
     if (other === undefined) throw new Error(`no other node is running to take over the data of ${node.name}`)
     await leave(node, other)
     await cluster.remove(node)
@@ -131,7 +131,7 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
   },
 }
 
-function othersAwake({ nodes }: LocalCluster, node: LocalNode): LocalNode[] {
+function otherActiveNodes({ nodes }: LocalCluster, node: LocalNode): LocalNode[] {
   return nodes.filter((each) => each !== node && each.state === "running" && !each.isPaused)
 }
 
@@ -140,7 +140,7 @@ function targetOf({ address, adminPort }: LocalNode): Target {
 }
 
 /** Fetches the metadata voters from the first node that responds, since another command may be stopping some nodes. */
-async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
+async function fetchVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
   const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(
     ({ errors }: AggregateError) => Promise.reject(errors[0] as Error),
   )
@@ -170,7 +170,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
   const { directory } = parts
   const token = randomUUID()
   const server = createServer((request, response) => {
-    if (!bears(request, token)) return send(response, 403, { error: `the token in ${CONTROL_FILE} is missing` })
+    if (!hasToken(request, token)) return send(response, 403, { error: `the token in ${CONTROL_FILE} is missing` })
     const page = request.headers["x-page"]
     if (
       page !== undefined &&
@@ -178,7 +178,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
     ) {
       return send(response, 403, { error: "only pages served by this cluster's nodes may control it" })
     }
-    answer(parts, request).then(
+    handleRequest(parts, request).then(
       ({ status, body }) => send(response, status, body),
       (error: unknown) =>
         send(response, error instanceof FaultWordsError ? 400 : 409, { error: (error as Error).message }),
@@ -188,7 +188,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
     server.once("error", reject)
     server.listen(0, "127.0.0.1", resolve)
   })
-  const place: ControlPlace = {
+  const place: ControlEndpoint = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     token,
     pid: process.pid,
@@ -214,15 +214,15 @@ export interface ControlParts {
   /** The cluster's events, such as commands and node failures. */
   readonly events: Journal
   /** Prints the result of each command in the terminal that runs the cluster. */
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
-interface Answer {
+interface ControlResponse {
   readonly status: number
   readonly body: Record<string, unknown>
 }
 
-async function answer(parts: ControlParts, request: IncomingMessage): Promise<Answer> {
+async function handleRequest(parts: ControlParts, request: IncomingMessage): Promise<ControlResponse> {
   const { cluster, directory, logs } = parts
   const url = new URL(request.url ?? "/", "http://localhost")
   const isPost = request.method === "POST"
@@ -261,7 +261,7 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
       return {
         status: 200,
         body: {
-          copies: await findCopies(cluster, url.searchParams.get("table") ?? "", url.searchParams.get("key") ?? ""),
+          copies: await findReplicas(cluster, url.searchParams.get("table") ?? "", url.searchParams.get("key") ?? ""),
         },
       }
     default:
@@ -274,13 +274,18 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
   }
 }
 
-function done({ say, events }: ControlParts, text: string): Answer {
-  say(text)
+function done({ print, events }: ControlParts, text: string): ControlResponse {
+  print(text)
   events.add(null, text)
   return { status: 200, body: { done: text } }
 }
 
-async function commandNode(parts: ControlParts, name: string, verb: string, query: URLSearchParams): Promise<Answer> {
+async function commandNode(
+  parts: ControlParts,
+  name: string,
+  verb: string,
+  query: URLSearchParams,
+): Promise<ControlResponse> {
   const { cluster } = parts
   const node = cluster.nodes.find((each) => each.name === name)
   if (node === undefined)
@@ -297,7 +302,7 @@ async function commandNode(parts: ControlParts, name: string, verb: string, quer
       body: { error: "on-stale-data must be replace or keep, and applies only to start and restart" },
     }
   }
-  return done(parts, await DO[known](node, cluster, action === null ? [] : ["--on-stale-data", action]))
+  return done(parts, await NODE_ACTIONS[known](node, cluster, action === null ? [] : ["--on-stale-data", action]))
 }
 
 async function addNode(cluster: LocalCluster): Promise<string> {
@@ -306,19 +311,19 @@ async function addNode(cluster: LocalCluster): Promise<string> {
   return `${node.name} has joined and bootstrapped: ${node.address}:${node.nativePort} (process ${node.process?.pid})`
 }
 
-async function changeFaults(cluster: LocalCluster, words: unknown): Promise<string> {
-  if (!Array.isArray(words) || !words.every((word) => typeof word === "string"))
+async function changeFaults(cluster: LocalCluster, args: unknown): Promise<string> {
+  if (!Array.isArray(args) || !args.every((arg) => typeof arg === "string"))
     throw new FaultWordsError("expected a list of arguments")
-  if (words[0] === "heal") return heal(cluster, words.slice(1))
-  const { number, words: text } = await cluster.faults.add(words)
+  if (args[0] === "heal") return heal(cluster, args.slice(1))
+  const { number, words: text } = await cluster.faults.add(args)
   return `fault ${number}: ${text}`
 }
 
-async function heal({ faults, nodes }: LocalCluster, words: readonly string[]): Promise<string> {
-  const numbers = words.map(Number)
+async function heal({ faults, nodes }: LocalCluster, args: readonly string[]): Promise<string> {
+  const numbers = args.map(Number)
   const missing = numbers.find((number) => !faults.list.some((each) => each.number === number))
   if (missing !== undefined)
-    throw new FaultWordsError(`there is no fault ${words[numbers.indexOf(missing)]}; \`fault list\` shows them`)
+    throw new FaultWordsError(`there is no fault ${args[numbers.indexOf(missing)]}; \`fault list\` shows them`)
   const count = await faults.heal(numbers)
   const failed = (await Promise.all(nodes.map(report)))
     .filter(({ stoppedBy }) => stoppedBy !== null)
@@ -331,7 +336,7 @@ async function heal({ faults, nodes }: LocalCluster, words: readonly string[]): 
 
 function faultsOf({ faults, nodes }: LocalCluster): readonly FaultReport[] {
   const paused = nodes.filter(({ isPaused }) => isPaused).map(({ name }) => ({ number: null, words: `pause ${name}` }))
-  return [...faults.list.map(({ number, words }) => ({ number, words })), ...paused]
+  return [...faults.list.map(({ number, words: description }) => ({ number, words: description })), ...paused]
 }
 
 async function report(node: LocalNode): Promise<NodeReport> {
@@ -344,7 +349,7 @@ async function report(node: LocalNode): Promise<NodeReport> {
   return { name, address, nativePort, state, isPaused, stoppedBy, pid: node.process?.pid ?? null, lastEnd: end }
 }
 
-function bears(request: IncomingMessage, token: string): boolean {
+function hasToken(request: IncomingMessage, token: string): boolean {
   const given = Buffer.from(request.headers.authorization ?? "")
   const expected = Buffer.from(`Bearer ${token}`)
   return given.length === expected.length && timingSafeEqual(given, expected)

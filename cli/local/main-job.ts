@@ -22,19 +22,19 @@ export function connect(cluster: LocalCluster): Client {
   })
 }
 
-export async function runMainJob(cluster: LocalCluster, say: (line: string) => void): Promise<void> {
+export async function runMainJob(cluster: LocalCluster, print: (line: string) => void): Promise<void> {
   const client = connect(cluster)
   try {
     await client.connect()
-    if (await isLoaded(client)) say(`The data set is already loaded: keyspace ${KEYSPACE}.`)
-    else await load(client, cluster.nodes.length, say)
-    await createViewsWithFigures(client, cluster, say)
-    await showQueries(client, say)
+    if (await isLoaded(client)) print(`The data set is already loaded: keyspace ${KEYSPACE}.`)
+    else await load(client, cluster.nodes.length, print)
+    await createViewsWithTiming(client, cluster, print)
+    await showQueries(client, print)
     const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
-    say(
+    print(
       `Connect with cqlsh:   ${commandText("cqlsh")} ${node.address} ${node.nativePort}      (or -e "SELECT * FROM ${KEYSPACE}.cities_by_country WHERE country = 'IS' LIMIT 5")`,
     )
-    say(
+    print(
       `Connect with a driver: contact points ${cluster.nodes.map((each) => `${each.address}:${each.nativePort}`).join(", ")}, data centre datacenter1`,
     )
   } finally {
@@ -42,7 +42,7 @@ export async function runMainJob(cluster: LocalCluster, say: (line: string) => v
   }
 }
 
-async function load(client: Client, nodes: number, say: (line: string) => void): Promise<void> {
+async function load(client: Client, nodes: number, print: (line: string) => void): Promise<void> {
   await createAtlas(client, Math.min(3, nodes))
   const cities = readCities()
   const startedMs = performance.now()
@@ -52,12 +52,12 @@ async function load(client: Client, nodes: number, say: (line: string) => void):
         Presets.shades_classic,
       )
     : null
-  if (bar === null) say(`Loading ${cities.length} cities`)
+  if (bar === null) print(`Loading ${cities.length} cities`)
   bar?.start(cities.length, 0)
   await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) => bar?.update(done))
   bar?.stop()
   const seconds = (performance.now() - startedMs) / 1000
-  say(
+  print(
     `Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} rows/s`,
   )
 }
@@ -66,27 +66,27 @@ function isRunning({ state }: LocalNode): boolean {
   return state === "running"
 }
 
-async function createViewsWithFigures(
+async function createViewsWithTiming(
   client: Client,
   cluster: LocalCluster,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<void> {
   // Wait only for running nodes. A node that failed to start or has exited builds its ranges when it is back.
   const running = (): number => cluster.nodes.filter(isRunning).length
   const startedMs = performance.now()
   let waited = false
   await createViews(client, running, (building) => {
-    if (!waited) say(`Building ${building.join(", ")}`)
+    if (!waited) print(`Building ${building.join(", ")}`)
     waited = true
   })
   const nodes = running()
   if (waited)
-    say(
+    print(
       `Views built on ${nodes} node${nodes === 1 ? "" : "s"} in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`,
     )
 }
 
-async function showQueries(client: Client, say: (line: string) => void): Promise<void> {
+async function showQueries(client: Client, print: (line: string) => void): Promise<void> {
   const queries = [
     `SELECT cities, people FROM ${KEYSPACE}.countries WHERE country = 'CH'`,
     `SELECT name, country FROM ${KEYSPACE}.cities_by_population WHERE population = 100000 LIMIT 3`,
@@ -95,6 +95,6 @@ async function showQueries(client: Client, say: (line: string) => void): Promise
     const startedMs = performance.now()
     const result = await client.execute(query, [], { consistency: types.consistencies.quorum })
     const rows = result.rows.map((row) => Object.values(row).map(String).join(", ")).join(" | ")
-    say(`${query}   at QUORUM\n    ${rows}   (${(performance.now() - startedMs).toFixed(1)} ms)`)
+    print(`${query}   at QUORUM\n    ${rows}   (${(performance.now() - startedMs).toFixed(1)} ms)`)
   }
 }

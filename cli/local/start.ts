@@ -13,7 +13,7 @@ import { Journal } from "./journal.ts"
 import { LocalCluster, isNew, membersIn } from "../../node/local/local-cluster.ts"
 import { serveControl } from "./local-control.ts"
 import { type LocalNode, type NodeEnd, endText } from "../../node/local/local-node.ts"
-import { type Layout, settleLayout } from "../../node/members/local-layout.ts"
+import { type Layout, resolveLayout } from "../../node/members/local-layout.ts"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { clusterCommandText } from "./command-text.ts"
 
@@ -36,16 +36,16 @@ export interface StartOptions extends Partial<Layout> {
 const LOG_LINES = 2000
 const EVENTS = 500
 
-type Say = (line: string) => void
+type Printer = (line: string) => void
 
 interface Run {
   readonly cluster: LocalCluster
   readonly directory: string
   readonly options: StartOptions
-  readonly say: Say
-  readonly complain: Say
+  readonly print: Printer
+  readonly printError: Printer
   /** True once the first attempt to start every node has finished. */
-  areTried: boolean
+  isInitialStartDone: boolean
   /** Stops all nodes and makes `start` return 1. */
   fail(): void
 }
@@ -57,16 +57,16 @@ interface Run {
 export async function start(options: StartOptions): Promise<number> {
   // Keep the cluster running if the reader of its output has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
-  const complain: Say = (line) => process.stderr.write(line + "\n")
-  const say: Say = options.json ? () => undefined : (line) => process.stdout.write(line + "\n")
+  const printError: Printer = (line) => process.stderr.write(line + "\n")
+  const print: Printer = options.json ? () => undefined : (line) => process.stdout.write(line + "\n")
   const directory = resolve(options.data)
-  const lock = lockDirectory(directory, complain)
+  const lock = lockDirectory(directory, printError)
   if (lock === null) return 1
   let layout: Layout
   try {
-    layout = settleLayout(directory, options, membersIn(directory).length === 0)
+    layout = resolveLayout(directory, options, membersIn(directory).length === 0)
   } catch (error) {
-    complain((error as Error).message)
+    printError((error as Error).message)
     lock.release()
     return 1
   }
@@ -83,7 +83,7 @@ export async function start(options: StartOptions): Promise<number> {
       const event = eventOf(line, cluster)
       if (event !== null) events.add(`node${node}`, event)
       if (options.verbose || (line.startsWith("ERROR") && cluster.node(node).state === "running"))
-        complain(`node${node} ${line}`)
+        printError(`node${node} ${line}`)
     },
     onEnd: (node, end) => {
       events.add(node.name, `exited unexpectedly (${end.signal ?? `code ${end.code}`})`)
@@ -98,18 +98,18 @@ export async function start(options: StartOptions): Promise<number> {
     cluster.retire()
     setExitCode(exitCode)
   }
-  const run: Run = { cluster, directory, options, say, complain, areTried: false, fail: () => stop(1) }
+  const run: Run = { cluster, directory, options, print, printError, isInitialStartDone: false, fail: () => stop(1) }
   onStopSignal(
     () => stop(0),
     () => void Promise.all(cluster.nodes.map((node) => node.kill())),
   )
-  const control = await serveControl({ cluster, directory, logs, events, say })
+  const control = await serveControl({ cluster, directory, logs, events, print })
   try {
-    say(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
+    print(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
     const outcome = await Promise.race([stopped, bringUp(run, stopping.signal)])
     if (outcome === "nothing started") return 1
     const exitCode = await stopped
-    say("Draining and stopping all nodes")
+    print("Draining and stopping all nodes")
     return exitCode
   } finally {
     control.close()
@@ -128,7 +128,7 @@ function eventOf(line: string, { nodes }: LocalCluster): string | null {
 }
 
 /** Creates the data directory if necessary and locks it. If that fails, prints the reason and returns null. */
-function lockDirectory(directory: string, complain: Say): ReturnType<typeof takeLockFile> | null {
+function lockDirectory(directory: string, printError: Printer): ReturnType<typeof takeLockFile> | null {
   try {
     mkdirSync(directory, { recursive: true })
     return takeLockFile(`${directory}/cluster.lock`)
@@ -136,56 +136,56 @@ function lockDirectory(directory: string, complain: Say): ReturnType<typeof take
     const { code, message } = error as NodeJS.ErrnoException
     if (code === undefined) throw error
     if (code === "EBUSY")
-      complain(`A cluster is already running in ${directory}: ${clusterCommandText("status", directory)}`)
-    else complain(`The data directory cannot be used: ${message}`)
+      printError(`A cluster is already running in ${directory}: ${clusterCommandText("status", directory)}`)
+    else printError(`The data directory cannot be used: ${message}`)
     return null
   }
 }
 
 /** Starts the nodes and loads the data set. Prints nothing further once `stopping` is aborted. */
 async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing started"> {
-  const { cluster, directory, options, say, complain } = run
+  const { cluster, directory, options, print, printError } = run
   const startedMs = performance.now()
   // Ignore node1's own data here. An earlier, failed start may have let node1 create the cluster, but the other nodes
   // still cannot join without it.
   const needFirst = isNew(cluster.nodes.slice(1))
-  await startNodes(cluster, needFirst, complain)
+  await startNodes(cluster, needFirst, printError)
   if (stopping.aborted) return "up"
   const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
   if (stopped.length === cluster.nodes.length) {
-    complain(
+    printError(
       `No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster cannot start without node1." : ""}`,
     )
     return "nothing started"
   }
-  run.areTried = true
-  if (stopped.length > 0) complain(againText(run, stopped))
+  run.isInitialStartDone = true
+  if (stopped.length > 0) printError(restartHint(run, stopped))
   const members = membersIn(directory).length
   if (members > options.nodes)
-    complain(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
+    printError(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
   if (!options.empty) {
-    await (await import("./main-job.ts")).runMainJob(cluster, say).catch((error: unknown) => {
-      if (!stopping.aborted) complain(`The data set is not complete: ${(error as Error).message}`)
+    await (await import("./main-job.ts")).runMainJob(cluster, print).catch((error: unknown) => {
+      if (!stopping.aborted) printError(`The data set is not complete: ${(error as Error).message}`)
     })
   }
   if (stopping.aborted) return "up"
   if (options.json) process.stdout.write(JSON.stringify(describe(cluster)) + "\n")
   else {
-    say(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
+    print(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
     const { address, adminPort } = cluster.nodes[0] as LocalNode
-    say(`Watch it and inject faults: http://${address}:${adminPort}/`)
+    print(`Watch it and inject faults: http://${address}:${adminPort}/`)
   }
   return "up"
 }
 
 /** Resolves when every node accepts clients or has failed to start. Nodes that exit are reported by reportEnd. */
-async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: Say): Promise<void> {
+async function startNodes(cluster: LocalCluster, needFirst: boolean, printError: Printer): Promise<void> {
   const [first] = cluster.nodes
   await Promise.all(
     cluster.nodes.map((node) =>
       node.start().catch(async (error: unknown) => {
-        if (node.state !== "stopped") complain((error as Error).message)
+        if (node.state !== "stopped") printError((error as Error).message)
         // Node1 creates a new cluster, so without it the other nodes would wait forever.
         else if (node === first && needFirst) await cluster.stop()
       }),
@@ -194,25 +194,25 @@ async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: S
 }
 
 function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
-  const { cluster, complain } = run
-  complain(`${node.name} exited unexpectedly${endText(end)}`)
+  const { cluster, printError } = run
+  printError(`${node.name} exited unexpectedly${endText(end)}`)
   if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
-    complain(
+    printError(
       "Its port is in use, perhaps by another cluster. --first-address 127.0.0.11 runs this cluster on other addresses; `start --help` lists the ports.",
     )
   }
   if (run.options.exitOnNodeFailure === true) {
-    complain("Stopping the other nodes (--exit-on-node-failure)")
+    printError("Stopping the other nodes (--exit-on-node-failure)")
     return run.fail()
   }
   // During the initial start, do not suggest restarting the node: the whole cluster may be about to exit.
-  if (!run.areTried) return
-  complain(againText(run, [node]))
+  if (!run.isInitialStartDone) return
+  printError(restartHint(run, [node]))
   if (cluster.nodes.every(({ state }) => state === "stopped"))
-    complain("No node is running now. Ctrl-C stops the cluster.")
+    printError("No node is running now. Ctrl-C stops the cluster.")
 }
 
-function againText({ directory }: Run, nodes: readonly LocalNode[]): string {
+function restartHint({ directory }: Run, nodes: readonly LocalNode[]): string {
   return `Start ${nodes.length === 1 ? "it" : "them"} again with: ${clusterCommandText(`start ${nodes.map(({ name }) => name).join(" ")}`, directory)}`
 }
 

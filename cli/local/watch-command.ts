@@ -3,23 +3,27 @@
 // reach. The active faults and the latest events follow.
 import { stripVTControlCharacters, styleText } from "node:util"
 import { maxOf, pushAll } from "../../data/arrays.ts"
-import { ask, run } from "./cluster-command.ts"
+import { sendControlRequest, runAction } from "./cluster-command.ts"
 import { type ClusterWatch, WATCHED_LEVELS, type WatchedNode } from "./cluster-watch.ts"
 import type { JournalLine } from "./journal.ts"
 
 const PERIOD_MS = 1000
-const MOST_EVENTS = 12
+const MAX_EVENTS = 12
 
 /** Shows the cluster until Ctrl-C, or only once if `isOnce` is set. Sets the exit code. */
 export async function runWatch(data: string, isOnce: boolean): Promise<void> {
-  await run(async () => {
+  await runAction(async () => {
     const events: JournalLine[] = []
     let before: ClusterWatch | null = null
     const isScreen = process.stdout.isTTY && !isOnce
     for (;;) {
-      const watch = (await ask(data, "GET", `/watch?after=${events.at(-1)?.number ?? 0}`)) as unknown as ClusterWatch
+      const watch = (await sendControlRequest(
+        data,
+        "GET",
+        `/watch?after=${events.at(-1)?.number ?? 0}`,
+      )) as unknown as ClusterWatch
       pushAll(events, watch.events)
-      events.splice(0, events.length - MOST_EVENTS)
+      events.splice(0, events.length - MAX_EVENTS)
       const text = watchText(watch, before, events)
       // Redraw in place: move the cursor home, clear the end of each line, and clear the screen below the last line.
       process.stdout.write(isScreen ? `\x1b[H${text.replaceAll("\n", "\x1b[K\n")}\x1b[J` : text)
@@ -47,7 +51,9 @@ export function watchText(watch: ClusterWatch, before: ClusterWatch | null, even
       .map((cell, column) => cell + " ".repeat((widths[column] as number) - stripVTControlCharacters(cell).length))
       .join("  ")
       .trimEnd()
-  const broken = watch.faults.map(({ number, words }) => styleText("red", `${number ?? "-"}  ${words}`))
+  const broken = watch.faults.map(({ number, words: description }) =>
+    styleText("red", `${number ?? "-"}  ${description}`),
+  )
   const history = events.map(
     ({ atMs, node, text }) =>
       `${styleText("dim", new Date(atMs).toLocaleTimeString("en-GB"))}  ${node === null ? "" : `${node} `}${text}`,
@@ -63,8 +69,12 @@ export function watchText(watch: ClusterWatch, before: ClusterWatch | null, even
   ].join("\n")
 }
 
-function rowOf({ name, state, figures }: WatchedNode, watch: ClusterWatch, before: ClusterWatch | null): string[] {
-  if (figures === null)
+function rowOf(
+  { name, state, figures: stats }: WatchedNode,
+  watch: ClusterWatch,
+  before: ClusterWatch | null,
+): string[] {
+  if (stats === null)
     return [
       styleText("bold", name),
       styleText("yellow", state === "running" ? "no response" : state),
@@ -79,23 +89,23 @@ function rowOf({ name, state, figures }: WatchedNode, watch: ClusterWatch, befor
   const perSecond =
     before === null || earlier === null
       ? null
-      : Math.max(0, Math.round(((figures.requests - earlier.requests) * 1000) / (watch.atMs - before.atMs)))
+      : Math.max(0, Math.round(((stats.requests - earlier.requests) * 1000) / (watch.atMs - before.atMs)))
   const levels = WATCHED_LEVELS.toReversed()
     .map((level) =>
-      figures.levels.includes(level) ? styleText("green", level) : styleText("dim", "-".repeat(level.length)),
+      stats.levels.includes(level) ? styleText("green", level) : styleText("dim", "-".repeat(level.length)),
     )
     .join(" ")
   const peers = watch.nodes
     .filter((node) => node.name !== name)
-    .map((node) => peerText(name, node.name, figures.up, watch))
+    .map((node) => peerText(name, node.name, stats.up, watch))
     .join(" ")
   return [
     styleText("bold", name),
     state,
     levels,
     perSecond === null ? "" : String(perSecond),
-    bytesText(figures.hintBytes),
-    String(figures.viewUpdates),
+    bytesText(stats.hintBytes),
+    String(stats.viewUpdates),
     peers,
   ]
 }

@@ -1,30 +1,30 @@
 // The nodetool commands that abort range movements; node/admin/abort-operations.ts is the server side. `removenode
 // abort` is in member-verbs.ts.
 import type { Command } from "commander"
-import type { Ask } from "../../node/admin/admin-client.ts"
+import type { Requester } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"
 
 type Options = Readonly<Partial<Record<"node" | "ip", string>>>
 
-const OF_NODE: Pick<ReportCommand<Options>, "options" | "parameters"> = {
+const NODE_OPTIONS: Pick<ReportCommand<Options>, "options" | "parameters"> = {
   options: [
     ["--node <id>", "the node's host id"],
     ["--ip <address>", "the node's address"],
   ],
-  parameters: (_words, options) =>
+  parameters: (_args, options) =>
     (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
 }
 
 const VERBS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortmovement", description: "abort whichever range movement is in progress" },
-  { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...OF_NODE },
-  { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...OF_NODE },
-  { name: "abortmove", description: "abort a move: the node keeps its token", ...OF_NODE },
+  { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...NODE_OPTIONS },
+  { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...NODE_OPTIONS },
+  { name: "abortmove", description: "abort a move: the node keeps its token", ...NODE_OPTIONS },
   { name: "abortreplication", description: "abort an ALTER KEYSPACE and restore the previous replication" },
   { name: "abortrebuild", description: "stop this node's rebuild" },
 ]
 
-export function addAbortVerbs(tool: Command, ask: Ask): void {
+export function addAbortVerbs(tool: Command, ask: Requester): void {
   for (const verb of VERBS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
 }
 

@@ -2,7 +2,7 @@
 // getsstables, gossipinfo and failuredetector. The interfaces below describe the JSON responses of
 // node/admin/cluster-reports.ts; their property names are part of the format.
 import type { Command } from "commander"
-import { type Ask, UsageError } from "../../node/admin/admin-client.ts"
+import { type Requester, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { type ListedMember, loadText, ownsText } from "./member-verbs.ts"
 
@@ -44,7 +44,7 @@ interface Gossip {
   readonly hostId: string
 }
 
-export function addClusterVerbs(tool: Command, ask: Ask): void {
+export function addClusterVerbs(tool: Command, ask: Requester): void {
   addReport<{ members: readonly ListedMember[]; tokens: readonly { hostId: string; token: string }[] }>(
     tool,
     ask,
@@ -84,9 +84,9 @@ export function addClusterVerbs(tool: Command, ask: Ask): void {
       {
         name: `${verb} [args...]`,
         description: `${description}: keyspace, table, key`,
-        parameters: (words) => {
-          const [keyspace, table, key] = words
-          if (keyspace === undefined || table === undefined || key === undefined || words.length > 3)
+        parameters: (args) => {
+          const [keyspace, table, key] = args
+          if (keyspace === undefined || table === undefined || key === undefined || args.length > 3)
             throw new UsageError(`${verb} requires keyspace, table and partition key arguments`)
           return [
             ["keyspace", keyspace],

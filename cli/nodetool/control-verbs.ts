@@ -1,13 +1,13 @@
 // The nodetool commands for the controls in node/admin/controls.ts. Each argument and option is sent to the node as a
 // query parameter with the name it has here, so these names are part of the admin API.
 import type { Command } from "commander"
-import { type Ask, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
+import { type Requester, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"
 import { columns } from "./text.ts"
 
 interface Verb extends Pick<ReportCommand<unknown>, "name" | "alias" | "description" | "options"> {
   /** Formats the node's response. A command without it prints nothing. */
-  readonly text?: (answer: never, options: Options, words: readonly string[]) => string
+  readonly text?: (answer: never, options: Options, args: readonly string[]) => string
 }
 type Options = Readonly<Record<string, string | boolean>>
 type Rows = readonly Readonly<Record<string, unknown>>[]
@@ -81,8 +81,8 @@ const COMPACTION: readonly Verb[] = [
   {
     name: "getcompactionthreshold <keyspace> <table>",
     description: "print a table's compaction thresholds",
-    text: ({ min, max }: { min: number; max: number }, _, words) =>
-      `Current compaction thresholds for ${words.join("/")}: \n min = ${min},  max = ${max}`,
+    text: ({ min, max }: { min: number; max: number }, _, args) =>
+      `Current compaction thresholds for ${args.join("/")}: \n min = ${min},  max = ${max}`,
   },
   {
     name: "stop [type]",
@@ -174,14 +174,14 @@ const SECURITY_AND_DIAGNOSIS: readonly Verb[] = [
   },
 ]
 
-export function addControlVerbs(tool: Command, ask: Ask): void {
+export function addControlVerbs(tool: Command, ask: Requester): void {
   for (const { text, ...verb } of [...REPLICATION, ...COMPACTION, ...SECURITY_AND_DIAGNOSIS]) {
     const names = verb.name
       .split(" ")
       .slice(1)
       .map((argument) => argument.replaceAll(/\W/g, ""))
-    const parameters = (words: readonly string[], options: Options): Parameters => [
-      ...words.map((word, index) => [names[index] ?? names.at(-1) ?? "", word] as const),
+    const parameters = (args: readonly string[], options: Options): Parameters => [
+      ...args.map((arg, index) => [names[index] ?? names.at(-1) ?? "", arg] as const),
       ...Object.entries(options).map(([name, value]) => [name, String(value)] as const),
     ]
     addReport<never, Options>(tool, ask, { ...verb, parameters }, (...given) =>
@@ -195,8 +195,8 @@ export function addControlVerbs(tool: Command, ask: Ask): void {
       name: "bootstrap <resume>",
       verb: "netstats",
       description: "print whether the node is still bootstrapping; a bootstrap resumes automatically",
-      parameters: ([word]) => {
-        if (word !== "resume") throw new UsageError("expected: bootstrap resume")
+      parameters: ([arg]) => {
+        if (arg !== "resume") throw new UsageError("expected: bootstrap resume")
         return []
       },
     },

@@ -1,7 +1,7 @@
 // The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
 import type { Command } from "commander"
 import { abortedText, addAbortVerbs } from "./abort-verbs.ts"
-import { type PrintingAsk, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -38,7 +38,7 @@ interface MoveProgress {
 
 const POLL_MS = 500
 
-export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
+export function addMemberVerbs(tool: Command, ask: PrintingRequester): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
     ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
   addReport<{ members: readonly ListedMember[] }>(
@@ -121,8 +121,8 @@ function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
  * Polls until a range movement has finished, and prints what is blocking it. The movement continues even if nodetool
  * exits.
  */
-async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
-  for (let told = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
+async function follow(ask: PrintingRequester, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+  for (let printed = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
     if (isDone(progress)) return
     const blockers = progress.blockers.join(", ")
@@ -130,13 +130,13 @@ async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => bool
       ...(blockers === "" ? [] : [`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`]),
       ...(progress.failures ?? []).map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),
     ].join("")
-    if (text !== told) ask.print(text)
-    told = text
+    if (text !== printed) ask.print(text)
+    printed = text
   }
 }
 
 /** Like `follow`, for the responding node's own movement. Throws if the node returns to normal before it is done. */
-function followOwn(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+function followOwn(ask: PrintingRequester, isDone: (progress: MoveProgress) => boolean): Promise<void> {
   return follow(ask, (progress) => {
     if (isDone(progress)) return true
     if (progress.members.find(({ hostId }) => hostId === progress.self)?.state !== "normal") return false

@@ -2,11 +2,11 @@
 // runtime settings. The interfaces below describe the JSON responses of node/admin/node-reports.ts; their property
 // names are part of the format.
 import type { Command } from "commander"
-import { type Ask, run } from "../../node/admin/admin-client.ts"
+import { type Requester, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
-export function addNodeVerbs(tool: Command, ask: Ask): void {
+export function addNodeVerbs(tool: Command, ask: Requester): void {
   addReport<Info, { tokens?: boolean }>(
     tool,
     ask,
@@ -75,7 +75,7 @@ export function addNodeVerbs(tool: Command, ask: Ask): void {
   addControls(tool, ask)
 }
 
-function addControls(tool: Command, ask: Ask): void {
+function addControls(tool: Command, ask: Requester): void {
   addReport<{ isRunning: boolean }>(
     tool,
     ask,

@@ -2,7 +2,7 @@
 // The exit codes match nodetool's: 1 for a usage error and 2 for an error on the node.
 import { Command, Option } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { type PrintingAsk, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
 import { addClusterVerbs } from "./cluster-verbs.ts"
 import { addControlVerbs } from "./control-verbs.ts"
 import { addMemberVerbs } from "./member-verbs.ts"
@@ -34,9 +34,9 @@ const LONG_NAMES: Readonly<Record<string, string>> = {
 }
 
 /** Runs nodetool with the arguments that follow `nodetool` on the command line, and sets the exit code. */
-export async function runNodetool(words: readonly string[]): Promise<void> {
+export async function runNodetool(args: readonly string[]): Promise<void> {
   await nodetoolCommand().parseAsync(
-    words.map((word) => LONG_NAMES[word] ?? word),
+    args.map((arg) => LONG_NAMES[arg] ?? arg),
     { from: "user" },
   )
 }
@@ -66,7 +66,7 @@ function nodetoolCommand(): Command {
     .enablePositionalOptions()
   let format: Format | undefined
   let last: Record<string, unknown> | null = null
-  const ask: PrintingAsk = async (verb, parameters) => {
+  const ask: PrintingRequester = async (verb, parameters) => {
     last = null
     return (last = await askNode(tool.opts<Target>(), verb, parameters))
   }

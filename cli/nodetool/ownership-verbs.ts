@@ -1,11 +1,11 @@
 // The nodetool commands for the data that a node owns and streams (rebuild, cleanup, netstats), plus assassinate and
 // drain.
 import type { Command } from "commander"
-import type { CopyFigures } from "../../coordinator/moves/table-copy.ts"
-import { type PrintingAsk, run, tableParameters } from "../../node/admin/admin-client.ts"
+import type { CopyStats } from "../../coordinator/moves/table-copy.ts"
+import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
 import { sizeText } from "./text.ts"
 
-export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
+export function addOwnershipVerbs(tool: Command, ask: PrintingRequester): void {
   tool
     .command("assassinate <address>")
     .description("remove a dead node without streaming its data; a last resort if removenode cannot be used")
@@ -42,7 +42,7 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
 /** The response to the `netstats` operation. Property names are part of the JSON format. */
 interface ListedStreams {
   readonly mode: string
-  readonly copies: readonly CopyFigures[]
+  readonly copies: readonly CopyStats[]
   /** Streaming and cleanup failures on any node. Older releases send neither this field nor `blockers`. */
   readonly failures?: readonly string[]
   readonly blockers?: readonly string[]
@@ -52,12 +52,12 @@ interface ListedStreams {
  * Formats `netstats`, leaving out tables that have finished streaming. The total size is not known in advance, so
  * progress is measured in ranges.
  */
-function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isForPeople: boolean): string {
+function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isHumanReadable: boolean): string {
   const lines = copies
     .filter(({ ranges, rangesDone }) => rangesDone < ranges)
     .map(
       ({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
-        `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`,
+        `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isHumanReadable ? sizeText(bytes) : `${bytes} bytes`} total\n`,
     )
   const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
   const waits =

@@ -2,10 +2,10 @@
 import type { Command } from "commander"
 import type { RecoveryReport } from "../../node/admin/force-recovery.ts"
 import type { KeyspaceLoss } from "../../node/admin/possible-losses.ts"
-import type { Ask } from "../../node/admin/admin-client.ts"
+import type { Requester } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 
-export function addRecoveryVerb(tool: Command, ask: Ask): void {
+export function addRecoveryVerb(tool: Command, ask: Requester): void {
   addReport<RecoveryReport, { readonly dryRun?: boolean }>(
     tool,
     ask,
@@ -13,8 +13,8 @@ export function addRecoveryVerb(tool: Command, ask: Ask): void {
       name: "forcerecovery <lost...>",
       description: "recover after a majority of the voters is permanently lost; takes their addresses or host ids",
       options: [["--dry-run", "print what may be lost, and change nothing"]],
-      parameters: (words, { dryRun }) => [
-        ...words.map((word) => ["lost", word] as const),
+      parameters: (args, { dryRun }) => [
+        ...args.map((arg) => ["lost", arg] as const),
         ...(dryRun === true ? [["dry-run", ""] as const] : []),
       ],
     },
@@ -38,12 +38,12 @@ function reportText({ isDryRun, epoch, lost, survivors, down, keyspaces }: Recov
 }
 
 function lossLines({ keyspace, allData, quorumWrites, weakerWrites }: KeyspaceLoss): string[] {
-  const shares: readonly (readonly [number, string])[] = [
+  const fractions: readonly (readonly [number, string])[] = [
     [allData, "all data"],
     [quorumWrites, "writes acknowledged at QUORUM"],
     [weakerWrites, "writes acknowledged below QUORUM"],
   ]
-  return shares
-    .filter(([share]) => share > 0)
-    .map(([share, what]) => `  ${keyspace}: ${what}, in ${Math.max(0.1, 100 * share).toFixed(1)}% of the ring`)
+  return fractions
+    .filter(([fraction]) => fraction > 0)
+    .map(([fraction, what]) => `  ${keyspace}: ${what}, in ${Math.max(0.1, 100 * fraction).toFixed(1)}% of the ring`)
 }

@@ -1,7 +1,7 @@
 // `nodetool repair`. Like Cassandra's, it starts a repair and prints the node's progress messages until the repair
 // ends.
 import type { Command } from "commander"
-import { type PrintingAsk, type Parameters, run } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, type Parameters, run } from "../../node/admin/admin-client.ts"
 
 interface RepairOptions {
   readonly full: boolean
@@ -19,7 +19,7 @@ interface Progress {
 
 const POLL_MS = 200
 
-export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
+export function addRepairVerb(tool: Command, ask: PrintingRequester): void {
   tool
     .command("repair [keyspace] [tables...]")
     .description("synchronize the replicas of tables; views are repaired through their base tables")
@@ -27,20 +27,20 @@ export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
     .option("--partitioner-range", "repair only this node's primary ranges (-pr)", false)
     .option("--start-token <token>", "repair only tokens after this one (-st)")
     .option("--end-token <token>", "repair only tokens up to and including this one (-et)")
-    .option("--in-hosts <addresses>", "repair only among these nodes (-hosts)", joined)
-    .option("--in-dc <names>", "repair only among the nodes of these data centres (-dc)", joined)
+    .option("--in-hosts <addresses>", "repair only among these nodes (-hosts)", appendWithComma)
+    .option("--in-dc <names>", "repair only among the nodes of these data centres (-dc)", appendWithComma)
     .option("--sequential", "accepted for compatibility (-seq); ranges are always repaired one at a time")
     .action((keyspace: string | undefined, tables: string[], options: RepairOptions) =>
       run(() => repair(ask, keyspace, tables, options)),
     )
 }
 
-function joined(more: string, before?: string): string {
+function appendWithComma(more: string, before?: string): string {
   return before === undefined ? more : `${before},${more}`
 }
 
 async function repair(
-  ask: PrintingAsk,
+  ask: PrintingRequester,
   keyspace: string | undefined,
   tables: readonly string[],
   options: RepairOptions,
@@ -66,7 +66,7 @@ async function repair(
 }
 
 /** Prints a repair's progress messages until it ends. Throws if the repair fails. */
-async function follow(ask: PrintingAsk, command: number): Promise<void> {
+async function follow(ask: PrintingRequester, command: number): Promise<void> {
   for (let from = 0; ;) {
     const { state, lines } = (await ask("repairprogress", [
       ["command", String(command)],
@@ -86,7 +86,7 @@ async function follow(ask: PrintingAsk, command: number): Promise<void> {
   }
 }
 
-function print(ask: PrintingAsk, atMs: number, text: string): void {
+function print(ask: PrintingRequester, atMs: number, text: string): void {
   const at = new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
   ask.print(`[${at.slice(0, 10)} ${at.slice(11, 19)},${at.slice(20, 23)}] ${text}\n`)
 }

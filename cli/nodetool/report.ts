@@ -1,9 +1,9 @@
 // Defines nodetool commands that send one request and print the response: as text in the style of Cassandra's nodetool,
 // or with --format as JSON or YAML.
 import type { Command } from "commander"
-import { type Ask, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import { type Requester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 
-export interface ReportCommand<Options, Answer = never> {
+export interface ReportCommand<Options, Result = never> {
   /** The command name followed by its arguments, in commander's syntax: `ring [keyspace]`. */
   readonly name: string
   readonly alias?: string
@@ -16,19 +16,19 @@ export interface ReportCommand<Options, Answer = never> {
    * Converts the response to the structure that Cassandra's nodetool prints with --format, where it has one. Without
    * this, --format prints the response as it is.
    */
-  readonly form?: (answer: Answer) => unknown
+  readonly form?: (answer: Result) => unknown
   /** Builds the request's query parameters from the command line. May throw UsageError. */
-  readonly parameters?: (words: readonly string[], options: Options) => Parameters
+  readonly parameters?: (args: readonly string[], options: Options) => Parameters
 }
 
 export type Format = "json" | "yaml"
 
 /** Registers `command` with `tool`. `text` formats the response when --format is not given. */
-export function addReport<Answer, Options = unknown>(
+export function addReport<Result, Options = unknown>(
   tool: Command,
-  ask: Ask,
-  command: ReportCommand<Options, Answer>,
-  text: (answer: Answer, options: Options, words: readonly string[]) => string,
+  ask: Requester,
+  command: ReportCommand<Options, Result>,
+  text: (answer: Result, options: Options, args: readonly string[]) => string,
 ): void {
   const added = tool.command(command.name).description(command.description)
   if (command.alias !== undefined) added.alias(command.alias)
@@ -36,18 +36,18 @@ export function addReport<Answer, Options = unknown>(
   added.option("-F, --format <format>", "output format (json, yaml)").action((...given: unknown[]) =>
     run(async () => {
       const options = added.opts<Options & { format?: string }>()
-      const words = given
+      const args = given
         .slice(0, -2)
         .flat()
-        .filter((word) => word !== undefined) as string[]
+        .filter((arg) => arg !== undefined) as string[]
       const { format } = options
       if (format !== undefined && format !== "json" && format !== "yaml")
         throw new UsageError("arguments for -F are json,yaml only.")
-      const answer = await ask(command.verb ?? added.name(), command.parameters?.(words, options) ?? [])
+      const answer = await ask(command.verb ?? added.name(), command.parameters?.(args, options) ?? [])
       process.stdout.write(
         format === undefined
-          ? text(answer as Answer, options, words)
-          : await formatted(command.form === undefined ? answer : command.form(answer as Answer), format),
+          ? text(answer as Result, options, args)
+          : await formatted(command.form === undefined ? answer : command.form(answer as Result), format),
       )
     }),
   )

@@ -1,6 +1,6 @@
 // The nodetool commands for snapshots: snapshot, listsnapshots, clearsnapshot and import.
 import type { Command } from "commander"
-import { type PrintingAsk, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -29,7 +29,7 @@ function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }):
   return `Snapshot Details: \n${columns([header, ...rows])}\n\nTotal TrueDiskSpaceUsed: ${sizeText(total)}\n\n`
 }
 
-export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
+export function addSnapshotVerbs(tool: Command, ask: PrintingRequester): void {
   tool
     .command("snapshot [keyspaces...]")
     .description("take a snapshot of keyspaces or tables")
@@ -80,7 +80,7 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
 }
 
 async function takeSnapshots(
-  ask: PrintingAsk,
+  ask: PrintingRequester,
   keyspaces: readonly string[],
   options: { tag?: string; ktList?: string; skipFlush: boolean },
 ): Promise<void> {

@@ -2,7 +2,7 @@
 // below describe the JSON responses of node/admin/table-reports.ts; their property names are part of the format.
 import type { Command } from "commander"
 import type { Spread } from "../../coordinator/requests/latency-histogram.ts"
-import { type Ask, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
+import { type Requester, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { sizeText } from "./text.ts"
 
@@ -46,7 +46,7 @@ interface StatsOptions {
   readonly i?: boolean
 }
 
-export function addStatisticsVerbs(tool: Command, ask: Ask): void {
+export function addStatisticsVerbs(tool: Command, ask: Requester): void {
   addReport<AllStats, StatsOptions>(
     tool,
     ask,

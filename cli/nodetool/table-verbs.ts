@@ -1,6 +1,6 @@
 // The nodetool commands for table maintenance: flush, compact, compactionstats and verify.
 import type { Command } from "commander"
-import { type PrintingAsk, run, tableParameters } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -14,7 +14,7 @@ interface ListedCompaction {
   readonly totalBytes: number
 }
 
-export function addTableVerbs(tool: Command, ask: PrintingAsk): void {
+export function addTableVerbs(tool: Command, ask: PrintingRequester): void {
   for (const [verb, description] of [
     ["flush", "write memtables to SSTables"],
     ["compact", "merge each table's SSTables"],

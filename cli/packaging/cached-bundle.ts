@@ -57,16 +57,14 @@ async function newBundle([entry, module]: Program, cache: string): Promise<strin
     .slice(0, -KEPT_BUNDLES)
   for (const name of old) rmSync(join(cache, name), { recursive: true, force: true })
   const directory = mkdtempSync(join(cache, `${Date.now()}-`))
-  const words = [
+  const args = [
     join(import.meta.dirname, "write-bundle.ts"),
     entry,
     directory,
     ...(module === undefined ? [] : [module]),
     "--stamps",
   ]
-  const sources = JSON.parse(
-    execFileSync(process.execPath, words, { encoding: "utf8", stdio: "pipe" }),
-  ) as SourceStamp[]
+  const sources = JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe" })) as SourceStamp[]
   writeFileSync(join(directory, INDEX), JSON.stringify({ entry, name: basename(directory), sources } satisfies Index))
   renameSync(join(directory, INDEX), join(cache, INDEX))
   return directory

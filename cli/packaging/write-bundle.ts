@@ -68,14 +68,14 @@ function load(path: string): string | null {
   // msgpack-lite calls the deprecated Buffer constructor on load, and Node.js suppresses the warning only for code in
   // node_modules.
   const source = readFileSync(path, "utf8").replace("new Buffer(size)", "Buffer.alloc(size)")
-  return withOwnPlace(source, relative(directory, path).replaceAll(sep, "/"))
+  return withOriginalLocation(source, relative(directory, path).replaceAll(sep, "/"))
 }
 
 /**
  * Rewrites `import.meta.url` and `import.meta.dirname` to point to the module's original location, which is `path`
  * relative to the bundle. Modules use them to find their workers and data files.
  */
-function withOwnPlace(source: string, path: string): string {
+function withOriginalLocation(source: string, path: string): string {
   return source.replaceAll(/\bimport\.meta\.(?:url|dirname)\b/g, (property) =>
     property.endsWith("url")
       ? `new URL(${JSON.stringify(path)}, ${property}).href`

@@ -32,18 +32,18 @@ function findCqlsh(): [string, ...string[]] | null {
 }
 
 /** Runs cqlsh, or the built-in shell if it is not installed, and resolves with the exit code. */
-export async function runCqlsh(words: readonly string[]): Promise<number> {
+export async function runCqlsh(args: readonly string[]): Promise<number> {
   const cqlsh = findCqlsh()
   if (cqlsh === null) {
     const install = `python3 -m venv ${CQLSH_ENVIRONMENT} && ${CQLSH_ENVIRONMENT}/bin/pip install cqlsh`
     process.stderr.write(`cqlsh is not installed: using the smaller built-in shell. For the real one: ${install}\n`)
-    return (await import("./shell.ts")).runShell(words)
+    return (await import("./shell.ts")).runShell(args)
   }
   // cqlsh handles Ctrl-C by discarding the current line. The terminal also sends the signal to this process, which must
   // ignore it in order to outlive its child.
   process.on("SIGINT", () => undefined)
   const [command, ...first] = cqlsh
-  const child = spawn(command, [...first, ...words], { stdio: "inherit" })
+  const child = spawn(command, [...first, ...args], { stdio: "inherit" })
   return new Promise((resolve, reject) => {
     child.once("error", reject)
     child.once("exit", (code) => resolve(code ?? 1))

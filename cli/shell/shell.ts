@@ -39,7 +39,7 @@ interface Session {
 const MAX_SOURCE_DEPTH = 100
 
 /** Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. */
-export async function runShell(words: readonly string[]): Promise<number> {
+export async function runShell(args: readonly string[]): Promise<number> {
   const command = new Command("cqlsh")
     .description("run CQL statements")
     .version(`cqlsh ${VERSION}`)
@@ -62,7 +62,7 @@ export async function runShell(words: readonly string[]): Promise<number> {
     .option("-t, --tty")
     .option("--no-file-io")
     .option("--disable-history")
-    .parse([...words], { from: "user" })
+    .parse([...args], { from: "user" })
   const options = command.opts<Options>()
   const [host, port] = command.processedArgs as [string, string]
   const session = await connect(host, Number(port), options)
@@ -176,7 +176,7 @@ async function runStatement(session: Session, statement: string): Promise<boolea
 }
 
 async function runOne(session: Session, statement: string): Promise<void> {
-  const say = (line: string): void => void process.stdout.write(`${line}\n`)
+  const print = (line: string): void => void process.stdout.write(`${line}\n`)
   const [first = "", second = ""] = statement.toLowerCase().split(/\s+/)
   if (first === "consistency") {
     const level = (types.consistencies as unknown as Record<string, number>)[
@@ -185,7 +185,7 @@ async function runOne(session: Session, statement: string): Promise<void> {
     if (level === undefined)
       throw new Error(second === "" ? "CONSISTENCY needs a level" : `unknown consistency level ${second.toUpperCase()}`)
     session.consistency = level
-    return say(`Consistency level set to ${second.toUpperCase()}.`)
+    return print(`Consistency level set to ${second.toUpperCase()}.`)
   }
   if (first === "source")
     return runSource(
@@ -195,14 +195,15 @@ async function runOne(session: Session, statement: string): Promise<void> {
         .trim()
         .replace(/^'(.*)'$/, "$1"),
     )
-  if (first === "show" && second === "host") return say(`Connected at ${session.host}:${session.port}.`)
+  if (first === "show" && second === "host") return print(`Connected at ${session.host}:${session.port}.`)
   const result = await session.client.execute(statement, [], { consistency: session.consistency, fetchSize: 0 })
   for (const warning of result.info.warnings ?? []) process.stderr.write(`\nWarnings :\n${warning}\n\n`)
   const { columns, rows } = result as unknown as Parameters<typeof resultText>[0]
   if (columns === null || columns === undefined) return
   if (first !== "describe" && first !== "desc") return void process.stdout.write(resultText({ columns, rows }))
   if (columns.some(({ name }) => name === "create_statement"))
-    say(`\n${rows.map((row) => String(row["create_statement"])).join("\n\n")}\n`)
-  else if (columns.some(({ name }) => name === "name")) say(`\n${rows.map((row) => String(row["name"])).join("  ")}\n`)
-  else say(rows.flatMap((row) => columns.map(({ name }) => `${name}: ${String(row[name])}`)).join("\n"))
+    print(`\n${rows.map((row) => String(row["create_statement"])).join("\n\n")}\n`)
+  else if (columns.some(({ name }) => name === "name"))
+    print(`\n${rows.map((row) => String(row["name"])).join("  ")}\n`)
+  else print(rows.flatMap((row) => columns.map(({ name }) => `${name}: ${String(row[name])}`)).join("\n"))
 }

@@ -23,7 +23,7 @@ export interface Subject {
   text(seed: number): string
   run(text: string, seed: number): Promise<RunResult | SimulationResult>
   /** The arguments after `belvedere` that replay a run, without --seed. */
-  readonly words: readonly string[]
+  readonly args: readonly string[]
 }
 
 export function seedCommand(name: string, description: string): Command {
@@ -38,9 +38,9 @@ export function seedCommand(name: string, description: string): Command {
 }
 
 /** Parses the arguments and runs the command. Anything that its action throws is reported as a usage error. */
-export async function runCommand(command: Command, words: readonly string[]): Promise<void> {
+export async function runCommand(command: Command, args: readonly string[]): Promise<void> {
   await command
-    .parseAsync(words, { from: "user" })
+    .parseAsync(args, { from: "user" })
     .catch((error: unknown) => command.error(`error: ${(error as Error).message}`))
 }
 
@@ -52,19 +52,19 @@ export async function runSeeds(subject: Subject, options: SeedOptions): Promise<
     const title = subject.title(seed)
     const result = await subject.run(text, seed)
     if (result.failure === null) {
-      say(`${title}: ok, ${figures(result)}`)
+      print(`${title}: ok, ${statsText(result)}`)
       if (seed === lastSeed) render(title, text, result, options)
       continue
     }
     process.exitCode = 1
-    say(`${title}: FAILED, ${figures(result)}\n${failureText(result)}\nreplay: ${commandLine(subject.words, seed)}`)
+    print(`${title}: FAILED, ${statsText(result)}\n${failureText(result)}\nreplay: ${commandLine(subject.args, seed)}`)
     if (options.minimise !== undefined && "trace" in result) {
-      const least = await minimise({ text, seed, result })
-      writeFileSync(options.minimise, least.text)
-      say(
-        `\nminimised:\n${least.text}\n${failureText(least.result)}\nreplay: ${commandLine(["scenario", options.minimise], least.seed)}`,
+      const minimised = await minimise({ text, seed, result })
+      writeFileSync(options.minimise, minimised.text)
+      print(
+        `\nminimised:\n${minimised.text}\n${failureText(minimised.result)}\nreplay: ${commandLine(["scenario", options.minimise], minimised.seed)}`,
       )
-      render(`${options.minimise}, seed ${least.seed}`, least.text, least.result, options)
+      render(`${options.minimise}, seed ${minimised.seed}`, minimised.text, minimised.result, options)
     } else render(title, text, result, options)
     return false
   }
@@ -72,7 +72,7 @@ export async function runSeeds(subject: Subject, options: SeedOptions): Promise<
 }
 
 function render(title: string, text: string, result: RunResult, { timeline, html }: SeedOptions): void {
-  if (timeline === true) say(`\n${textTimeLine(result.history)}`)
+  if (timeline === true) print(`\n${textTimeLine(result.history)}`)
   if (html !== undefined) writeFileSync(html, htmlTimeLine(title, text, result))
 }
 
@@ -81,7 +81,7 @@ function failureText({ failure }: RunResult): string {
   return `${step === null ? (failure?.place ?? "at the start") : `at line ${step.line}: ${step.text}`}\n${failure?.message}`
 }
 
-function figures(result: RunResult | SimulationResult): string {
+function statsText(result: RunResult | SimulationResult): string {
   const statements = result.history.filter(({ outcome }) => outcome !== "step")
   const failed = statements.filter(({ outcome }) => outcome !== "done").length
   const seconds = ((result.history.at(-1)?.begunMs ?? 0) / 1000).toFixed(1)
@@ -89,11 +89,11 @@ function figures(result: RunResult | SimulationResult): string {
   return `${statements.length} statements (${failed} hit by faults) in ${seconds} s${simulated}`
 }
 
-function commandLine(words: readonly string[], seed: number): string {
-  const quoted = words.map((word) => (/^[\w./,=:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
+function commandLine(args: readonly string[], seed: number): string {
+  const quoted = args.map((arg) => (/^[\w./,=:-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`))
   return `${import.meta.url.endsWith(".ts") ? "npm run belvedere --" : "npx belvedere"} ${quoted.join(" ")} --seed ${seed}`
 }
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(`${text}\n`)
 }

@@ -15,7 +15,7 @@ interface ScenarioOptions extends SeedOptions {
 }
 
 /** Runs the command with the arguments that follow `scenario`, and sets the exit code. */
-export function runScenarioCommand(words: readonly string[]): Promise<void> {
+export function runScenarioCommand(args: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("scenario", "run scenario files, each on a new cluster, until one fails")
       .argument("<files...>")
@@ -26,7 +26,7 @@ export function runScenarioCommand(words: readonly string[]): Promise<void> {
         "belvedere",
       )
       .action(runFiles),
-    words,
+    args,
   )
 }
 
@@ -49,7 +49,7 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
       title: (seed) => `${file}, seed ${seed}`,
       text: () => text,
       run,
-      words: ["scenario", file, ...where],
+      args: ["scenario", file, ...where],
     }
     if (!(await runSeeds(subject, options))) break
   }

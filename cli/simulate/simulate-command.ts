@@ -25,7 +25,7 @@ interface SimulateOptions extends SeedOptions {
 }
 
 /** Runs the command with the arguments that follow `simulate`, and sets the exit code. */
-export function runSimulateCommand(words: readonly string[]): Promise<void> {
+export function runSimulateCommand(args: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")
       .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7)")
@@ -41,7 +41,7 @@ export function runSimulateCommand(words: readonly string[]): Promise<void> {
       .option("--knobs <list>", 'override settings that are drawn from the seed, as in "copies=3 sync=batch"')
       .option("--print", "print the seed's scenario without running it")
       .action(run),
-    words,
+    args,
   )
 }
 
@@ -61,7 +61,7 @@ async function run(options: SimulateOptions): Promise<void> {
     return `seed ${seed}, ${scenario.steps[0]?.text.slice("load ".length)} on ${scenario.knobs.nodes} nodes`
   }
   await runSeeds(
-    { title, text, run: (drawn, seed) => simulate(parseScenario(drawn), seed), words: wordsOf(options) },
+    { title, text, run: (drawn, seed) => simulate(parseScenario(drawn), seed), args: replayArgs(options) },
     options,
   )
 }
@@ -81,10 +81,10 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
   if (options.print === true) return void process.stdout.write(text(options.seed))
   const title = (seed: number): string =>
     `seed ${seed}, ${OPERATOR} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
-  await runSeeds({ title, text, run: (_, seed) => runOperator(planOf(seed)), words: wordsOf(options) }, options)
+  await runSeeds({ title, text, run: (_, seed) => runOperator(planOf(seed)), args: replayArgs(options) }, options)
 }
 
-function wordsOf(options: SimulateOptions): string[] {
+function replayArgs(options: SimulateOptions): string[] {
   return [
     "simulate",
     ...DRAWING.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])])),
@@ -93,8 +93,8 @@ function wordsOf(options: SimulateOptions): string[] {
 
 function rangeOf(text: string): readonly [number, number] {
   const [, from, to = from] = /^(\d+)(?:\.\.(\d+))?$/.exec(text) ?? []
-  const [least, most] = [Number(from), Number(to)]
-  if (!(least >= 1 && least <= most && most <= 50))
+  const [min, max] = [Number(from), Number(to)]
+  if (!(min >= 1 && min <= max && max <= 50))
     throw new Error(`--nodes: expected a number or a range within 1..50, not "${text}"`)
-  return [least, most]
+  return [min, max]
 }

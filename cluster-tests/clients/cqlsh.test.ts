@@ -43,8 +43,8 @@ test.each(["types", "schema", "views", "errors", "commands"])("session: %s", asy
 
 const ours = test.skipIf(PEER !== null)
 
-async function shell(input: string, words: readonly string[] = []): Promise<Output> {
-  const output = await cqlsh(address, port, input, words)
+async function shell(input: string, args: readonly string[] = []): Promise<Output> {
+  const output = await cqlsh(address, port, input, args)
   expect(output.stderr).toBe("")
   return output
 }
@@ -144,7 +144,7 @@ ours("pages are put together, whatever their size", async () => {
   )
   const { stdout } = await shell(
     "CONSISTENCY QUORUM\n" +
-      ["PAGING 17", "PAGING OFF", "PAGING ON"].map((words) => `${words}\nSELECT c FROM ks.paged;\n`).join(""),
+      ["PAGING 17", "PAGING OFF", "PAGING ON"].map((args) => `${args}\nSELECT c FROM ks.paged;\n`).join(""),
   )
   const answers = stdout.split("(250 rows)").slice(0, -1)
   expect(answers).toHaveLength(3)
@@ -235,20 +235,20 @@ ours("npm run cqlsh runs it", async () => {
 })
 
 ours("npm run cqlsh without cqlsh says in one line how to install it, and answers all the same", async () => {
-  const words = [LAUNCHER, "cqlsh", "-e", "SELECT key FROM system.local", address]
-  const { code, stdout, stderr } = await run(process.execPath, words, directory, { PATH: directory })
+  const args = [LAUNCHER, "cqlsh", "-e", "SELECT key FROM system.local", address]
+  const { code, stdout, stderr } = await run(process.execPath, args, directory, { PATH: directory })
   expect([code, stdout]).toEqual([0, LOCAL.stdout])
   expect(stderr).toMatch(/^cqlsh is not installed: .*pip install cqlsh.*\n$/)
 })
 
 function run(
   command: string,
-  words: readonly string[],
+  args: readonly string[],
   cwd: string,
   variables: Record<string, string> = {},
 ): Promise<Output> {
   return new Promise((resolve) => {
-    execFile(command, words, { cwd, env: { ...process.env, ...variables } }, (error, stdout, stderr) => {
+    execFile(command, args, { cwd, env: { ...process.env, ...variables } }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr })
     })
   })

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildGo, buildJava, buildRust, missing } from "./program-builds.ts"
-import { play } from "./program-run.ts"
+import { runProgram } from "./program-run.ts"
 import { ROW_OF_VIEW, everyView } from "./every-view.ts"
 
 const SCHEMA = [
@@ -78,7 +78,7 @@ function driver(
   test(name, async (context) => {
     const reason = missing(...tools)
     if (reason !== null) context.skip(reason)
-    const client = await play(
+    const client = await runProgram(
       cluster,
       SCHEMA,
       await build(),

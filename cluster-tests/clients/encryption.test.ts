@@ -51,9 +51,9 @@ test("the Node.js driver connects with a client certificate and is rejected with
   const { rows } = await client.execute("SELECT ssl_enabled, ssl_protocol FROM system_views.clients")
   expect(rows.map((row) => `${String(row["ssl_enabled"])} ${String(row["ssl_protocol"])}`)).toContain("true TLSv1.3")
   await client.shutdown()
-  const stranger = connect({})
-  await expect(stranger.connect()).rejects.toThrow()
-  await stranger.shutdown()
+  const withoutCertificate = connect({})
+  await expect(withoutCertificate.connect()).rejects.toThrow()
+  await withoutCertificate.shutdown()
 })
 
 test("the Python driver and cqlsh", async () => {

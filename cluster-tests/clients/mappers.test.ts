@@ -4,7 +4,7 @@ import { resolve } from "node:path"
 import { afterAll, beforeAll, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildJava, missing } from "./program-builds.ts"
-import { play } from "./program-run.ts"
+import { runProgram } from "./program-run.ts"
 import { PYTHON, installPython } from "./python.ts"
 
 const SCHEMA = [
@@ -40,7 +40,7 @@ function mapper(
   test(name, async (context) => {
     const reason = missing(...tools)
     if (reason !== null) context.skip(reason)
-    await play(cluster, SCHEMA, await build(), [...LINES, ...more])
+    await runProgram(cluster, SCHEMA, await build(), [...LINES, ...more])
   })
 }
 

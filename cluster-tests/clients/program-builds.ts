@@ -59,11 +59,11 @@ function copied(folder: string, name: string): string {
   return directory
 }
 
-async function run(cwd: string, [program, ...words]: Command): Promise<void> {
+async function run(cwd: string, [program, ...args]: Command): Promise<void> {
   try {
-    await promisify(execFile)(program, words, { cwd, maxBuffer: 1 << 26 })
+    await promisify(execFile)(program, args, { cwd, maxBuffer: 1 << 26 })
   } catch (error) {
     const { stdout, stderr } = error as { stdout: string; stderr: string }
-    throw new Error(`${program} ${words.join(" ")}:\n${stdout}${stderr}`, { cause: error })
+    throw new Error(`${program} ${args.join(" ")}:\n${stdout}${stderr}`, { cause: error })
   }
 }

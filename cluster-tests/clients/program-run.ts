@@ -22,15 +22,15 @@ const TIMEOUT_MS = 300_000
  * Runs the program with a node's address as its argument, and expects it to print `lines`. Resolves with a driver
  * session, for checking what the program wrote.
  */
-export async function play(
+export async function runProgram(
   cluster: TestCluster,
   schema: readonly string[],
-  [program, ...words]: Command,
+  [program, ...args]: Command,
   lines: readonly string[],
 ): Promise<Client> {
   const client = await cluster.client(1)
   for (const statement of schema) await client.execute(statement)
-  const child = spawn(program, [...words, cluster.local.node(CONTACT).address])
+  const child = spawn(program, [...args, cluster.local.node(CONTACT).address])
   const timer = setTimeout(() => child.kill("SIGKILL"), TIMEOUT_MS)
   let errors = ""
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
@@ -40,7 +40,7 @@ export async function play(
     child.once("close", (code, signal) => resolve(signal ?? code))
     child.once("error", reject)
   })
-  const printed = await answered(child, cluster, client)
+  const printed = await serveProgram(child, cluster, client)
   const code = await ended
   clearTimeout(timer)
   // Use a single assertion, so that a failure shows both how far the program got and why it exited.
@@ -53,7 +53,7 @@ export async function play(
 }
 
 /** Performs the actions that the program requests, and resolves with its other output lines when it exits. */
-async function answered(
+async function serveProgram(
   child: ChildProcessWithoutNullStreams,
   cluster: TestCluster,
   client: Client,

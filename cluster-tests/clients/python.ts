@@ -7,7 +7,7 @@ import { CQLSH_ENVIRONMENT, cqlshOf } from "../../cli/shell/cqlsh.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const ENVIRONMENT = join(ROOT, CQLSH_ENVIRONMENT)
-const [CQLSH, ...CQLSH_WORDS] = cqlshOf(ENVIRONMENT)
+const [CQLSH, ...CQLSH_ARGS] = cqlshOf(ENVIRONMENT)
 /** The Python interpreter that has the driver installed. */
 export const PYTHON = join(ENVIRONMENT, "bin/python")
 const COMPLETE = join(ENVIRONMENT, "complete")
@@ -49,9 +49,9 @@ async function install(): Promise<void> {
     ["python3", "-m", "venv", ENVIRONMENT],
     [join(ENVIRONMENT, "bin/pip"), "install", "-q", ...PACKAGES],
   ]
-  for (const [command, ...words] of commands as [string, ...string[]][]) {
-    const output = await run(command, words, INSTALL_TIMEOUT_MS)
-    if (output.code !== 0) throw new Error(`cannot install cqlsh: ${command} ${words.join(" ")}: ${output.stderr}`)
+  for (const [command, ...args] of commands as [string, ...string[]][]) {
+    const output = await run(command, args, INSTALL_TIMEOUT_MS)
+    if (output.code !== 0) throw new Error(`cannot install cqlsh: ${command} ${args.join(" ")}: ${output.stderr}`)
   }
   writeFileSync(COMPLETE, INSTALLED)
 }
@@ -78,23 +78,23 @@ function takeLock(): boolean {
 }
 
 /** Runs cqlsh without colours against one node. `input` holds its commands, and `args` any additional options. */
-export function cqlsh(address: string, port: number, input: string, words: readonly string[] = []): Promise<Output> {
-  return run(CQLSH, [...CQLSH_WORDS, "--no-color", ...words, address, String(port)], 60_000, input)
+export function cqlsh(address: string, port: number, input: string, args: readonly string[] = []): Promise<Output> {
+  return run(CQLSH, [...CQLSH_ARGS, "--no-color", ...args, address, String(port)], 60_000, input)
 }
 
 /** Runs cqlsh as if in a terminal: `stdout` includes the prompts, with errors interleaved where they occurred. */
 export function interactiveCqlsh(address: string, port: number, input: string): Promise<Output> {
   return run(
     "sh",
-    ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_WORDS, "--no-color", "--tty", address, String(port)],
+    ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_ARGS, "--no-color", "--tty", address, String(port)],
     60_000,
     input,
   )
 }
 
 /** Runs a Python file that uses the driver, with `args` as its arguments. */
-export function python(file: string, words: readonly string[]): Promise<Output> {
-  return run(PYTHON, [file, ...words], 60_000)
+export function python(file: string, args: readonly string[]): Promise<Output> {
+  return run(PYTHON, [file, ...args], 60_000)
 }
 
 /** Runs Python source text that uses the driver. */
@@ -102,11 +102,11 @@ export function pythonText(program: string): Promise<Output> {
   return run(PYTHON, ["-c", program], 60_000)
 }
 
-function run(command: string, words: readonly string[], timeoutMs: number, input = ""): Promise<Output> {
+function run(command: string, args: readonly string[], timeoutMs: number, input = ""): Promise<Output> {
   return new Promise((resolve) => {
     const child = execFile(
       command,
-      words,
+      args,
       { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024, env: { ...process.env, ...VARIABLES } },
       (error, stdout, stderr) => {
         resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : 1, stdout, stderr })

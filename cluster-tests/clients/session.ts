@@ -17,7 +17,7 @@ import { interactiveCqlsh } from "./python.ts"
 export const PEER = process.env["CQLSH_PEER"] ?? null
 
 const PROMPT = /^cqlsh(?::(?:\w+|"\w+"))?> /
-const FURTHER = "   ... "
+const CONTINUATION_PROMPT = "   ... "
 
 /** Replays testdata/<name>.session through cqlsh and expects the recorded output. */
 export async function playSession(name: string, address: string, port: number): Promise<void> {
@@ -46,7 +46,7 @@ function inputs(lines: readonly string[]): string[][] {
   const units: string[][] = []
   for (const line of lines) {
     if (PROMPT.test(line)) units.push([line.replace(PROMPT, "")])
-    else if (line.startsWith(FURTHER)) units.at(-1)?.push(line.slice(FURTHER.length))
+    else if (line.startsWith(CONTINUATION_PROMPT)) units.at(-1)?.push(line.slice(CONTINUATION_PROMPT.length))
   }
   return units
 }
@@ -59,7 +59,7 @@ function transcript(typed: readonly (readonly string[])[], output: string): stri
     const answer = (parts[2 * index + 1] ?? "(no answer)").trimEnd()
     lines.push(
       (parts[2 * index] ?? "") + first,
-      ...rest.map((line) => FURTHER + line),
+      ...rest.map((line) => CONTINUATION_PROMPT + line),
       ...(answer === "" ? [] : answer.split("\n").map((line) => line.trimEnd())),
     )
   })

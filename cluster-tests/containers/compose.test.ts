@@ -9,7 +9,7 @@ import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { restartUnderLoad, securedBy } from "../release/rolling-load.ts"
 import { IMAGE } from "./image.ts"
 
-const [PROGRAM = "", ...WORDS] = process.env["COMPOSE"]?.split(" ") ?? []
+const [PROGRAM = "", ...PROGRAM_ARGS] = process.env["COMPOSE"]?.split(" ") ?? []
 
 test.skipIf(PROGRAM === "")(
   "no request fails during a rolling restart",
@@ -19,17 +19,17 @@ test.skipIf(PROGRAM === "")(
     for (const path of [directory, certificates.server, certificates.authority]) chmodSync(path, 0o755)
     const service = { image: IMAGE, command: securedBy(certificates), volumes: [`${directory}:${directory}:ro`] }
     writeFileSync(overlay, JSON.stringify({ services: { node1: service, node2: service, node3: service } }))
-    const compose = async (...words: string[]): Promise<string> =>
+    const compose = async (...args: string[]): Promise<string> =>
       (
         await promisify(execFile)(PROGRAM, [
-          ...WORDS,
+          ...PROGRAM_ARGS,
           "-p",
           `belvedere${process.pid}`,
           "-f",
           "docker/compose.yaml",
           "-f",
           overlay,
-          ...words,
+          ...args,
         ])
       ).stdout
     const started = (node: number, times: number): Promise<void> =>

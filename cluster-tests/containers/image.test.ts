@@ -31,8 +31,8 @@ async function connect(contactPoint: string, localDataCenter: string): Promise<C
   return client
 }
 
-async function run(container: StartedTestContainer, ...words: string[]): Promise<{ exitCode: number; output: string }> {
-  const { exitCode, output } = await container.exec(words)
+async function run(container: StartedTestContainer, ...args: string[]): Promise<{ exitCode: number; output: string }> {
+  const { exitCode, output } = await container.exec(args)
   return { exitCode, output }
 }
 
@@ -170,8 +170,8 @@ test("a node that waits for its seeds can be stopped", async () => {
     .withEnvironment({ CASSANDRA_SEEDS: "127.0.0.9" })
     .withWaitStrategy(Wait.forLogMessage("JOINING: waiting for"))
     .start()
-  const engine = (...words: string[]) =>
-    promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", [...words, container.getId()])
+  const engine = (...args: string[]) =>
+    promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", [...args, container.getId()])
   onTestFinished(async () => void (await engine("rm", "--force", "--volumes")))
   await engine("stop", "-t", "30")
   expect((await engine("inspect", "--format", "{{.State.ExitCode}}")).stdout).toBe("143\n")

@@ -19,8 +19,8 @@ import { type Rows, checkViews, readAll } from "../processes/view-check.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const NODES = [0, 1, 2] as const
-const NOBODY = "02:00:00:00:00:01"
-const PATIENCE = { timeout: 40_000, interval: 100 }
+const UNUSED_MAC = "02:00:00:00:00:01"
+const WAIT_OPTIONS = { timeout: 40_000, interval: 100 }
 const { all, one, quorum } = types.consistencies
 
 let network: StartedNetwork
@@ -111,7 +111,7 @@ function addressOf(node: number): string {
 /** Blackholes ("replace") or restores ("del") the ARP entry that `node` has for `peer`. */
 async function neighbour(node: number, verb: "replace" | "del", peer: number): Promise<void> {
   const device = `$(ip -o -4 addr show to ${addressOf(node)} | awk '{ print $2 }')`
-  const entry = verb === "replace" ? `lladdr ${NOBODY} nud permanent` : ""
+  const entry = verb === "replace" ? `lladdr ${UNUSED_MAC} nud permanent` : ""
   const { exitCode, output } = await started(node).exec(
     ["sh", "-c", `ip neigh ${verb} ${addressOf(peer)} ${entry} dev ${device}`],
     { user: "root" },
@@ -126,7 +126,7 @@ async function links(node: number, verb: "replace" | "del"): Promise<void> {
 }
 
 /** The fields of an Unavailable error: the coordinator sees too few live replicas to attempt the request. */
-function refusal(required: number, alive: number): Record<string, number> {
+function unavailableError(required: number, alive: number): Record<string, number> {
   return { code: types.responseErrorCodes.unavailableException, required, alive }
 }
 
@@ -139,12 +139,12 @@ async function agreed(): Promise<Rows> {
   let first: Rows | null = null
   for (const node of NODES) {
     const client = await connect(node)
-    const rows = await vi.waitFor(() => baseRows(client), PATIENCE)
+    const rows = await vi.waitFor(() => baseRows(client), WAIT_OPTIONS)
     first ??= rows
     expect(rows).toEqual(first)
     await vi.waitFor(async () => {
       expect(await checkViews(client, "ks.t", [{ name: "ks.by_a", column: "a", selected: ["b"] }])).toEqual([])
-    }, PATIENCE)
+    }, WAIT_OPTIONS)
   }
   return first as Rows
 }
@@ -175,14 +175,14 @@ test("a partitioned node rejects QUORUM while the others serve it; after healing
     await majority.execute("UPDATE ks.t SET a = ?, b = 'moved' WHERE id = ?", [id % 7, id])
   for (let id = 50; id < 60; id++) await majority.execute("DELETE FROM ks.t WHERE id = ?", [id])
   const refused = "INSERT INTO ks.t (id, a) VALUES (1000, 1)"
-  await vi.waitFor(() => expect(minority.execute(refused)).rejects.toMatchObject(refusal(2, 1)), PATIENCE)
-  await expect(minority.execute("SELECT a FROM ks.t WHERE id = 1")).rejects.toMatchObject(refusal(2, 1))
+  await vi.waitFor(() => expect(minority.execute(refused)).rejects.toMatchObject(unavailableError(2, 1)), WAIT_OPTIONS)
+  await expect(minority.execute("SELECT a FROM ks.t WHERE id = 1")).rejects.toMatchObject(unavailableError(2, 1))
   await vi.waitFor(
     () =>
       expect(majority.execute("SELECT a FROM ks.t WHERE id = 1", [], { consistency: all })).rejects.toMatchObject(
-        refusal(3, 2),
+        unavailableError(3, 2),
       ),
-    PATIENCE,
+    WAIT_OPTIONS,
   )
   // Change view keys on the minority side that the majority side has changed too.
   for (let id = 0; id < 25; id++)

@@ -8,10 +8,10 @@ import { expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import { parseStatement } from "../../cql/language/parse.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
-import { type Answer, errorOf } from "../../cql/protocol/client-side.ts"
+import { type ResponseFrame, errorOf } from "../../cql/protocol/client-side.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { answerText } from "../../simulation/client/answer-text.ts"
+import { responseText } from "../../simulation/client/response-text.ts"
 import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import { goldenFiles, statementsOf } from "./golden-file.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
@@ -93,7 +93,7 @@ async function answerOf(backEnd: SimulatedBackEnd, client: CqlClient, random: Ra
     return check(await backEnd.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize: 10 })))
   const answer = await backEnd.wait(client.prepare(text))
   if (check(answer)) return true
-  const { prepared } = answerText(answer)
+  const { prepared } = responseText(answer)
   if (prepared === null) throw new Error("PREPARE gave no statement")
   const values = Array.from(
     { length: random.below(6) },
@@ -107,7 +107,7 @@ async function answerOf(backEnd: SimulatedBackEnd, client: CqlClient, random: Ra
 }
 
 /** Returns whether the response is an error. Throws if the error indicates a bug. */
-function check(answer: Answer): boolean {
+function check(answer: ResponseFrame): boolean {
   if (answer.opcode !== OPCODE.error) return false
   const { code, message } = errorOf(answer)
   // Server errors that begin with "java.lang." are deliberate: they imitate exceptions that Cassandra leaks.

@@ -77,7 +77,7 @@ function parseCase(block: string, file: string, firstLine: number): GoldenCase {
   const head = lines[commentCount] as string
   const divider = lines.indexOf("----")
   if (divider < 0) throw new Error(`${file}:${firstLine}: a case without ----`)
-  const [command, ...words] = head.split(/ +/) as [string, ...string[]]
+  const [command, ...args] = head.split(/ +/) as [string, ...string[]]
   return {
     comment: lines
       .slice(0, commentCount)
@@ -85,7 +85,7 @@ function parseCase(block: string, file: string, firstLine: number): GoldenCase {
       .join(""),
     command,
     arguments: new Map(
-      words.map((word) => (word.includes("=") ? (word.split(/=(.*)/s).slice(0, 2) as [string, string]) : [word, ""])),
+      args.map((arg) => (arg.includes("=") ? (arg.split(/=(.*)/s).slice(0, 2) as [string, string]) : [arg, ""])),
     ),
     head,
     input: lines.slice(commentCount + 1, divider).join("\n"),

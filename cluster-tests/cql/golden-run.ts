@@ -17,9 +17,9 @@
 // `apart=ID` does the same for a case that is not run against Cassandra, because it would harm the server or its output
 // is not reproducible.
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { Answer, QueryParameters } from "../../cql/protocol/client-side.ts"
+import type { ResponseFrame, QueryParameters } from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import { type ResponseText, responseText } from "../../simulation/client/response-text.ts"
 import { type CqlClient, type Login, RefusedError } from "../../simulation/client/cql-client.ts"
 import { type GoldenCase, type GoldenFile, numberOf, statementsOf } from "./golden-file.ts"
 
@@ -34,7 +34,7 @@ export interface BackEnd {
   /** Waits for `work`. A simulated back end runs the simulation until it completes. */
   wait<T>(work: Promise<T>): Promise<T>
   /** Called after every response, to wait for view updates and any other background effects of a write. */
-  settle(answer: AnswerText): Promise<void>
+  settle(answer: ResponseText): Promise<void>
   sleep(ms: number): Promise<void>
   /** The fault injection commands, or null if the back end does not support them. */
   readonly faults: FaultCommands | null
@@ -102,7 +102,7 @@ class Run {
 
   async begin(): Promise<void> {
     const { nodes, replicationFactor } = this.#backEnd
-    await this.#ask(1, (client) =>
+    await this.#send(1, (client) =>
       client.query(
         `CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`,
         {},
@@ -145,9 +145,9 @@ class Run {
     try {
       const client = await this.#backEnd.login(login)
       this.#sessions.set(login.name, client)
-      return answerText(await this.#backEnd.wait(client.query(`USE ${KEYSPACE}`, {}))).lines
+      return responseText(await this.#backEnd.wait(client.query(`USE ${KEYSPACE}`, {}))).lines
     } catch (error) {
-      if (error instanceof RefusedError) return answerText(error.answer).lines
+      if (error instanceof RefusedError) return responseText(error.response).lines
       throw error
     }
   }
@@ -172,12 +172,12 @@ class Run {
       .split("\n")
       .filter((line) => !line.startsWith("with "))
       .join("\n")
-    const { lines, prepared } = await this.#ask(one, (client) => client.prepare(statement))
+    const { lines, prepared } = await this.#send(one, (client) => client.prepare(statement))
     const runs: StatementRun[] = [{ statement, lines }]
     for (const line of one.input.split("\n")) {
       if (prepared === null || !line.startsWith("with ")) continue
       const values = boundValues(line.slice(5))
-      const execute = (client: CqlClient, parameters: QueryParameters): Promise<Answer> =>
+      const execute = (client: CqlClient, parameters: QueryParameters): Promise<ResponseFrame> =>
         client.execute(prepared.id, prepared.resultMetadataId, parameters)
       runs.push({
         statement: `${statement}\n${line}`,
@@ -190,15 +190,15 @@ class Run {
   /** Fetches all pages. Each page after the first is preceded by a line `-- page N`. */
   async #pages(
     one: GoldenCase,
-    start: (client: CqlClient, parameters: QueryParameters) => Promise<Answer>,
+    start: (client: CqlClient, parameters: QueryParameters) => Promise<ResponseFrame>,
     parameters: QueryParameters,
   ): Promise<string[]> {
     const lines: string[] = []
-    let answer = await this.#ask(one, (client) => start(client, parameters))
+    let answer = await this.#send(one, (client) => start(client, parameters))
     lines.push(...answer.lines)
     for (let page = 2; answer.pagingState !== null && page < MAX_PAGES; page++) {
       const pagingState = answer.pagingState
-      answer = await this.#ask(one, (client) => start(client, { ...parameters, pagingState }))
+      answer = await this.#send(one, (client) => start(client, { ...parameters, pagingState }))
       lines.push(`-- page ${page}`, ...(answer.kind === "rows" ? answer.lines.slice(1) : answer.lines))
     }
     return lines
@@ -220,9 +220,9 @@ class Run {
     }
   }
 
-  async #ask(by: GoldenCase | number, ask: (client: CqlClient) => Promise<Answer>): Promise<AnswerText> {
+  async #send(by: GoldenCase | number, ask: (client: CqlClient) => Promise<ResponseFrame>): Promise<ResponseText> {
     const client = await this.#clientOf(by)
-    const answer = answerText(await this.#backEnd.wait(ask(client)))
+    const answer = responseText(await this.#backEnd.wait(ask(client)))
     await this.#backEnd.settle(answer)
     return answer
   }
@@ -238,7 +238,7 @@ class Run {
   }
 
   async #use(node: number): Promise<void> {
-    const { kind, lines } = await this.#ask(node, (client) => client.query(`USE ${KEYSPACE}`, {}))
+    const { kind, lines } = await this.#send(node, (client) => client.query(`USE ${KEYSPACE}`, {}))
     if (kind !== "keyspace") throw new Error(lines.join("\n"))
   }
 
@@ -249,20 +249,20 @@ class Run {
   async #fault(one: GoldenCase): Promise<void> {
     const { faults } = this.#backEnd
     if (faults === null) throw new Error(`no ${one.command} here`)
-    const words = one.head.slice(one.command.length).trim()
+    const args = one.head.slice(one.command.length).trim()
     switch (one.command) {
       case "partition":
-        faults.partition(words.split("|").map((group) => group.split(",").map(Number)))
+        faults.partition(args.split("|").map((group) => group.split(",").map(Number)))
         return
       case "heal":
         faults.heal()
         return
       case "kill":
-        faults.kill(Number(words))
+        faults.kill(Number(args))
         return
       case "restart":
-        await faults.restart(Number(words))
-        await this.#use(Number(words))
+        await faults.restart(Number(args))
+        await this.#use(Number(args))
         return
       case "flush":
         await faults.flush()

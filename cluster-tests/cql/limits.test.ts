@@ -2,14 +2,14 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { answerText } from "../../simulation/client/answer-text.ts"
+import { responseText } from "../../simulation/client/response-text.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
 test("results, column names, bind marker counts and numbers that are too large", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string): Promise<string> =>
-    answerText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one }))).lines.join("\n")
+    responseText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one }))).lines.join("\n")
   await ask("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await ask("CREATE TABLE ks.t (k int PRIMARY KEY, t text, v vector<float, 100000000>, n varint)")
   expect(await ask(`INSERT INTO ks.t (k, t, n) VALUES (1, '${"x".repeat(1_000_000)}', ${"9".repeat(50_000)})`)).toBe(
@@ -24,7 +24,7 @@ test("results, column names, bind marker counts and numbers that are too large",
   expect(await ask("SELECT mask_default(v) FROM ks.t")).toBe(
     "error invalid: A vector of 100000000 elements is too large to be masked",
   )
-  const prepared = answerText(
+  const prepared = responseText(
     await backEnd.wait(client.prepare(`SELECT * FROM ks.t WHERE k IN (${Array(70_000).fill("?").join()})`)),
   )
   expect(prepared.lines).toEqual([
@@ -39,7 +39,7 @@ test("statements with too many tokens to parse in one event loop iteration are r
   const backEnd = await SimulatedBackEnd.start({ seed: 2, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string): Promise<string> =>
-    answerText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one }))).lines.join("\n")
+    responseText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one }))).lines.join("\n")
   const refusal =
     "error invalid: The statement has more than 500000 words, literals and symbols: bind large values instead"
   const list = (count: number): string => `SELECT (list<int>) [${Array(count).fill("1").join()}] FROM system.local`
@@ -53,7 +53,7 @@ test("huge numbers can be stored, but not parsed, used in arithmetic or converte
   const backEnd = await SimulatedBackEnd.start({ seed: 3, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string, values: readonly Buffer[] = []): Promise<string> =>
-    answerText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one, values }))).lines.join("\n")
+    responseText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one, values }))).lines.join("\n")
   await ask("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await ask("CREATE TABLE ks.t (k int PRIMARY KEY, n varint, d decimal)")
   const digits = "9".repeat(200_000)

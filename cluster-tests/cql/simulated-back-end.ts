@@ -10,7 +10,7 @@ import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SLOW_DISK } from "../../simulation/cluster/environment.ts"
-import type { AnswerText } from "../../simulation/client/answer-text.ts"
+import type { ResponseText } from "../../simulation/client/response-text.ts"
 import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
@@ -117,7 +117,7 @@ export class SimulatedBackEnd implements BackEnd {
     for (let step = 0; !this.#isSettled() && step < MAX_SETTLE_STEPS; step++) await this.sleep(SETTLE_STEP_MS)
   }
 
-  async settle({ kind }: AnswerText): Promise<void> {
+  async settle({ kind }: ResponseText): Promise<void> {
     if (kind !== "void" && kind !== "schema") return
     await this.settled()
     if (kind === "void" && this.#flushAfterWrites) await this.#flush()

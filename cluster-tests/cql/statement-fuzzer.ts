@@ -5,11 +5,11 @@ import type { Random } from "../../runtime/random.ts"
 import { type GoldenFile, statementsOf } from "./golden-file.ts"
 
 /** Excluded from the corpus, because later statements would have no tables to work on. */
-const LAST_WORD = /\bDROP\s+KEYSPACE\b/i
+const DROP_KEYSPACE = /\bDROP\s+KEYSPACE\b/i
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\$[^$]*\$\$|0x[0-9a-fA-F]+|[A-Za-z_]\w*|\d+(?:\.\d+)?|\s+|./gs
 
 /** Tokens to insert or substitute: literals of every type, boundary values, brackets, operators and keywords. */
-const STRANGERS = [
+const REPLACEMENT_TOKENS = [
   "NULL",
   "''",
   "'x'",
@@ -124,18 +124,18 @@ export class StatementFuzzer {
         ),
       )
       // Long statements are mostly repetition, so skip them.
-      .filter((text) => text.length < 2000 && !LAST_WORD.test(text))
+      .filter((text) => text.length < 2000 && !DROP_KEYSPACE.test(text))
       .map(tokens)
   }
 
   /** Returns a mutated copy of `base`, or of a random corpus statement if `base` is null. */
   next(random: Random, base: string | null): string {
     let words = base === null ? this.#any(random) : tokens(base)
-    for (let count = 1 + random.below(2); count > 0; count--) words = this.#damaged(random, words)
+    for (let count = 1 + random.below(2); count > 0; count--) words = this.#mutate(random, words)
     return words.join("")
   }
 
-  #damaged(random: Random, words: readonly string[]): readonly string[] {
+  #mutate(random: Random, words: readonly string[]): readonly string[] {
     const at = random.below(words.length + 1)
     const length = random.below(5)
     const rest = words.slice(at)
@@ -143,9 +143,9 @@ export class StatementFuzzer {
       case 0:
         return [...words.slice(0, at), ...words.slice(at + 1)]
       case 1:
-        return [...words.slice(0, at), pick(random, STRANGERS), ...words.slice(at + 1)]
+        return [...words.slice(0, at), pick(random, REPLACEMENT_TOKENS), ...words.slice(at + 1)]
       case 2:
-        return [...words.slice(0, at), " ", pick(random, STRANGERS), " ", ...rest]
+        return [...words.slice(0, at), " ", pick(random, REPLACEMENT_TOKENS), " ", ...rest]
       case 3:
         return [...words.slice(0, at), ...words.slice(at, at + length), ...rest]
       case 4: {

@@ -9,7 +9,7 @@ import { Memtable } from "../../storage/memtable/memtable.ts"
 import { ReadExchange } from "../../coordinator/reads/read-exchange.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { wholeTable } from "../../simulation/cluster/cluster.ts"
-import { answerText } from "../../simulation/client/answer-text.ts"
+import { responseText } from "../../simulation/client/response-text.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
 interface Reported {
@@ -48,7 +48,7 @@ class Setting {
   async ask(statement: string, node = 1, consistency: number = CONSISTENCY.all): Promise<string> {
     const backEnd = this.backEnd as SimulatedBackEnd
     const client = await backEnd.client(node)
-    const answer = answerText(await backEnd.wait(client.query(statement, { consistency })))
+    const answer = responseText(await backEnd.wait(client.query(statement, { consistency })))
     await backEnd.settle(answer)
     return answer.lines.join("\n")
   }
@@ -183,9 +183,14 @@ test("a replica that throws before storing a write rejects it, and the other rep
 
 test("a replica's response that makes the coordinator throw is treated as lost", async () => {
   const setting = await Setting.start(3)
-  const original = ReadExchange.prototype.answer
+  const original = ReadExchange.prototype.addResponse
   let isBroken = false
-  vi.spyOn(ReadExchange.prototype, "answer").mockImplementation(function (this: ReadExchange, node, bytes, isDigest) {
+  vi.spyOn(ReadExchange.prototype, "addResponse").mockImplementation(function (
+    this: ReadExchange,
+    node,
+    bytes,
+    isDigest,
+  ) {
     if (node === 1 || isBroken) return original.call(this, node, bytes, isDigest)
     isBroken = true
     return broken()

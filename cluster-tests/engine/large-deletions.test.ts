@@ -24,7 +24,7 @@ const CLUSTERINGS = 9
 /** The crash test crashes at every fifth disk operation, or at every one when CRASH_SEEDS is set. */
 const STRIDE = process.env["CRASH_SEEDS"] === undefined ? 5 : 1
 /** The chunk sizes to compare, in rows. The last one processes every deletion in one step. */
-const SHARES = [1, 3, 1_000_000]
+const CHUNK_SIZES = [1, 3, 1_000_000]
 const SEEDS = Number(process.env["SIMULATION_SEEDS"] ?? 60)
 const FIRST_SEED = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
 
@@ -66,9 +66,9 @@ function history(random: Random, steps: number): Step[] {
     )
     return { ...made, cells }
   }
-  const rows = (most: number): Row[] => {
+  const rows = (max: number): Row[] => {
     const byClustering = new Map(
-      Array.from({ length: random.below(most + 1) }, row).map((each) => [
+      Array.from({ length: random.below(max + 1) }, row).map((each) => [
         Buffer.from(each.clustering).toString("hex"),
         each,
       ]),
@@ -160,7 +160,7 @@ async function start(engine: ViewEngine, step: Exclude<Step, { kind: "restart" }
  */
 async function shownAfterAll(engine: ViewEngine, definition: ViewDefinition, what: string): Promise<readonly string[]> {
   const { simulation } = engine
-  await simulation.run(() => engine.store.untoldDeletions() === 0, { maxMs: 10_000 })
+  await simulation.run(() => engine.store.deferredDeletionCount() === 0, { maxMs: 10_000 })
   engine.deliverAll()
   const all: string[] = []
   for (const now of [0, 20]) {
@@ -179,9 +179,9 @@ test.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
     const isOwner = random.below(2) === 0
     const steps = history(random, 10 + random.below(30))
     const found: (readonly string[])[] = []
-    for (const rows of SHARES) {
+    for (const rows of CHUNK_SIZES) {
       const engine = await ViewEngine.open(seed, definition, isOwner, {
-        deletedRowsPerShare: rows,
+        deletedRowsPerChunk: rows,
         commitlogSegmentBytes: 1500,
       })
       for (const step of steps) await play(engine, step)
@@ -208,7 +208,7 @@ test.each([
       : 1 + ["kill true", "kill false", "powerLoss true", "powerLoss false"].indexOf(`${kind} ${isOwner}`)
   for (let operation = first; ; operation += STRIDE) {
     const engine = await ViewEngine.open(1, definition, isOwner, {
-      deletedRowsPerShare: 2,
+      deletedRowsPerChunk: 2,
       commitlogSegmentBytes: 4096,
     })
     const { simulation } = engine
@@ -230,7 +230,7 @@ test.each([true, false])(
   "a row is rewritten after its own chunk and before the last chunk (own entries: %s)",
   async (isOwner) => {
     const definition = { keys: ["a"], select: ["b"] } as const
-    const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerShare: 1 })
+    const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerChunk: 1 })
     const write = (rows: readonly Row[], deletion: number | null = null): void =>
       void engine.startMutation(mutationOf(engine, { kind: "write", partition: "p1", deletion, ranges: [], rows }))
     write(Array.from({ length: CLUSTERINGS }, (_, index) => baseRow(`q${index}`, 5, { a: "x", b: "old" })))
@@ -238,7 +238,7 @@ test.each([true, false])(
     write([], 6)
     await play(engine, { kind: "pass", ms: 3 })
     engine.deliverAll()
-    expect(engine.entries(0).length, "some are told, some are not").toBeGreaterThan(1)
+    expect(engine.entries(0).length, "only some entries are written").toBeGreaterThan(1)
     expect(engine.entries(0).length).toBeLessThan(CLUSTERINGS)
     // The first row has been processed, and the last has not. In both, the old cell is deleted, so the old view key
     // needs an update.

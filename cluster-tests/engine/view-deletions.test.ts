@@ -23,7 +23,7 @@ const name = (index: number): string => `q${String(index).padStart(6, "0")}`
 const bound = (index: number): Buffer => encodeClustering([Buffer.from(name(index))])
 
 async function filled(own: boolean, rows: number): Promise<ViewEngine> {
-  const engine = await ViewEngine.open(`deletions ${own} ${rows}`, BY_A, own, { deletedRowsPerShare: 1_000_000 })
+  const engine = await ViewEngine.open(`deletions ${own} ${rows}`, BY_A, own, { deletedRowsPerChunk: 1_000_000 })
   for (let from = 0; from < rows; from += 250) {
     engine.apply(
       "p",

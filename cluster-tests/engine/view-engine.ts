@@ -10,7 +10,7 @@ import { MutationWriter } from "../../data/mutation.ts"
 import type { Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { type Simulation, createSimulation } from "../../runtime/simulated/simulation.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
@@ -95,7 +95,7 @@ export class ViewEngine {
    * Applies a mutation. Returns a promise if it is a large deletion whose view updates take several event loop
    * iterations.
    */
-  startMutation(mutation: Buffer): Maybe<LogPosition> {
+  startMutation(mutation: Buffer): MaybePromise<LogPosition> {
     return this.store.apply(mutation, "client", this.#derive())
   }
   #derive(): Derive {

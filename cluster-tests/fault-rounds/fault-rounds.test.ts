@@ -27,7 +27,7 @@ const ROUNDS = process.env["FAULT_ROUNDS"] === undefined ? null : Number(process
 const SEED = Number(process.env["SEED"] ?? 1)
 const LOADS = process.env["FAULT_LOADS"]?.split(",") ?? Object.keys(WORKLOADS)
 /** The maximum duration of a fault. In the long tier it is long enough for nodes to be marked as down. */
-const MOST_MS = ROUNDS === null ? 1000 : 4500
+const MAX_FAULT_MS = ROUNDS === null ? 1000 : 4500
 /** Small memtables and commit log segments, so that faults also hit flushes, compactions and recycled segments. */
 const NODE_ARGUMENTS = [
   "--memtable-space",
@@ -55,7 +55,7 @@ test(
           ROUNDS === null
             ? FAULT_KINDS
             : Array.from({ length: 1 + random.below(3) }, () => FAULT_KINDS[random.below(FAULT_KINDS.length)]!)
-        log.push(`round ${round} of seed ${SEED}: ${await rounds.run(faults, MOST_MS)}`)
+        log.push(`round ${round} of seed ${SEED}: ${await rounds.run(faults, MAX_FAULT_MS)}`)
         if (ROUNDS !== null) console.log(log.at(-1))
       }
     } catch (error) {

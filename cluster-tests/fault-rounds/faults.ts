@@ -8,13 +8,13 @@ export const FAULT_KINDS = ["kill", "pause", "lag", "partition", "losses"] as co
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
 /** Injects one fault, undoes it after at most `maxMs`, and resolves with a description of it. */
-export async function makeFault(
+export async function injectFault(
   kind: FaultKind,
   cluster: TestCluster,
   random: Random,
-  mostMs: number,
+  maxMs: number,
 ): Promise<string> {
-  const ms = random.below(mostMs)
+  const ms = random.below(maxMs)
   const nodes = cluster.local.nodes.map(({ node }) => node)
   const node = nodes[random.below(nodes.length)] as number
   const others = nodes.filter((other) => other !== node)

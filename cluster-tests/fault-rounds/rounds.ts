@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../runtime/random.ts"
 import type { TestCluster } from "../processes/cluster.ts"
-import { type FaultKind, makeFault } from "./faults.ts"
+import { type FaultKind, injectFault } from "./faults.ts"
 import { RoamingSession } from "../../simulation/scenario/session.ts"
 import { checkConvergence } from "../../simulation/scenario/convergence.ts"
 import { ProcessTestbed } from "../../simulation/testbeds/process-testbed.ts"
@@ -18,8 +18,8 @@ const MAX_STEP_PAUSE_MS = 8
  * The liveness check: after the last fault, every workload must complete this many steps with a known outcome within
  * PROGRESS_TIMEOUT_MS.
  */
-const STEPS_AFTERWARDS = 20
-const GOES_ON_TIMEOUT_MS = 30_000
+const STEPS_AFTER_FAULTS = 20
+const PROGRESS_TIMEOUT_MS = 30_000
 
 export class FaultRounds {
   readonly #cluster: TestCluster
@@ -52,15 +52,15 @@ export class FaultRounds {
    * Runs one round, in which each fault lasts up to `maxMs`. Resolves with a one-line summary, and rejects if a check
    * fails.
    */
-  async run(faults: readonly FaultKind[], mostMs: number): Promise<string> {
+  async run(faults: readonly FaultKind[], maxMs: number): Promise<string> {
     for (const workload of this.#workloads) await workload.renew?.(this.#session)
     const before = this.#workloads.map(({ steps, unknown }) => ({ steps, unknown }))
-    const happened = await this.#load(faults, mostMs)
+    const happened = await this.#load(faults, maxMs)
     const quietMs = performance.now()
     // Drop the checking sessions' connections from the last round, because their nodes may have been killed since.
     this.end()
-    await this.#allSeen()
-    await this.#noBugs()
+    await this.#untilAllUp()
+    await this.#checkNoUnexpectedErrors()
     for (const workload of this.#workloads) await checkConvergence(this.#bed.time, workload, this.#nodeSessions)
     const counts = this.#workloads.map(
       ({ name, steps, unknown }, index) =>
@@ -74,7 +74,7 @@ export class FaultRounds {
   }
 
   /** Runs the workloads and the faults concurrently, and returns the descriptions of the faults. */
-  async #load(faults: readonly FaultKind[], mostMs: number): Promise<string[]> {
+  async #load(faults: readonly FaultKind[], maxMs: number): Promise<string[]> {
     let isOver = false
     const clients = this.#workloads.flatMap((workload) =>
       Array.from({ length: workload.clients }, async (_, client) => {
@@ -99,9 +99,9 @@ export class FaultRounds {
       for (const kind of faults) {
         if (isOver) break
         await sleep(200 + this.#random.below(300))
-        happened.push(await makeFault(kind, this.#cluster, this.#random, mostMs))
+        happened.push(await injectFault(kind, this.#cluster, this.#random, maxMs))
       }
-      await this.#goesOn(() => isOver)
+      await this.#untilProgress(() => isOver)
     } finally {
       isOver = true
     }
@@ -112,29 +112,29 @@ export class FaultRounds {
   }
 
   /** Waits until every workload is making progress again after the last fault, and throws if one is not. */
-  async #goesOn(isOver: () => boolean): Promise<void> {
+  async #untilProgress(isOver: () => boolean): Promise<void> {
     const known = this.#workloads.map(({ steps, unknown }) => steps - unknown)
-    const deadlineMs = performance.now() + GOES_ON_TIMEOUT_MS
+    const deadlineMs = performance.now() + PROGRESS_TIMEOUT_MS
     for (;;) {
       const waiting = this.#workloads.filter(
-        ({ steps, unknown }, index) => steps - unknown < known[index]! + STEPS_AFTERWARDS,
+        ({ steps, unknown }, index) => steps - unknown < known[index]! + STEPS_AFTER_FAULTS,
       )
       if (waiting.length === 0 || isOver()) return
       if (performance.now() > deadlineMs)
         throw new Error(
-          `${GOES_ON_TIMEOUT_MS / 1000} s after the last fault, these workloads are still making no progress: ${waiting.map(({ name }) => name).join(", ")}`,
+          `${PROGRESS_TIMEOUT_MS / 1000} s after the last fault, these workloads are still making no progress: ${waiting.map(({ name }) => name).join(", ")}`,
         )
       await sleep(20)
     }
   }
 
-  async #allSeen(): Promise<void> {
+  async #untilAllUp(): Promise<void> {
     const nodes = this.#cluster.local.nodes.map(({ node }) => node)
     for (const observer of nodes)
       for (const node of nodes) if (node !== observer) await this.#cluster.seen(observer, node, true)
   }
 
-  async #noBugs(): Promise<void> {
+  async #checkNoUnexpectedErrors(): Promise<void> {
     for (const { node } of this.#cluster.local.nodes) {
       const { unexpectedExceptions } = await this.#cluster.health(node)
       if (unexpectedExceptions !== 0)

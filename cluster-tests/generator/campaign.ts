@@ -6,7 +6,7 @@
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
-import { Wrong } from "./answers.ts"
+import { Wrong } from "./results.ts"
 import { EVERYTHING, type Profile } from "./choices.ts"
 import type { RewriteCounts } from "./rewrite-check.ts"
 import { type Server, Session } from "./session.ts"
@@ -64,7 +64,7 @@ export class Counts {
   }
 
   /** The percentage of statements that were accepted. */
-  get share(): number {
+  get acceptedPercent(): number {
     return (100 * this.accepted) / Math.max(1, this.asked)
   }
 
@@ -79,7 +79,7 @@ export class Counts {
     const refused = [...this.refused].toSorted(([, a], [, b]) => b - a).slice(0, 60)
     const { compared, rewritten, withRows } = this.rewrites
     return [
-      `${this.asked} statements, ${this.share.toFixed(1)} percent accepted`,
+      `${this.asked} statements, ${this.acceptedPercent.toFixed(1)} percent accepted`,
       `${compared} SELECTs compared with rewrite on and off, ${rewritten} rewritten, ${withRows} of those with rows`,
       ...refused.map(([kind, count]) => `${String(count).padStart(7)} ${kind}`),
     ].join("\n")
@@ -120,7 +120,7 @@ export function failureText({ seed, nodes, problem, steps }: Failure): string {
 
 async function runWorld(seed: number, options: CampaignOptions, counts: Counts): Promise<Failure | null> {
   const world = new World(new SimulatedRandom(seed), options.profile)
-  const cluster = await started(seed, options, counts)
+  const cluster = await startWorldCluster(seed, options, counts)
   const steps: Step[] = []
   for (let count = 0; count < STEPS_PER_WORLD && counts.asked < options.statements; count++) {
     const next: NextStep = world.next()
@@ -136,7 +136,7 @@ async function runWorld(seed: number, options: CampaignOptions, counts: Counts):
 
 /** Runs the steps on a new cluster. Returns the kind of the first failure, or null if there is none. */
 async function replay(steps: readonly Step[], seed: number, options: CampaignOptions): Promise<string | null> {
-  const cluster = await started(seed, options, new Counts())
+  const cluster = await startWorldCluster(seed, options, new Counts())
   for (const step of steps) {
     const { problem } = await cluster.run(step)
     if (problem !== null) return kindOf(problem)
@@ -149,7 +149,7 @@ interface StepResult {
   readonly problem: string | null
 }
 
-async function started(
+async function startWorldCluster(
   seed: number,
   { nodes, profile = EVERYTHING }: CampaignOptions,
   counts: Counts,

@@ -64,8 +64,8 @@ export class Choices {
     return result
   }
   /** Returns a random subset in random order, with at least `min` elements if the list has that many. */
-  some<T>(list: readonly T[], least = 0): T[] {
-    return this.shuffled(list).slice(0, Math.min(list.length, this.between(least, Math.max(least, list.length))))
+  some<T>(list: readonly T[], min = 0): T[] {
+    return this.shuffled(list).slice(0, Math.min(list.length, this.between(min, Math.max(min, list.length))))
   }
   many<T>(from: number, to: number, make: (index: number) => T): T[] {
     return Array.from({ length: this.between(from, to) }, (_, index) => make(index))

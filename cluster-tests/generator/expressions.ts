@@ -122,7 +122,7 @@ export class Expressions {
     this.#signatures ??= signaturesFor(
       this.#table?.columns.map(({ type }) => type) ?? PLAIN.map(nativeType),
       this.#model.functions,
-    ).filter((each) => !isComparable || (each.isDeterministic && !isMostlyRefused(each)))
+    ).filter((each) => !isComparable || (each.isDeterministic && !isUsuallyRejected(each)))
     return this.#signatures
   }
 
@@ -260,7 +260,7 @@ export class Expressions {
  * Whether random arguments nearly always make the call fail: bytes that are invalid for the target type, or an unknown
  * hash algorithm. When a statement has several errors, the two servers may report different ones.
  */
-function isMostlyRefused({ name, argumentTypes }: Signature): boolean {
+function isUsuallyRejected({ name, argumentTypes }: Signature): boolean {
   return /^blob_?as/.test(name) || (name === "mask_hash" && argumentTypes.length > 1)
 }
 

@@ -41,14 +41,14 @@ export function join(fragments: readonly Fragment[], separator: string): Fragmen
   return fragments.flatMap((fragment, index) => (index === 0 ? fragment : [separator, ...fragment]))
 }
 
-export interface Written {
+export interface RenderedStatement {
   readonly text: string
   readonly values: readonly (Buffer | null | undefined)[]
   /** The names of the bind markers, or null if they are all `?`. */
   readonly names: readonly string[] | null
 }
 
-export interface Writing {
+export interface RenderOptions {
   /** Decides whether to bind a value that could also be written as a literal. */
   readonly binds: (value: Value) => boolean
   readonly named?: boolean
@@ -56,11 +56,14 @@ export interface Writing {
   readonly unusual?: (value: Value) => boolean
 }
 
-export const LITERAL: Writing = { binds: () => false }
-export const BOUND: Writing = { binds: () => true }
+export const LITERAL: RenderOptions = { binds: () => false }
+export const BOUND: RenderOptions = { binds: () => true }
 
 /** Renders a fragment as statement text and bound values. */
-export function write(fragment: Fragment, { binds, named = false, unusual = () => false }: Writing): Written {
+export function write(
+  fragment: Fragment,
+  { binds, named = false, unusual = () => false }: RenderOptions,
+): RenderedStatement {
   const values: (Buffer | null | undefined)[] = []
   const place = (value: Value): string => {
     if (value.literal !== null && !binds(value)) return value.literal

@@ -14,19 +14,19 @@ const SEED = Number(process.env["GENERATOR_SEED"] ?? 1)
 const STATEMENTS = Number(process.env["GENERATOR_STATEMENTS"] ?? 3000)
 const CLUSTER_STATEMENTS = Number(process.env["GENERATOR_CLUSTER_STATEMENTS"] ?? 600)
 /** Shrinking a failure takes time. */
-const LEAST_TIMEOUT_MS = 200_000
+const MIN_TIMEOUT_MS = 200_000
 /**
  * The minimum percentage of accepted statements. Some, such as a division by zero, are generated on purpose although
  * they are rejected.
  */
-const LEAST_ACCEPTED = 85
+const MIN_ACCEPTED_PERCENT = 85
 /** A production that was tried this many times must have been accepted at least once. */
 const ASKED_ENOUGH = 30
 /**
  * The minimum fraction of all statements that query rewrite must serve from a view with a non-empty result. Below it,
  * comparing rewrite on and off proves little.
  */
-const LEAST_REWRITTEN = 0.015
+const MIN_REWRITTEN_FRACTION = 0.015
 /** Runs with fewer statements generate too few schemas for MIN_REWRITTEN_FRACTION to be met reliably. */
 const ENOUGH_FOR_REWRITES = 3000
 
@@ -57,12 +57,12 @@ for (const [nodes, statements] of [
       const { counts, failures } = await runCampaign({ seed: SEED, statements, nodes })
       if (process.env["GENERATOR_REPORT"] === "1") console.log(String(counts).replaceAll(/^/gm, "reported: "))
       expect(failures.map(failureText).join("\n\n")).toBe("")
-      expect(counts.share, String(counts)).toBeGreaterThan(LEAST_ACCEPTED)
+      expect(counts.acceptedPercent, String(counts)).toBeGreaterThan(MIN_ACCEPTED_PERCENT)
       expect(counts.neverAccepted(ASKED_ENOUGH), String(counts)).toEqual([])
       if (statements < ENOUGH_FOR_REWRITES) return
-      expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(LEAST_REWRITTEN * statements)
+      expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(MIN_REWRITTEN_FRACTION * statements)
     },
-    LEAST_TIMEOUT_MS + 20 * statements,
+    MIN_TIMEOUT_MS + 20 * statements,
   )
 }
 

@@ -4,7 +4,7 @@
 // at QUORUM is the usual way to turn rewrite off here, because it needs no schema change. Some requests also turn off
 // the query_rewrite option, so that the statement is compiled without the views.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import { type Rows, Wrong, compare } from "./answers.ts"
+import { type Rows, Wrong, compare } from "./results.ts"
 import { type Request, type RewriteCheck, literally } from "./world.ts"
 
 /** Matches the part of a rejection that explains why each view was not used. */

@@ -2,11 +2,11 @@
 // is simulated or real.
 import { CONSISTENCY, type Consistency, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
-import { type Answer, type BatchStatement, errorOf } from "../../cql/protocol/client-side.ts"
+import { type ResponseFrame, type BatchStatement, errorOf } from "../../cql/protocol/client-side.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import { type ResponseText, responseText } from "../../simulation/client/response-text.ts"
 import type { CqlClient } from "../../simulation/client/cql-client.ts"
-import { type Rows, Wrong, compare } from "./answers.ts"
+import { type Rows, Wrong, compare } from "./results.ts"
 import { type RewriteCounts, type RewriteReader, checkRewrite } from "./rewrite-check.ts"
 import type { Request, Step } from "./world.ts"
 
@@ -28,7 +28,7 @@ export interface Server {
 }
 
 /** The error codes that blame the statement. The cluster is healthy, so any other code indicates a bug. */
-const REFUSALS: ReadonlySet<number> = new Set([
+const REJECTION_CODES: ReadonlySet<number> = new Set([
   ERROR_CODE.invalid,
   ERROR_CODE.syntax,
   ERROR_CODE.alreadyExists,
@@ -38,7 +38,7 @@ const REFUSALS: ReadonlySet<number> = new Set([
 ])
 const MAX_PAGES = 2000
 
-type Prepared = NonNullable<AnswerText["prepared"]>
+type Prepared = NonNullable<ResponseText["prepared"]>
 
 /**
  * The settings of a read. `nowSeconds` fixes the time for expiry, so that two reads can be compared; if it is null, the
@@ -93,22 +93,22 @@ export class Session {
     const statements: BatchStatement[] = []
     for (const { text, values, isPrepared } of requests) {
       const prepared = isPrepared ? await this.#prepare(client, text) : null
-      if (prepared !== null && "opcode" in prepared) return this.#refusal(prepared)
+      if (prepared !== null && "opcode" in prepared) return this.#rejection(prepared)
       statements.push({ query: prepared === null ? text : prepared.id, values })
     }
     const answer = await this.#server.wait(client.batch(type, statements, { consistency: CONSISTENCY.quorum }))
     if (answer.opcode !== OPCODE.error) return null
     // The statement was prepared for a schema that has changed since.
     if (errorOf(answer).code === ERROR_CODE.unprepared) this.#prepared.clear()
-    return errorOf(answer).code === ERROR_CODE.unprepared ? "unprepared" : this.#refusal(answer)
+    return errorOf(answer).code === ERROR_CODE.unprepared ? "unprepared" : this.#rejection(answer)
   }
 
-  async #prepare(client: CqlClient, text: string): Promise<Prepared | Answer> {
+  async #prepare(client: CqlClient, text: string): Promise<Prepared | ResponseFrame> {
     const known = this.#prepared.get(text)
     if (known !== undefined) return known
     const answer = await this.#server.wait(client.prepare(text))
     if (answer.opcode === OPCODE.error) return answer
-    const { prepared } = answerText(answer)
+    const { prepared } = responseText(answer)
     if (prepared === null) throw new Wrong("PREPARE gave no statement")
     this.#prepared.set(text, prepared)
     return prepared
@@ -192,9 +192,9 @@ export class Session {
     const cells: (readonly (Buffer | null)[])[] = []
     let pagingState: Buffer | null = null
     for (let page = 0; page < MAX_PAGES; page++) {
-      const answer = await this.#ask(request, pagingState, settings)
-      if (answer.opcode === OPCODE.error) return this.#refusal(answer)
-      const text = answerText(answer)
+      const answer = await this.#send(request, pagingState, settings)
+      if (answer.opcode === OPCODE.error) return this.#rejection(answer)
+      const text = responseText(answer)
       // Find values that cannot be decoded as their type. Lists are exempt, because ttl() and writetime() return lists
       // that contain nulls.
       const odd = text.lines.find((line) => /(?:^|[ [({])0x[0-9a-f]* \((?!no list)/.test(line) && !line.includes("'"))
@@ -211,16 +211,20 @@ export class Session {
     throw new Wrong(`more than ${MAX_PAGES} pages`)
   }
 
-  #refusal(answer: Answer): string {
+  #rejection(answer: ResponseFrame): string {
     const { code, message } = errorOf(answer)
     // Where Cassandra leaks a Java exception to the client, Belvedere imitates it, so such errors count as rejections
     // too.
-    if (!REFUSALS.has(code) && !(code === ERROR_CODE.server && message.startsWith("java.lang.")))
+    if (!REJECTION_CODES.has(code) && !(code === ERROR_CODE.server && message.startsWith("java.lang.")))
       throw new Wrong(`error 0x${code.toString(16)}: ${message}`)
     return message
   }
 
-  async #ask(request: Request, pagingState: Buffer | null, { nowSeconds, consistency }: ReadSettings): Promise<Answer> {
+  async #send(
+    request: Request,
+    pagingState: Buffer | null,
+    { nowSeconds, consistency }: ReadSettings,
+  ): Promise<ResponseFrame> {
     const { text, values, names, isPrepared, pageSize } = request
     const parameters = {
       consistency,

@@ -23,9 +23,9 @@ export async function shrink(steps: readonly Step[], replay: Replay, problem: st
   const fails = async (part: readonly Step[]): Promise<boolean> =>
     ++runs < MAX_RUNS && process.cpuUsage(begun).user < MAX_CPU_MS * 1000 && (await replay(part)) === problem
   const related = relatedTo(steps)
-  let least = await withoutParts((await fails(related)) ? related : steps, fails)
-  for (let index = least.length - 1; index >= 0; index--) least = await simplified(least, index, fails)
-  return least
+  let smallest = await withoutParts((await fails(related)) ? related : steps, fails)
+  for (let index = smallest.length - 1; index >= 0; index--) smallest = await simplified(smallest, index, fails)
+  return smallest
 }
 
 /** Keeps the last step, all schema changes, flushes and sleeps, and the steps that name the same tables as the last. */
@@ -45,17 +45,17 @@ async function withoutParts<T>(
   items: readonly T[],
   fails: (part: readonly T[]) => Promise<boolean>,
 ): Promise<readonly T[]> {
-  let least = items
+  let smallest = items
   for (let size = 2 ** Math.floor(Math.log2(Math.max(1, items.length))); size >= 1; size = Math.floor(size / 2)) {
-    for (let at = least.length - size; at >= 0; at--) {
-      const part = [...least.slice(0, at), ...least.slice(at + size)]
+    for (let at = smallest.length - size; at >= 0; at--) {
+      const part = [...smallest.slice(0, at), ...smallest.slice(at + size)]
       if (part.length > 0 && (await fails(part))) {
-        least = part
-        at = Math.min(at, least.length - size + 1)
+        smallest = part
+        at = Math.min(at, smallest.length - size + 1)
       } else at -= size - 1
     }
   }
-  return least
+  return smallest
 }
 
 /**

@@ -28,7 +28,7 @@ const [TEXT, INT, DURATION, TIMESTAMP] = (["text", "int", "duration", "timestamp
  * Candidate argument types after the first. They are tried only on generic functions, which derive their signature from
  * the arguments.
  */
-const REST: readonly ((type: CqlType) => readonly CqlType[])[] = [
+const TRAILING_ARGUMENTS: readonly ((type: CqlType) => readonly CqlType[])[] = [
   () => [],
   (type) => [type],
   () => [TEXT],
@@ -55,19 +55,21 @@ const FIXED: readonly Signature[] = [...nativeFunctions()].flatMap(([name, overl
 /**
  * The names of the generic functions. `token` is excluded, because in a statement it accepts only the partition key.
  */
-const FAMILIES: readonly string[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
+const GENERIC_FUNCTIONS: readonly string[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
   name !== "token" && overloads.some((overload) => typeof overload === "function") ? [name] : [],
 )
 const MAX_KNOWN = 2000
 const known = new Map<string, readonly Signature[]>()
 
 /** Returns the signatures of the generic functions for a first argument of this type. */
-function familiesOf(type: CqlType): readonly Signature[] {
+function genericSignaturesFor(type: CqlType): readonly Signature[] {
   // The type's name would not do as a cache key, because ALTER TYPE changes a user type and keeps its name.
   const key = JSON.stringify(type)
   let found = known.get(key)
   if (found === undefined) {
-    found = FAMILIES.flatMap((name) => REST.flatMap((rest) => tried(name, [type, ...rest(type)])))
+    found = GENERIC_FUNCTIONS.flatMap((name) =>
+      TRAILING_ARGUMENTS.flatMap((rest) => tried(name, [type, ...rest(type)])),
+    )
     if (known.size > MAX_KNOWN) known.clear()
     known.set(key, found)
   }
@@ -114,7 +116,7 @@ export function signaturesFor(types: readonly CqlType[], users: readonly UserFun
   const distinct = new Map(types.map((type) => [typeName(type), type]))
   return [
     ...FIXED,
-    ...[...distinct.values()].flatMap(familiesOf),
+    ...[...distinct.values()].flatMap(genericSignaturesFor),
     ...users.map((user) => ({ ...user, isDeterministic: true })),
   ]
 }

@@ -101,7 +101,7 @@ export interface NextStep {
 }
 
 const PAGE_SIZES = [1, 2, 3, 7, 100]
-const REMEMBERED = 30
+const MAX_REMEMBERED_PREPARED = 30
 
 /** Generates the steps of one world from a source of randomness. */
 export class World {
@@ -161,7 +161,7 @@ export class World {
           accepted: () => undefined,
         }),
       ],
-      [1, () => this.#ask([this.#question()])],
+      [1, () => this.#ask([this.#schemaQuery()])],
       [3, () => this.#row()],
       [2, () => this.#view()],
       [hasExtensions ? 6 : 2, () => this.#index()],
@@ -221,7 +221,7 @@ export class World {
     const request = { ...this.#written(fragment, pageSize), ...rewrite }
     const accepted = (): void => {
       if (request.isPrepared) this.#prepared.push(request)
-      if (this.#prepared.length > REMEMBERED) this.#prepared.shift()
+      if (this.#prepared.length > MAX_REMEMBERED_PREPARED) this.#prepared.shift()
     }
     const literal = mustBind(fragment) ? null : { ...literally(fragment), ...rewrite }
     return { step: { kind: "ask", request, literal }, production: productionOf(request.text), accepted }
@@ -270,7 +270,7 @@ export class World {
   }
 
   /** Returns a DESCRIBE or a query of a system table. These must succeed for any schema. */
-  #question(): string {
+  #schemaQuery(): string {
     const choices = this.#choices
     const table = choices.one(this.#model.tables)
     const type = choices.maybe(this.#model.types)

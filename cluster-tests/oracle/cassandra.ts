@@ -144,7 +144,7 @@ export class Cassandra {
     )
     const cassandra = new Cassandra(address, directory, process)
     try {
-      await cassandra.#answers()
+      await cassandra.#untilReady()
     } catch (error) {
       await cassandra.stop()
       throw error
@@ -169,7 +169,7 @@ export class Cassandra {
     return logs.map((path) => readFileSync(path, "utf8").slice(-2000)).join("\n")
   }
 
-  async #answers(): Promise<void> {
+  async #untilReady(): Promise<void> {
     for (const deadlineMs = performance.now() + START_TIMEOUT_MS; ;) {
       try {
         const connection = await connect(this.address)

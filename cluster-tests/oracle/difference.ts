@@ -1,15 +1,15 @@
 // Two different responses to the same request, and the helpers that the rules in named-differences.ts use to examine
 // them. `ours` is Belvedere's response and `theirs` is Cassandra's.
-import { type Answered, type Question, refusalOf } from "./questions.ts"
+import { type RecordedResponse, type OracleRequest, rejectionOf } from "./requests.ts"
 
 export interface Difference {
-  readonly question: Question
+  readonly question: OracleRequest
   /** The statement text, as shown in reports. */
   readonly statement: string
   readonly ours: readonly string[]
   readonly theirs: readonly string[]
   /** The earlier requests of the same world, with Cassandra's responses. */
-  readonly history: readonly Answered[]
+  readonly history: readonly RecordedResponse[]
 }
 
 /**
@@ -20,7 +20,7 @@ export type CellTest = (ours: string, theirs: string, heading: string) => boolea
 
 /** Whether both responses are results of the same shape, in which every pair of differing cells passes `test`. */
 export function differsOnlyIn({ ours, theirs }: Difference, test: CellTest): boolean {
-  if (ours.length !== theirs.length || refusalOf(ours) !== "" || refusalOf(theirs) !== "") return false
+  if (ours.length !== theirs.length || rejectionOf(ours) !== "" || rejectionOf(theirs) !== "") return false
   const headings = cellsOf(theirs.find((line) => !line.startsWith("warning: ")))
   return theirs.every((line, index) => {
     const [mine, other] = [cellsOf(ours[index]), cellsOf(line)]
@@ -57,9 +57,9 @@ export const NAME = String.raw`(?:"[A-Za-z]\d+(?: x|""q)?"|\b[a-z]\d+\b)`
  * Returns the columns whose name is followed in the schema by the pattern `suffix`, such as a type. Includes the names
  * that they were later renamed to.
  */
-export function columnsWith(difference: Difference, behind: string): string[] {
+export function columnsWith(difference: Difference, suffix: string): string[] {
   const schema = schemaText(difference)
-  const names = [...schema.matchAll(new RegExp(`(${NAME}) (?=${behind})`, "g"))].map(([, name]) => name as string)
+  const names = [...schema.matchAll(new RegExp(`(${NAME}) (?=${suffix})`, "g"))].map(([, name]) => name as string)
   for (const [, from, to] of schema.matchAll(/ RENAME (.*) TO (.*)/g))
     if (names.includes(from as string)) names.push(to as string)
   return names

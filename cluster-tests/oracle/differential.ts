@@ -6,9 +6,15 @@ import { kindOf } from "../generator/campaign.ts"
 import { shrink, stepText } from "../generator/shrink.ts"
 import type { Step } from "../generator/world.ts"
 import { type Difference, isNotApplied } from "./difference.ts"
-import { isRefusedByCassandraAlone, nameOfDifference } from "./named-differences.ts"
-import { type Answered, Asked, type Question, refusalOf } from "./questions.ts"
-import { type Entry, type OtherServer, keptTranscript, transcriptOfSteps, transcriptOfWorld } from "./transcript.ts"
+import { isKnownCassandraRejection, nameOfDifference } from "./named-differences.ts"
+import { type RecordedResponse, RequestRunner, type OracleRequest, rejectionOf } from "./requests.ts"
+import {
+  type TranscriptEntry,
+  type ReferenceServer,
+  cachedTranscript,
+  transcriptOfSteps,
+  transcriptOfWorld,
+} from "./transcript.ts"
 
 const SHRINK_MS = 45_000
 /** With several Belvedere nodes, each SELECT runs once with each of these page sizes. */
@@ -18,19 +24,19 @@ export interface DifferentialOptions {
   /** The seed of the first world. Later worlds use consecutive seeds. */
   readonly seed: number
   readonly statements: number
-  readonly other: OtherServer
+  readonly other: ReferenceServer
   /** The number of Belvedere nodes. With more than one, each SELECT runs with every size in PAGE_SIZES. */
   readonly nodes: number
   readonly shrinks: boolean
   /** A directory in which transcripts are cached, or null for no cache. */
   readonly directory: string | null
-  readonly onFind?: (find: Find) => void
+  readonly onFind?: (find: Finding) => void
   /** Receives each world's transcript, cut off before the first difference that COMPAT.md does not name. */
-  readonly onWorld?: (seed: number, transcript: readonly Entry[]) => void
+  readonly onWorld?: (seed: number, transcript: readonly TranscriptEntry[]) => void
 }
 
 /** A difference that COMPAT.md does not name, with the steps that lead to it. */
-export interface Find {
+export interface Finding {
   readonly seed: number
   readonly kind: string
   readonly difference: Difference
@@ -53,7 +59,7 @@ export interface Tally {
 
 /** A step of the transcript, and the differences in Belvedere's responses to it. */
 export interface Compared {
-  readonly entry: Entry
+  readonly entry: TranscriptEntry
   readonly differences: readonly Difference[]
 }
 
@@ -63,11 +69,11 @@ export async function compareServers(options: DifferentialOptions): Promise<Tall
   for (let seed = options.seed; tally.statements < options.statements; seed++) {
     const transcript = await (directory === null
       ? transcriptOfWorld(seed, other)
-      : keptTranscript(seed, other, directory))
+      : cachedTranscript(seed, other, directory))
     const compared = await compareWith(transcript, seed, options.nodes)
     tally.worlds++
     if (compared.length < transcript.length) tally.parted++
-    for (const find of counted(compared, seed, tally))
+    for (const find of tallyWorld(compared, seed, tally))
       options.onFind?.({ ...find, steps: options.shrinks ? await shrunk(find, options) : find.steps.slice(-1) })
     const end = compared.findIndex(({ differences }) => differences.some(isUnnamed))
     options.onWorld?.(seed, transcript.slice(0, end === -1 ? compared.length : end))
@@ -76,7 +82,11 @@ export async function compareServers(options: DifferentialOptions): Promise<Tall
 }
 
 /** Replays the transcript on a new simulated cluster. Stops after a step that makes the servers' data diverge. */
-export async function compareWith(transcript: readonly Entry[], seed: number, nodes: number): Promise<Compared[]> {
+export async function compareWith(
+  transcript: readonly TranscriptEntry[],
+  seed: number,
+  nodes: number,
+): Promise<Compared[]> {
   const backEnd = await SimulatedBackEnd.start({
     seed,
     nodes,
@@ -84,17 +94,17 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
     flushAfterWrites: false,
     onError: (line) => console.log(`logged (seed ${seed}): ${line}`),
   })
-  const asked = new Asked(backEnd)
+  const asked = new RequestRunner(backEnd)
   await asked.begin()
-  const history: Answered[] = []
-  const differing = async (answers: readonly Answered[]): Promise<Difference[]> => {
+  const history: RecordedResponse[] = []
+  const differing = async (answers: readonly RecordedResponse[]): Promise<Difference[]> => {
     const differences: Difference[] = []
     for (const { question, theirs } of answers) {
       if (isLeftOut({ question, theirs })) continue
       // Advance simulated time, which otherwise stands still, so that successive writes get increasing timestamps.
       await backEnd.sleep(1)
       for (const pageSize of pageSizesOf(question, nodes)) {
-        const ours = (await asked.ask(question, pageSize)).map((line) =>
+        const ours = (await asked.send(question, pageSize)).map((line) =>
           line.replace(`''replication_factor'': ''${nodes}''`, "''replication_factor'': ''1''"),
         )
         if (ours.join("\n") === theirs.join("\n")) continue
@@ -131,7 +141,7 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
 
 /** Whether only one server applied a change. Their data has then diverged, so later differences would mean nothing. */
 function isOneSided({ statement, ours, theirs }: Difference): boolean {
-  const isMade = (lines: readonly string[]): boolean => !isRefused(lines) && !isNotApplied(lines)
+  const isMade = (lines: readonly string[]): boolean => !isRejected(lines) && !isNotApplied(lines)
   return !/^(SELECT|DESCRIBE)/.test(statement) && isMade(ours) !== isMade(theirs)
 }
 
@@ -139,12 +149,12 @@ function isOneSided({ statement, ours, theirs }: Difference): boolean {
  * Whether to skip a request. A write that only Belvedere might accept would end the world early. A response that timed
  * out in Cassandra, or cannot be decoded, leaves nothing to compare with.
  */
-function isLeftOut({ question, theirs }: Answered): boolean {
-  if (/^error (readTimeout|unreadable)/.test(refusalOf(theirs))) return true
-  return /^(INSERT|UPDATE|DELETE|BEGIN)/.test(question.requests[0]?.text ?? "") && isRefusedByCassandraAlone(theirs)
+function isLeftOut({ question, theirs }: RecordedResponse): boolean {
+  if (/^error (readTimeout|unreadable)/.test(rejectionOf(theirs))) return true
+  return /^(INSERT|UPDATE|DELETE|BEGIN)/.test(question.requests[0]?.text ?? "") && isKnownCassandraRejection(theirs)
 }
 
-function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly (number | null)[] {
+function pageSizesOf({ requests: [request] }: OracleRequest, nodes: number): readonly (number | null)[] {
   return nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text)
     ? PAGE_SIZES
     : [null]
@@ -154,8 +164,8 @@ function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly
  * Adds a world to the tally, and returns its first finding of each kind. Kinds are reported again for each world,
  * because one kind can have several causes.
  */
-function counted(compared: readonly Compared[], seed: number, tally: Tally): Find[] {
-  const finds: Find[] = []
+function tallyWorld(compared: readonly Compared[], seed: number, tally: Tally): Finding[] {
+  const finds: Finding[] = []
   compared.forEach(({ entry, differences }, index) => {
     for (const answer of entry.answers) tally[isLeftOut(answer) ? "leftOut" : "statements"]++
     for (const difference of differences) {
@@ -171,7 +181,7 @@ function counted(compared: readonly Compared[], seed: number, tally: Tally): Fin
 }
 
 /** Returns the fewest steps that still produce a difference of the same kind. */
-function shrunk({ seed, kind, steps }: Find, { other, nodes }: DifferentialOptions): Promise<readonly Step[]> {
+function shrunk({ seed, kind, steps }: Finding, { other, nodes }: DifferentialOptions): Promise<readonly Step[]> {
   const deadlineMs = performance.now() + SHRINK_MS
   const replay = async (some: readonly Step[]): Promise<string | null> => {
     if (performance.now() > deadlineMs) return null
@@ -189,8 +199,8 @@ function isUnnamed(difference: Difference): boolean {
   return nameOfDifference(difference) === null
 }
 
-function isRefused(lines: readonly string[]): boolean {
-  return refusalOf(lines) !== ""
+function isRejected(lines: readonly string[]): boolean {
+  return rejectionOf(lines) !== ""
 }
 
 /** Classifies a difference by the type of statement and the way the responses differ, ignoring names and values. */
@@ -198,8 +208,8 @@ export function kindOfDifference({ statement, ours, theirs }: Difference): strin
   const production = / after (\w+(?: \w+)?)/.exec(statement)?.[0] ?? /^\w+(?: \w+)?/.exec(statement)?.[0] ?? ""
   const word =
     production.startsWith("SELECT") || production.startsWith("UPDATE") ? production.split(" ")[0] : production
-  const refusal = (lines: readonly string[]): string => kindOf(refusalOf(lines))
-  if (isRefused(ours) || isRefused(theirs))
+  const refusal = (lines: readonly string[]): string => kindOf(rejectionOf(lines))
+  if (isRejected(ours) || isRejected(theirs))
     return `${word}: ours ${refusal(ours) || "accepted"}; theirs ${refusal(theirs) || "accepted"}`
   const at = Math.max(
     0,
@@ -208,7 +218,7 @@ export function kindOfDifference({ statement, ours, theirs }: Difference): strin
     ),
   )
   const warnings = theirs.findIndex((line) => !line.startsWith("warning: "))
-  if (at <= warnings) return `${word}: header ${kindOf(firstOther(ours[at], theirs[at]))}`
+  if (at <= warnings) return `${word}: header ${kindOf(firstDifferingColumn(ours[at], theirs[at]))}`
   if (ours.length !== theirs.length) return `${word}: ${ours.length > theirs.length ? "more" : "fewer"} rows`
   const header = (theirs[warnings] ?? "").split(/ \| /)
   const [mine, other] = [(ours[at] ?? "").split(" | "), (theirs[at] ?? "").split(" | ")]
@@ -217,13 +227,13 @@ export function kindOfDifference({ statement, ours, theirs }: Difference): strin
 }
 
 /** Describes the first column whose name or type differs. */
-function firstOther(ours = "", theirs = ""): string {
+function firstDifferingColumn(ours = "", theirs = ""): string {
   const [mine, other] = [ours.split(" | "), theirs.split(" | ")]
   const at = other.findIndex((cell, index) => cell !== mine[index])
   return `ours ${mine[at] ?? "nothing"}, theirs ${other[at] ?? "nothing"}`
 }
 
-export function findText({ seed, kind, difference, steps }: Find): string {
+export function findingText({ seed, kind, difference, steps }: Finding): string {
   const { ours, theirs } = difference
   const lines = [
     `== ${kind}`,

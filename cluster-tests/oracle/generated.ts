@@ -14,7 +14,7 @@
 //             recorded.test.ts replays them without Cassandra
 import { parseArgs } from "node:util"
 import { CASSANDRA_VERSION, Cassandra } from "./cassandra.ts"
-import { compareServers, findText } from "./differential.ts"
+import { compareServers, findingText } from "./differential.ts"
 import { type RecordedWorld, writeRecording } from "./recording.ts"
 
 const ADDRESS = "127.0.0.200"
@@ -48,7 +48,7 @@ try {
     other: { address: values.at ?? ADDRESS, restart: cassandra === null ? null : restart },
     directory: values.keep ?? null,
     onWorld: (seed, transcript) => void (values.record && worlds.push({ seed, transcript })),
-    onFind: (find) => console.log(`${findText(find)}\n`),
+    onFind: (find) => console.log(`${findingText(find)}\n`),
   })
   const byCount = (counts: ReadonlyMap<string, number>): string =>
     [...counts]

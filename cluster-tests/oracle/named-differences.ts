@@ -15,7 +15,7 @@ import {
   isNotApplied,
   schemaText,
 } from "./difference.ts"
-import { type Answered, refusalOf } from "./questions.ts"
+import { type RecordedResponse, rejectionOf } from "./requests.ts"
 
 type Rule = (difference: Difference) => boolean
 
@@ -23,7 +23,7 @@ const JAVA_EXCEPTION = /^error (server: java\.|functionFailure: org\.apache\.cas
 const UNRESOLVED_CALL = /^error invalid: (Ambiguous call to function |Cannot infer type of argument f\d+\()/
 const FROZEN_ARGUMENT =
   /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
-const REFUSED_DESCENDING =
+const REJECTED_DESCENDING =
   /^error invalid: (Invalid call to function system\.(cast_as_\w+|_negate), none|.+ cannot be cast to |the '.' operation is not supported between .*[crCR]\d[^,]*[[.]|Cannot infer type for term [[({]+[crCR]\d[^,]*[[.]|Cannot use CONTAINS (KEY on non-map|on non-collection) column |Function system\.\w+ requires an? .*argument.*, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/s
 /** Matches the start of a type, up to any of its component types. */
 const WITHIN_TYPE = String.raw`(?:[a-z]+[<>,][<>,\d ]*)*`
@@ -89,28 +89,28 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
 const RULES: Readonly<Record<string, Rule>> = {
   // A read or write failure also means a Java exception, thrown on the replica.
   "java-exceptions": ({ theirs }) =>
-    JAVA_EXCEPTION.test(refusalOf(theirs)) || /^error (read|write)Failure: /.test(refusalOf(theirs)),
+    JAVA_EXCEPTION.test(rejectionOf(theirs)) || /^error (read|write)Failure: /.test(rejectionOf(theirs)),
   "descending-columns": (difference) =>
-    REFUSED_DESCENDING.test(refusalOf(difference.theirs)) &&
+    REJECTED_DESCENDING.test(rejectionOf(difference.theirs)) &&
     columnsWith(difference, "DESC").some((name) => difference.statement.includes(name)),
   "syntax-wording": ({ ours, theirs }) =>
-    [ours, theirs].every((lines) => refusalOf(lines).startsWith("error syntax: line ")),
+    [ours, theirs].every((lines) => rejectionOf(lines).startsWith("error syntax: line ")),
   "function-signatures": ({ ours, theirs }) =>
-    UNRESOLVED_CALL.test(refusalOf(theirs)) && !refusalOf(ours).startsWith("error syntax"),
+    UNRESOLVED_CALL.test(rejectionOf(theirs)) && !rejectionOf(ours).startsWith("error syntax"),
   "frozen-arguments": ({ ours, theirs }) =>
-    FROZEN_ARGUMENT.test(refusalOf(theirs)) && !refusalOf(ours).includes("Type error"),
+    FROZEN_ARGUMENT.test(rejectionOf(theirs)) && !rejectionOf(ours).includes("Type error"),
   "unreadable-values": ({ statement, ours }) =>
-    /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusalOf(ours)),
+    /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(rejectionOf(ours)),
   "vector-warnings": ({ ours, theirs }) =>
     theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true &&
     theirs.slice(-ours.length).join("\n") === ours.join("\n"),
   "far-decimals": ({ ours, theirs }) =>
-    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) ||
-    / failed: (BigInteger would overflow supported range|Underflow)$/.test(refusalOf(theirs)),
+    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(rejectionOf(ours)) ||
+    / failed: (BigInteger would overflow supported range|Underflow)$/.test(rejectionOf(theirs)),
   "long-clusterings": ({ statement, ours, theirs }) =>
     /^DELETE .* [<>]| IF /s.test(statement) &&
-    /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) &&
-    !refusalOf(theirs),
+    /Key length of \d+ is longer than maximum of 65535$/.test(rejectionOf(ours)) &&
+    !rejectionOf(theirs),
   "long-messages": isMessageCutElsewhere,
   "first-mistake": isAnotherMistake,
   "element-times": isTimeOfElement,
@@ -121,9 +121,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   "map-conditions": isConditionOnMap,
   "lwt-static-row": isRowBesideStatics,
   "statics-beside-maps": ({ statement, ours }) =>
-    refusalOf(ours).endsWith("when selecting only static columns") && /\)[[({]*\{.*: .* FROM /s.test(statement),
+    rejectionOf(ours).endsWith("when selecting only static columns") && /\)[[({]*\{.*: .* FROM /s.test(statement),
   "view-long-keys": ({ ours }) =>
-    /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(refusalOf(ours)),
+    /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(rejectionOf(ours)),
   "json-order": (difference) =>
     /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
   "sai-filters": isFilterBesideIndex,
@@ -148,7 +148,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "pages-of-rows": isPageOfGroupsOfRows,
   "static-indexes": isPartOfPartitionByStaticIndex,
   "second-vectors": (difference) =>
-    refusalOf(difference.ours).endsWith("only support ANN queries") &&
+    rejectionOf(difference.ours).endsWith("only support ANN queries") &&
     columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement))
       .length > 1,
   "types-in-vectors": isOfAlteredTypeInVector,
@@ -161,7 +161,7 @@ export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CELL_RULES })
  * error other than invalid, syntax or functionFailure.
  */
 export function nameOfDifference(difference: Difference): string | null {
-  if (/^error (?!invalid|syntax|functionFailure)/.test(refusalOf(difference.ours))) return null
+  if (/^error (?!invalid|syntax|functionFailure)/.test(rejectionOf(difference.ours))) return null
   return Object.entries(RULES).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
 }
 
@@ -176,21 +176,21 @@ function nameOfCells(difference: Difference): string | null {
 }
 
 /** Whether Cassandra's response is a rejection that counts as an intentional difference however Belvedere responds. */
-export function isRefusedByCassandraAlone(theirs: readonly string[]): boolean {
-  return [JAVA_EXCEPTION, UNRESOLVED_CALL, FROZEN_ARGUMENT].some((pattern) => pattern.test(refusalOf(theirs)))
+export function isKnownCassandraRejection(theirs: readonly string[]): boolean {
+  return [JAVA_EXCEPTION, UNRESOLVED_CALL, FROZEN_ARGUMENT].some((pattern) => pattern.test(rejectionOf(theirs)))
 }
 
 /** Whether the servers report two different errors in the statement, rather than one error in different words. */
 function isAnotherMistake({ ours, theirs }: Difference): boolean {
   const [mine, other] = [ours, theirs].map((lines) =>
-    WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined),
+    WRONG_VALUES.map((pattern) => pattern.exec(rejectionOf(lines))?.[0]).find((found) => found !== undefined),
   )
   return mine !== undefined && other !== undefined && mine !== other
 }
 
 /** Whether Belvedere cut its message to a third of the [string] limit, and one message is a prefix of the other. */
 function isMessageCutElsewhere({ ours, theirs }: Difference): boolean {
-  const [mine, other] = [refusalOf(ours), refusalOf(theirs)]
+  const [mine, other] = [rejectionOf(ours), rejectionOf(theirs)]
   return (
     mine.replace(/^error \w+: /, "").length === 0xffff / 3 &&
     other !== "" &&
@@ -201,19 +201,19 @@ function isMessageCutElsewhere({ ours, theirs }: Difference): boolean {
 function isTimeOfElement(difference: Difference): boolean {
   if (!TIME_OF_ELEMENT.test(difference.statement)) return false
   return /operation is not supported between .*(writetime|ttl)\(|function system\.(_negate|cast_as_\w+), none of/s.test(
-    refusalOf(difference.theirs),
+    rejectionOf(difference.theirs),
   )
 }
 
 function isEmptyComparison(lines: readonly string[]): boolean {
-  return refusalOf(lines).startsWith("error invalid: Invalid comparison with an empty ")
+  return rejectionOf(lines).startsWith("error invalid: Invalid comparison with an empty ")
 }
 
 function isConditionOnMap(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   const maps = columnsWith(difference, "(?:frozen<)?map<")
   return (
-    !refusalOf(ours) &&
+    !rejectionOf(ours) &&
     isNotApplied(ours) !== isNotApplied(theirs) &&
     maps.some((name) => statement.includes(` IF ${name}[`) || statement.includes(` AND ${name}[`))
   )
@@ -231,15 +231,15 @@ function isRowBesideStatics(difference: Difference): boolean {
   return differsOnlyIn(difference, (mine, _theirs, heading) => mine === "null" && /^[cr]\d/i.test(heading))
 }
 
-function isAnsweredByBoth({ ours, theirs }: Difference): boolean {
-  return !refusalOf(ours) && !refusalOf(theirs) && ours[0] === theirs[0]
+function isAcceptedByBoth({ ours, theirs }: Difference): boolean {
+  return !rejectionOf(ours) && !rejectionOf(theirs) && ours[0] === theirs[0]
 }
 
 /** Whether the results have the same rows in another order. With a LIMIT, only the row count must match. */
 function isOtherOrder(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   return (
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     ours.length === theirs.length &&
     (/(?<!PARTITION) LIMIT /.test(statement) || ours.toSorted().join("\n") === theirs.toSorted().join("\n"))
   )
@@ -255,12 +255,12 @@ function searchedColumns(difference: Difference): string[] {
 function isFilterBesideIndex(difference: Difference): boolean {
   const has = (types: string, operators: string): boolean =>
     columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
-  if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF "))
+  if (rejectionOf(difference.theirs).startsWith("error invalid: Use of ANN OF "))
     return !difference.statement.includes(" ANN OF ")
   // Cassandra may also fail, if it evaluates the selection on a row that it should have filtered out.
   const isOfRows =
-    isAnsweredByBoth(difference) ||
-    (!refusalOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(refusalOf(difference.theirs))))
+    isAcceptedByBoth(difference) ||
+    (!rejectionOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(rejectionOf(difference.theirs))))
   return (
     isOfRows &&
     difference.statement.endsWith(" ALLOW FILTERING") &&
@@ -273,7 +273,7 @@ function isFilterBesideIndex(difference: Difference): boolean {
 function rowsOnlyHere(difference: Difference): string[] {
   const { ours, theirs } = difference
   const isRestAlike =
-    isAnsweredByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
+    isAcceptedByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
   return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
 }
 
@@ -300,7 +300,7 @@ function isRangeOfMixedAddresses(difference: Difference): boolean {
     )
   const addresses = columnsWith(difference, "inet")
   return (
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     searchedColumns(difference).length > 0 &&
     rows.length > 0 &&
     rows.every((row) => addresses.some((name) => isMixed(row, name)))
@@ -327,9 +327,9 @@ function isViewOfTwoZeros(difference: Difference): boolean {
   const keys = columnsWith(difference, "decimal").filter(
     (name) => viewKeyOf(difference).includes(name) && concerns(difference, name),
   )
-  const showsZero = ({ theirs }: Answered): boolean =>
+  const showsZero = ({ theirs }: RecordedResponse): boolean =>
     keys.some((name) => theirs.some((row) => /^0E[+-]\d+$/.test(cellOf({ ours: theirs }, row, name) ?? "")))
-  return isAnsweredByBoth(difference) && [difference, ...difference.history].some(showsZero)
+  return isAcceptedByBoth(difference) && [difference, ...difference.history].some(showsZero)
 }
 
 /**
@@ -339,7 +339,7 @@ function isViewOfTwoZeros(difference: Difference): boolean {
 function isListBesideConditions(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   if (!/ IF /.test(statement) || !statement.includes(";")) return false
-  if (ours.at(-1) === "true") return refusalOf(theirs).endsWith(" a list which is null")
+  if (ours.at(-1) === "true") return rejectionOf(theirs).endsWith(" a list which is null")
   const readsList = columnsWith(difference, "list<").some(
     (name) => statement.includes(` ${name}[`) || statement.includes(`= ${name} - `),
   )
@@ -356,7 +356,7 @@ function isListBesideConditions(difference: Difference): boolean {
     readsList &&
     isOfStatics &&
     isNotApplied(theirs) &&
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     ours.slice(1).every((row) => withoutClustering(row) === withoutClustering(theirs[1]))
   )
 }
@@ -375,19 +375,19 @@ function followsFromTokens(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   // Plain columns selected alongside an aggregate come from the first row, which depends on token order.
   const isOneGroup = ours.length <= 3 && ours.length === theirs.length && /\b(count|min|max|sum|avg)\(/i.test(statement)
-  return isAnsweredByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
+  return isAcceptedByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
 }
 
 /**
  * Whether the difference involves a column that was dropped and added again. `suffix` is a pattern for the schema text
  * after its DROP, and `tables` captures the tables to which the rule applies.
  */
-function isOfReaddedColumn(difference: Difference, behind: string, tables: RegExp): boolean {
+function isOfReaddedColumn(difference: Difference, suffix: string, tables: RegExp): boolean {
   const schema = schemaText(difference)
   const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
-  const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${behind}`, "gs"))]
+  const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${suffix}`, "gs"))]
   return (
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
   )
 }
@@ -436,7 +436,7 @@ function isSearched(difference: Difference, name: string): boolean {
 
 function isSearchForDecimal(difference: Difference): boolean {
   return (
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     difference.ours.length > difference.theirs.length &&
     columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
   )
@@ -454,7 +454,7 @@ function isPartOfPartitionByStaticIndex(difference: Difference): boolean {
     /[ (]"?c\d/i.test(where) &&
     theirs.slice(1).every((line) => cellsOf(line).every((cell) => cell === "null" || cell === "0"))
   return (
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     (isFirstPage || isSlice) &&
     columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
   )
@@ -471,7 +471,7 @@ function isPartitionOfNaN(difference: Difference): boolean {
 /** Whether a NaN in a view's partition key, in this or an earlier Cassandra response, explains the difference. */
 function isViewPartitionOfNaN(difference: Difference): boolean {
   const keys = columnsWith(difference, "float|double").filter((name) => viewKeyOf(difference).includes(name))
-  const showsNaN = ({ question, theirs }: Answered): boolean =>
+  const showsNaN = ({ question, theirs }: RecordedResponse): boolean =>
     theirs.some((line) => cellsOf(line).includes("NaN")) &&
     keys.some((name) => concerns({ statement: question.requests[0]?.text ?? "", theirs }, name))
   return keys.length > 0 && followsFromTokens(difference) && [difference, ...difference.history].some(showsNaN)
@@ -483,8 +483,8 @@ function isUserTypeAddedAgain(difference: Difference): boolean {
   return (
     column !== undefined &&
     schemaText(difference).includes(column) &&
-    !refusalOf(difference.ours) &&
-    /Cannot re-add .* previous type .*tuple</.test(refusalOf(difference.theirs))
+    !rejectionOf(difference.ours) &&
+    /Cannot re-add .* previous type .*tuple</.test(rejectionOf(difference.theirs))
   )
 }
 
@@ -501,7 +501,7 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   const hasTheirs = ours.length > theirs.length ? theirs.every((line) => ours.includes(line)) : isOtherOrder(difference)
   const wasShown =
     !statement.startsWith("SELECT * ") &&
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     hasTheirs &&
     history.some(
       ({ question, theirs: lines }) =>
@@ -550,7 +550,7 @@ function isAfterRemovalFromStatic(difference: Difference): boolean {
     )
   return (
     statement.startsWith("SELECT") &&
-    isAnsweredByBoth(difference) &&
+    isAcceptedByBoth(difference) &&
     columnsWith(difference, STATIC).some((name) => statement.includes(` ${name} CONTAINS `) && isRemovedFrom(name))
   )
 }
@@ -577,7 +577,7 @@ function isPageOfGroupsOfRows(difference: Difference): boolean {
   )
   // Cassandra processes all IN keys at once, so it also evaluates functions on rows beyond the LIMIT.
   const failsBehindLimit =
-    statement.includes(" LIMIT ") && !refusalOf(ours) && refusalOf(theirs).startsWith("error functionFailure")
+    statement.includes(" LIMIT ") && !rejectionOf(ours) && rejectionOf(theirs).startsWith("error functionFailure")
   return (
     hasNoClustering &&
     question.requests[0]?.pageSize !== 0 &&

@@ -4,14 +4,14 @@
 //   node cluster-tests/oracle/generated.ts --seed 1001 --statements 1600 --quick --record
 import { readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync, gzipSync } from "node:zlib"
-import type { Entry } from "./transcript.ts"
+import type { TranscriptEntry } from "./transcript.ts"
 
 const FILE = new URL("recorded.jsonl.gz", import.meta.url)
 
 /** Serialized as JSON; property names are part of the format. */
 export interface RecordedWorld {
   readonly seed: number
-  readonly transcript: readonly Entry[]
+  readonly transcript: readonly TranscriptEntry[]
 }
 
 /** Writes the recording. Bound values are stored as hexadecimal strings, and an unset value as the number 0. */

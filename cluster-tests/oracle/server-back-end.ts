@@ -1,7 +1,7 @@
 // A back end that runs golden files on a server that is already running: real Cassandra, or a Belvedere node.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Answer } from "../../cql/protocol/client-side.ts"
-import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
+import { type ResponseText, responseText } from "../../simulation/client/response-text.ts"
 import type { CqlClient, Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd } from "../cql/golden-run.ts"
 import { type SocketClient, connect } from "../../simulation/client/socket-client.ts"
@@ -19,7 +19,7 @@ const SYSTEM = new Set([
 const POLL_MS = 10
 const MAX_POLLS = 600
 /** Longer than any of the server's own timeouts. */
-const ANSWER_TIMEOUT_MS = 45_000
+const RESPONSE_TIMEOUT_MS = 45_000
 
 export class NoAnswerError extends Error {
   override readonly name = "NoAnswerError"
@@ -68,8 +68,8 @@ export class ServerBackEnd implements BackEnd {
   wait<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new NoAnswerError(`${this.#address} did not respond within ${ANSWER_TIMEOUT_MS} ms`)),
-        ANSWER_TIMEOUT_MS,
+        () => reject(new NoAnswerError(`${this.#address} did not respond within ${RESPONSE_TIMEOUT_MS} ms`)),
+        RESPONSE_TIMEOUT_MS,
       )
       work.finally(() => clearTimeout(timer)).then(resolve, reject)
     })
@@ -79,7 +79,7 @@ export class ServerBackEnd implements BackEnd {
   }
 
   /** After a schema change, waits for the background builds of views and indexes. */
-  async settle({ kind, lines }: AnswerText): Promise<void> {
+  async settle({ kind, lines }: ResponseText): Promise<void> {
     if (kind !== "schema") return
     if (lines.some((line) => line.startsWith("created table"))) {
       await this.#built(
@@ -112,9 +112,9 @@ export class ServerBackEnd implements BackEnd {
   }
 
   async #texts(query: string): Promise<readonly string[]> {
-    return answerText(await this.#ask((client) => client.query(query, {}))).lines.slice(1)
+    return responseText(await this.#ask((client) => client.query(query, {}))).lines.slice(1)
   }
-  #ask(ask: (client: CqlClient) => Promise<Answer>): Promise<Answer> {
+  #ask(ask: (client: CqlClient) => Promise<ResponseFrame>): Promise<ResponseFrame> {
     return ask(this.#connection.client)
   }
 }

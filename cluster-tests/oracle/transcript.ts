@@ -8,12 +8,12 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { Profile } from "../generator/choices.ts"
 import { stepText } from "../generator/shrink.ts"
 import { type Step, World, literally } from "../generator/world.ts"
-import { type Answered, Asked, questionsOf, refusalOf } from "./questions.ts"
+import { type RecordedResponse, RequestRunner, oracleRequestsOf, rejectionOf } from "./requests.ts"
 import { NoAnswerError, NotBuiltError, ServerBackEnd } from "./server-back-end.ts"
 
 const STEPS_PER_WORLD = 400
 /** One write in this many is checked by scanning its table, because a scan costs as much as several statements. */
-const WRITES_PER_LOOK = 8
+const WRITES_PER_SCAN = 8
 /**
  * How far the requests' time runs ahead of the clock. Cassandra deletes a view row by expiring it at its own current
  * time, so a request with an earlier time would still see the row.
@@ -21,34 +21,42 @@ const WRITES_PER_LOOK = 8
 const AHEAD_SECONDS = 600
 
 /** One step and the responses to it. Serialized in recordings; property names are part of the format. */
-export interface Entry {
+export interface TranscriptEntry {
   readonly step: Step
-  readonly answers: readonly Answered[]
+  readonly answers: readonly RecordedResponse[]
   /** The scans of tables that the step wrote to. */
-  readonly looks: readonly Answered[]
+  readonly looks: readonly RecordedResponse[]
 }
 
 /** The reference server. All its keyspaces are dropped. */
-export interface OtherServer {
+export interface ReferenceServer {
   readonly address: string
   /** Restarts the server. Null if this process did not start it. */
   readonly restart: (() => Promise<void>) | null
 }
 
-export function transcriptOfWorld(seed: number, other: OtherServer): Promise<Entry[]> {
+export function transcriptOfWorld(seed: number, other: ReferenceServer): Promise<TranscriptEntry[]> {
   const world = new World(new SimulatedRandom(seed), profileOf(seed))
-  return transcribe(seed, other, STEPS_PER_WORLD, WRITES_PER_LOOK, () => world.next())
+  return transcribe(seed, other, STEPS_PER_WORLD, WRITES_PER_SCAN, () => world.next())
 }
 
 /** Produces the transcript of a subset of a world's steps, with a table scan after every write. */
-export function transcriptOfSteps(seed: number, other: OtherServer, steps: readonly Step[]): Promise<Entry[]> {
+export function transcriptOfSteps(
+  seed: number,
+  other: ReferenceServer,
+  steps: readonly Step[],
+): Promise<TranscriptEntry[]> {
   return transcribe(seed, other, steps.length, 1, (index) => ({ step: steps[index] as Step }))
 }
 
 /** Returns the transcript cached in `directory`, producing and saving it first if it is missing. */
-export async function keptTranscript(seed: number, other: OtherServer, directory: string): Promise<Entry[]> {
+export async function cachedTranscript(
+  seed: number,
+  other: ReferenceServer,
+  directory: string,
+): Promise<TranscriptEntry[]> {
   const path = join(directory, String(seed))
-  if (existsSync(path)) return deserialize(readFileSync(path)) as Entry[]
+  if (existsSync(path)) return deserialize(readFileSync(path)) as TranscriptEntry[]
   const entries = await transcriptOfWorld(seed, other)
   mkdirSync(directory, { recursive: true })
   writeFileSync(`${path}.part`, serialize(entries))
@@ -66,23 +74,23 @@ function profileOf(seed: number): Profile {
 
 async function transcribe(
   seed: number,
-  other: OtherServer,
+  other: ReferenceServer,
   stepCount: number,
-  writesPerLook: number,
+  writesPerScan: number,
   next: (index: number) => { step: Step; accepted?: () => void },
-): Promise<Entry[]> {
+): Promise<TranscriptEntry[]> {
   const server = await ServerBackEnd.start(other.address)
-  const asked = new Asked(server)
+  const asked = new RequestRunner(server)
   let nowSeconds = Math.floor(Date.now() / 1000) + AHEAD_SECONDS
   let count = 0
   let writes = 0
-  const answersTo = async (step: Step): Promise<Answered[]> => {
-    const answers: Answered[] = []
-    for (const question of questionsOf(step, count, nowSeconds, profileOf(seed).hasWriteTimes))
-      answers.push({ question, theirs: await asked.ask(question) })
+  const answersTo = async (step: Step): Promise<RecordedResponse[]> => {
+    const answers: RecordedResponse[] = []
+    for (const question of oracleRequestsOf(step, count, nowSeconds, profileOf(seed).hasWriteTimes))
+      answers.push({ question, theirs: await asked.send(question) })
     return answers
   }
-  const entries: Entry[] = []
+  const entries: TranscriptEntry[] = []
   try {
     await asked.begin()
     while (entries.length < stepCount) {
@@ -90,9 +98,9 @@ async function transcribe(
       if (step.kind === "sleep") nowSeconds += Math.ceil(step.ms / 1000)
       const answers = await answersTo(step)
       count += answers.length
-      if (answers.every(({ theirs }) => refusalOf(theirs) === "")) accepted?.()
-      const looks: Answered[] = []
-      const written = tablesWrittenBy(step).filter(() => ++writes % writesPerLook === 0)
+      if (answers.every(({ theirs }) => rejectionOf(theirs) === "")) accepted?.()
+      const looks: RecordedResponse[] = []
+      const written = tablesWrittenBy(step).filter(() => ++writes % writesPerScan === 0)
       for (const table of written)
         looks.push(...(await answersTo({ kind: "ask", request: literally([`SELECT * FROM ${table}`]), literal: null })))
       // `forms` holds functions, which cannot be serialized and are not needed to compare two servers.

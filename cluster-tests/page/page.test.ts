@@ -5,7 +5,7 @@ import { join, resolve } from "node:path"
 import { Client } from "cassandra-driver"
 import { type Browser, type Page, chromium } from "playwright-core"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { ask } from "../../cli/local/cluster-command.ts"
+import { sendControlRequest } from "../../cli/local/cluster-command.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { type Launched, launch, temporaryDirectory } from "../processes/launcher.ts"
 
@@ -30,7 +30,9 @@ describe.skipIf(executablePath === undefined)(
     let page: Page
 
     const faults = async (): Promise<string[]> =>
-      ((await ask(directory.path, "GET", "/faults"))["faults"] as { words: string }[]).map(({ words }) => words)
+      ((await sendControlRequest(directory.path, "GET", "/faults"))["faults"] as { words: string }[]).map(
+        ({ words }) => words,
+      )
 
     beforeAll(async () => {
       ;[launched, browser] = await Promise.all([
@@ -56,7 +58,7 @@ describe.skipIf(executablePath === undefined)(
     })
     afterEach(async () => {
       await page?.close()
-      await ask(directory.path, "POST", "/faults", ["heal"])
+      await sendControlRequest(directory.path, "POST", "/faults", ["heal"])
       expect(complaints).toEqual([])
     })
     afterAll(async () => {
@@ -101,7 +103,7 @@ describe.skipIf(executablePath === undefined)(
       await page.getByRole("button", { name: "Heal all faults" }).click()
       await expect.poll(faults).toEqual([])
       // The node has failed if it accessed its broken disk in the meantime. Start it, because the next tests need it.
-      await ask(directory.path, "POST", "/nodes/node2/start")
+      await sendControlRequest(directory.path, "POST", "/nodes/node2/start")
       await page.locator("#say").fill("partition node9")
       await page.getByRole("button", { name: "Inject" }).click()
       await page.getByText("there is no node9; the nodes are node1, node2, node3").waitFor()

@@ -11,8 +11,8 @@ import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { launch, temporaryDirectory } from "../processes/launcher.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
-const PATIENCE_MS = 30_000
-const COMMAND_MS = 120_000
+const RETRY_TIMEOUT_MS = 30_000
+const COMMAND_TIMEOUT_MS = 120_000
 const START = "npm start -- "
 
 interface Step {
@@ -32,7 +32,7 @@ export async function typeDocument(path: string): Promise<number> {
     first?.command.slice(START.length).split(" "),
   )
   try {
-    for (const step of others) await take(step, directory.path)
+    for (const step of others) await runStep(step, directory.path)
   } finally {
     launched.process.kill("SIGTERM")
     await launched.exit
@@ -54,29 +54,29 @@ function stepsOf(path: string): Step[] {
   )
 }
 
-async function take({ command, lines }: Step, directory: string): Promise<void> {
+async function runStep({ command, lines }: Step, directory: string): Promise<void> {
   const isAskedAgain = /[ "]SELECT [^"]*"$| status$/.test(command) && !command.includes("CREATE")
-  const deadlineMs = performance.now() + PATIENCE_MS
+  const deadlineMs = performance.now() + RETRY_TIMEOUT_MS
   let output = await type(command, directory)
   // A command that could not connect had no effect, so it is safe to retry.
   const isEarly = (): boolean =>
-    output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => says(output, line)))
+    output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => containsLine(output, line)))
   while (isEarly() && performance.now() < deadlineMs) output = await type(command, directory)
   expect(
-    lines.filter((line) => !says(output, line)),
+    lines.filter((line) => !containsLine(output, line)),
     `${command}\n${output}`,
   ).toEqual([])
   // If the page shows no output, the command must at least not report an error.
   if (lines.length === 0) expect(output, command).not.toMatch(/error|exception/i)
 }
 
-function here(text: string): string {
+function withTestAddresses(text: string): string {
   return text.replaceAll("127.0.0.", FIRST_ADDRESS.replace(/\d+$/, ""))
 }
 
 function type(command: string, directory: string): Promise<string> {
   const launcher = `"${process.execPath}" node/launch.mjs`
-  const typed = here(command)
+  const typed = withTestAddresses(command)
     .replaceAll(".belvedere/", `${directory}/`)
     .replaceAll(/npm run (cqlsh|nodetool) --/g, `${launcher} $1`)
     .replaceAll("npm run belvedere --", `${launcher}`)
@@ -85,7 +85,7 @@ function type(command: string, directory: string): Promise<string> {
     execFile(
       "sh",
       ["-c", `${typed}${data} 2>&1`],
-      { cwd: ROOT, timeout: COMMAND_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } },
+      { cwd: ROOT, timeout: COMMAND_TIMEOUT_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } },
       (error, out) => {
         done(error?.killed === true ? `${out}error: the command timed out` : out)
       },
@@ -93,8 +93,8 @@ function type(command: string, directory: string): Promise<string> {
   })
 }
 
-function says(output: string, line: string): boolean {
-  const pattern = here(line)
+function containsLine(output: string, line: string): boolean {
+  const pattern = withTestAddresses(line)
     .trim()
     .split("…")
     .map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replace(/ +/g, " +"))

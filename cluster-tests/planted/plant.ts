@@ -6,9 +6,9 @@ import { registerHooks } from "node:module"
 import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { chosenBug, filesOf, planted } from "./planted-bug.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
-import { VIEW_FLAWS } from "./view-flaws.ts"
+import { VIEW_BUGS } from "./view-bugs.ts"
 
-const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS, ...OPERATOR_BUGS])
+const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS, ...OPERATOR_BUGS])
 const sources = new Map(
   filesOf(bug).map((file) => {
     const url = new URL(`../../${file}`, import.meta.url)

@@ -16,8 +16,8 @@ test("a joining node that waits for a source exits with a clear message when its
   await cluster.kill(3)
   const address = addressAfter(FIRST_ADDRESS, 7)
   const seeds = `${FIRST_ADDRESS}:${cluster.local.node(1).listenPort}`
-  const words = ["--data", directory.path, "--address", address, "--admin-address", address, "--seeds", seeds]
-  const joining = spawn(process.execPath, [LAUNCHER, "node", ...words])
+  const args = ["--data", directory.path, "--address", address, "--admin-address", address, "--seeds", seeds]
+  const joining = spawn(process.execPath, [LAUNCHER, "node", ...args])
   onTestFinished(() => void joining.kill("SIGKILL"))
   const ended = once(joining, "close")
   let output = ""

@@ -18,7 +18,7 @@ async function rowsOf(client: Client, selection: string): Promise<string[]> {
     .sort()
 }
 
-function restingRows(client: Client): Promise<string[][]> {
+function stableRows(client: Client): Promise<string[][]> {
   const selections = [
     "k, c, v, s, writetime(v) FROM wide.t",
     "* FROM wide.by_v",
@@ -67,9 +67,9 @@ test("backup and restore", async () => {
   }
   expect(await backup).toMatchObject({ code: 0, error: "" })
   expect(await askNode(FIRST, "listsnapshots", [])).toEqual({ snapshots: [] })
-  const resting = await cluster.until(
+  const stable = await cluster.until(
     "built",
-    () => restingRows(client),
+    () => stableRows(client),
     (rows) => rows[1]!.length === 7 && String(rows[2]).includes("7") && rows[3]!.length === 7,
   )
   await cluster.stop()
@@ -90,7 +90,7 @@ test("backup and restore", async () => {
     error: "",
     out: expect.stringContaining("Built and verified wide.by_v") as string,
   })
-  await expect.poll(() => restingRows(client), { timeout: 20_000 }).toEqual(resting)
+  await expect.poll(() => stableRows(client), { timeout: 20_000 }).toEqual(stable)
   const chain = await rowsOf(client, "n FROM thin.chain")
   expect(chain.length).toBeGreaterThan(0)
   expect(chain).toEqual(

@@ -12,8 +12,8 @@ const directory = temporaryDirectory()
 const data = ["--data", directory.path]
 let launched: Launched
 
-function cluster(...words: readonly string[]): ReturnType<typeof belvedere> {
-  return belvedere("cluster", ...words, ...data)
+function cluster(...args: readonly string[]): ReturnType<typeof belvedere> {
+  return belvedere("cluster", ...args, ...data)
 }
 
 /** Returns the name and state of each node, such as "node1 running". */
@@ -31,7 +31,7 @@ async function states(): Promise<string[]> {
     )
 }
 
-async function said(pattern: RegExp): Promise<string> {
+async function waitForStderr(pattern: RegExp): Promise<string> {
   for (let left = 200; left > 0; left--) {
     if (pattern.test(launched.errors())) return launched.errors()
     await new Promise((done) => setTimeout(done, 50))
@@ -50,7 +50,7 @@ afterAll(async () => {
 
 test("a node that exits is reported with its last log lines and the command that restarts it", async () => {
   process.kill(launched.pids[1]!, "SIGKILL")
-  const text = await said(/Start it again/)
+  const text = await waitForStderr(/Start it again/)
   expect(text).toMatch(/^node2 exited unexpectedly \(SIGKILL\)\. Its last lines:\n {4}INFO .*\n/)
   expect(text).toContain(`Start it again with: npm run belvedere -- cluster start node2 --data ${directory.path}\n`)
   expect(await states()).toEqual(["node1 running", "node2 stopped"])
@@ -72,7 +72,7 @@ test("an error that a running node logs is printed", async () => {
     await client
       .execute("INSERT INTO ks.t (id) VALUES (1)", [], { consistency: types.consistencies.all })
       .catch(() => undefined)
-    expect(await said(/^node1 ERROR .*Writes are rejected: no space left on the disk/m)).toMatch(/ENOSPC/)
+    expect(await waitForStderr(/^node1 ERROR .*Writes are rejected: no space left on the disk/m)).toMatch(/ENOSPC/)
   } finally {
     await belvedere("fault", "heal", ...data)
     await client.shutdown()
@@ -121,10 +121,10 @@ test("the cluster starts although one node fails to, and exits with code 1 only 
   const taken = createServer()
   const take = (of: string): Promise<void> => new Promise((done) => taken.listen(9042, of, done))
   const free = (): Promise<unknown> => new Promise((done) => taken.close(done))
-  const words = ["--empty", "--json", "--nodes", "2", "--first-address", address, "--data", other.path]
+  const args = ["--empty", "--json", "--nodes", "2", "--first-address", address, "--data", other.path]
   try {
     await take(address)
-    expect(await belvedere("start", ...words)).toMatchObject({
+    expect(await belvedere("start", ...args)).toMatchObject({
       code: 1,
       out: "",
       error: expect.stringMatching(
@@ -132,7 +132,7 @@ test("the cluster starts although one node fails to, and exits with code 1 only 
       ),
     })
     // No cluster is running, so the message must not suggest restarting the node. It suggests another address instead.
-    const { error } = await belvedere("start", ...words)
+    const { error } = await belvedere("start", ...args)
     expect(error).not.toContain("again with")
     expect(error).toContain("--first-address 127.0.0.11 runs this cluster on other addresses")
     await free()

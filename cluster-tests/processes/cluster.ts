@@ -65,11 +65,11 @@ export class TestCluster {
   }
 
   /**
-   * Injects a fault in the syntax of `belvedere fault` (node/faults/fault-words.ts), and resolves with its number. The
+   * Injects a fault in the syntax of `belvedere fault` (node/faults/fault-parser.ts), and resolves with its number. The
    * fault lasts until `heal`, even across restarts.
    */
-  async fault(words: string): Promise<number> {
-    return (await this.local.faults.add(words.split(" "))).number
+  async fault(command: string): Promise<number> {
+    return (await this.local.faults.add(command.split(" "))).number
   }
   /** Removes the faults with these numbers, or all faults if none is given. */
   async heal(...numbers: readonly number[]): Promise<void> {

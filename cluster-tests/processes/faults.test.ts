@@ -2,7 +2,7 @@
 // that `heal` ends it.
 import { Client, errors, policies, types } from "cassandra-driver"
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest"
-import { ask } from "../../cli/local/cluster-command.ts"
+import { sendControlRequest } from "../../cli/local/cluster-command.ts"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"
@@ -17,12 +17,12 @@ let launched: Launched
 function client(node: number): Client {
   return clients[node - 1]!
 }
-function typed(words: string): ReturnType<typeof belvedere> {
-  return belvedere("fault", ...words.split(" "), ...data)
+function typed(args: string): ReturnType<typeof belvedere> {
+  return belvedere("fault", ...args.split(" "), ...data)
 }
 /** Sends the request that `belvedere fault` would send for these arguments, without spawning a process. */
-function fault(words: string): Promise<unknown> {
-  return ask(directory.path, "POST", "/faults", words.split(" "))
+function fault(args: string): Promise<unknown> {
+  return sendControlRequest(directory.path, "POST", "/faults", args.split(" "))
 }
 function write(node: number, id: number, consistency: number): Promise<unknown> {
   return client(node)

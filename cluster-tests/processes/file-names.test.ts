@@ -66,12 +66,12 @@ test("a name that is empty or leaves its directory is refused by every operation
     }))
       await expect(ask(verb, parameters), `${verb} '${tag}'`).rejects.toThrow(`Invalid snapshot name '${tag}'`)
   }
-  for (const words of [
+  for (const args of [
     ["-t", ""],
     ["-t", "", "--all"],
     ["--all", ""],
   ]) {
-    expect(await belvedere("nodetool", "-h", FIRST_ADDRESS, "clearsnapshot", ...words)).toMatchObject({ code: 2 })
+    expect(await belvedere("nodetool", "-h", FIRST_ADDRESS, "clearsnapshot", ...args)).toMatchObject({ code: 2 })
   }
   expect(kept()).toEqual(before)
 })
@@ -134,7 +134,7 @@ test("an empty string is not a directory", async () => {
     ["backup", "-h", FIRST_ADDRESS, ""],
     ["cluster", "status", "--data", ""],
   ]
-  for (const words of commands) {
-    expect(await belvedere(...words)).toMatchObject({ code: 1, error: expect.stringContaining("not an empty string") })
+  for (const args of commands) {
+    expect(await belvedere(...args)).toMatchObject({ code: 1, error: expect.stringContaining("not an empty string") })
   }
 })

@@ -15,11 +15,11 @@ export interface Foreground {
 /** Starts the command and resolves when its output matches `ready`. Rejects with the output if it exits before that. */
 export function inForeground(
   program: string,
-  words: readonly string[],
+  args: readonly string[],
   ready: RegExp,
   options: SpawnOptions = {},
 ): Promise<Foreground> {
-  const child = spawn(program, words, { ...options, detached: true, stdio: ["ignore", "pipe", "pipe"] })
+  const child = spawn(program, args, { ...options, detached: true, stdio: ["ignore", "pipe", "pipe"] })
   const closed = new Promise<number | null>((resolve) => child.once("close", resolve))
   const stop = (): Promise<number | null> => {
     if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, "SIGINT")
@@ -34,6 +34,6 @@ export function inForeground(
         if (match !== null) resolve({ ready: match[0], stop })
       })
     }
-    void closed.then((code) => reject(new Error(`${words.join(" ")} ended (${code}):\n${printed}`)))
+    void closed.then((code) => reject(new Error(`${args.join(" ")} ended (${code}):\n${printed}`)))
   })
 }

@@ -10,7 +10,7 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
-const MOST = Number(process.env["GROW_TO"] ?? 4)
+const MAX_NODES = Number(process.env["GROW_TO"] ?? 4)
 const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
 const IS_WHOLE = process.env["GROW_TO"] !== undefined
 const WRITERS = 4
@@ -78,7 +78,7 @@ async function expectPlaced(contactPoint: string, nodes: number): Promise<void> 
   }
 }
 
-test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () => {
+test(`from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`, async () => {
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 140)
   const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
@@ -87,10 +87,10 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
     localDataCenter: "datacenter1",
     queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 },
   })
-  const cluster = async (...words: readonly string[]): Promise<void> => {
+  const cluster = async (...args: readonly string[]): Promise<void> => {
     const startedMs = performance.now()
-    expect(await belvedere("cluster", ...words, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
-    if (IS_WHOLE) console.log(`${words.join(" ")}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
+    expect(await belvedere("cluster", ...args, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
+    if (IS_WHOLE) console.log(`${args.join(" ")}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
   }
   let load: Load | undefined
   try {
@@ -108,9 +108,9 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
       ),
     )
     load = new Load(client)
-    for (let node = 4; node <= MOST; node++) await cluster("add")
-    if (IS_WHOLE) await expectPlaced(first, MOST)
-    for (let node = 2; node <= MOST - 2; node++) await cluster("remove", `node${node}`)
+    for (let node = 4; node <= MAX_NODES; node++) await cluster("add")
+    if (IS_WHOLE) await expectPlaced(first, MAX_NODES)
+    for (let node = 2; node <= MAX_NODES - 2; node++) await cluster("remove", `node${node}`)
     await load.end()
     expect(load.errors).toEqual([])
     if (IS_WHOLE) {

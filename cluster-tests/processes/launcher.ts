@@ -35,9 +35,9 @@ export async function launch(
   firstAddress = FIRST_ADDRESS,
   options: readonly string[] = EMPTY,
 ): Promise<Launched> {
-  const [program, words] =
+  const [program, args] =
     how === "npm start" ? ["npm", ["start", "--silent", "--"]] : [process.execPath, [LAUNCHER, "start"]]
-  const child = spawn(program, [...words, "--json", ...options, "--first-address", firstAddress, "--data", data], {
+  const child = spawn(program, [...args, "--json", ...options, "--first-address", firstAddress, "--data", data], {
     cwd: ROOT,
     stdio: ["ignore", "pipe", "pipe"],
   })
@@ -56,10 +56,10 @@ export async function launch(
 
 /** Runs `belvedere` with these arguments, as a user would from a second terminal. */
 export async function belvedere(
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Promise<{ readonly code: number; readonly out: string; readonly error: string }> {
   try {
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, ...words], { maxBuffer: 1 << 26 })
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, ...args], { maxBuffer: 1 << 26 })
     return { code: 0, out: stdout, error: stderr }
   } catch (error) {
     const { code, stdout, stderr } = error as { code: number; stdout: string; stderr: string }

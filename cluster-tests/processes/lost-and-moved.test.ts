@@ -40,8 +40,8 @@ test.each([
 async function startMoved(cluster: TestCluster, address: string): Promise<ChildProcess> {
   const { dataDirectory, listenPort } = cluster.local.node(3)
   const seeds = [1, 2].map((node) => `${cluster.local.node(node).address}:${listenPort}`).join(",")
-  const words = ["--data", dataDirectory, "--address", address, "--admin-address", address, "--seeds", seeds]
-  const child = spawn(process.execPath, [LAUNCHER, "node", ...words], { stdio: ["ignore", "ignore", "inherit", "ipc"] })
+  const args = ["--data", dataDirectory, "--address", address, "--admin-address", address, "--seeds", seeds]
+  const child = spawn(process.execPath, [LAUNCHER, "node", ...args], { stdio: ["ignore", "ignore", "inherit", "ipc"] })
   await new Promise<void>((resolve, reject) => {
     child.once("message", () => resolve())
     child.once("exit", (code) => reject(new Error(`the moved node ended with code ${code}`)))

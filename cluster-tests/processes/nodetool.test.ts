@@ -71,7 +71,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-async function nodetool(...words: string[]): Promise<{ code: number; out: string }> {
+async function nodetool(...args: string[]): Promise<{ code: number; out: string }> {
   const { address, adminPort } = cluster.local.node(1)
   try {
     const { stdout } = await promisify(execFile)(process.execPath, [
@@ -81,7 +81,7 @@ async function nodetool(...words: string[]): Promise<{ code: number; out: string
       address,
       "-p",
       String(adminPort),
-      ...words,
+      ...args,
     ])
     return { code: 0, out: stdout }
   } catch (error) {
@@ -127,11 +127,11 @@ test("the ring, and the replicas of a key", async () => {
   expect(tokens).toHaveLength(32)
   expect(tokens).toEqual(tokens.toSorted((a, b) => (a < b ? -1 : 1)))
   const addresses = [1, 2].map((node) => cluster.local.node(node).address)
-  for (const words of [
+  for (const args of [
     ["t", "5"],
     ["pair", "5:x"],
   ]) {
-    expect((await nodetool("getendpoints", "ks", ...words)).out.trim().split("\n").sort()).toEqual(addresses)
+    expect((await nodetool("getendpoints", "ks", ...args)).out.trim().split("\n").sort()).toEqual(addresses)
   }
   expect(
     (await nodetool("getendpoints", "system", "compaction_history", "b9ffa2c3-1d77-11e8-8d6b-2a0a4b2f8a11")).out,
@@ -177,8 +177,8 @@ test("table and request statistics reflect the workload", async () => {
 
 test("disablebinary closes the client port, and enablebinary reopens it", async () => {
   const { address, nativePort, adminPort } = cluster.local.node(2)
-  const second = async (...words: string[]): Promise<string> =>
-    (await nodetool("-h", address, "-p", String(adminPort), ...words)).out
+  const second = async (...args: string[]): Promise<string> =>
+    (await nodetool("-h", address, "-p", String(adminPort), ...args)).out
   expect(await second("statusbinary")).toBe("running\n")
   expect(await second("disablebinary")).toBe("")
   expect(await second("statusbinary")).toBe("not running\n")
@@ -222,8 +222,8 @@ test.each([
   ["settraceprobability 2", 1, "nodetool: Trace probability must be between 0 and 1"],
   ["settraceprobability x", 1, 'nodetool: trace_probability: can not convert "x" to a Double'],
   ["viewbuildstatus ks.nope", 1, "ks.nope has not finished building; node status is below."],
-])("%s", async (words, code, first) => {
-  const answer = await nodetool(...words.split(" "))
+])("%s", async (args, code, first) => {
+  const answer = await nodetool(...args.split(" "))
   expect({ code: answer.code, first: answer.out.split("\n")[0] }).toEqual({ code, first })
 })
 
@@ -245,14 +245,14 @@ test("the commands of the manual run as they are printed", async () => {
   expect(commands.length).toBeGreaterThan(8)
   for (const command of commands) {
     // Strip the comment and the optional arguments in brackets.
-    const words = command
+    const args = command
       .replace(/ *#.*$/, "")
       .replace(/ \[[^\]]*\]/g, "")
       .split(" ")
       .slice(3)
       .map((word) => values[word] ?? word)
-    if (words.some((word) => LASTING.includes(word))) continue
-    const { code, out } = await nodetool(...words)
+    if (args.some((word) => LASTING.includes(word))) continue
+    const { code, out } = await nodetool(...args)
     expect({ command, code, out }).toMatchObject({ code: 0 })
   }
 })
@@ -264,10 +264,10 @@ test("a session of control commands matches its golden file", async () => {
     vi.spyOn(stream, "write").mockImplementation((text) => Boolean((session += String(text)))),
   )
   const golden = join(import.meta.dirname, "testdata/nodetool-controls.txt")
-  for (const [line, words] of readFileSync(golden, "utf8").matchAll(/^\$ (.*)\n/gm)) {
+  for (const [line, args] of readFileSync(golden, "utf8").matchAll(/^\$ (.*)\n/gm)) {
     session += line
     // Run in this process: spawning one for each command would take ten times as long.
-    await runNodetool(["-h", address, ...words!.split(" ")])
+    await runNodetool(["-h", address, ...args!.split(" ")])
     if (process.exitCode) session += `(exit code ${process.exitCode})\n`
     process.exitCode = 0
   }

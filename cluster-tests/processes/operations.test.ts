@@ -35,14 +35,14 @@ async function createTable(): Promise<void> {
   await client.execute(VIEW)
 }
 
-async function nodetool(node: number, ...words: string[]): Promise<{ code: number; out: string; error: string }> {
+async function nodetool(node: number, ...args: string[]): Promise<{ code: number; out: string; error: string }> {
   const { address, adminPort } = cluster.local.node(node)
-  return belvedere("nodetool", "-h", address, "-p", String(adminPort), ...words)
+  return belvedere("nodetool", "-h", address, "-p", String(adminPort), ...args)
 }
 
-async function belvedere(...words: string[]): Promise<{ code: number; out: string; error: string }> {
+async function belvedere(...args: string[]): Promise<{ code: number; out: string; error: string }> {
   try {
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, ...words], { maxBuffer: 1 << 26 })
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, ...args], { maxBuffer: 1 << 26 })
     return { code: 0, out: stdout, error: stderr }
   } catch (error) {
     const { code, stdout, stderr } = error as { code: number; stdout: string; stderr: string }

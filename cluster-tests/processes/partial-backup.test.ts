@@ -24,8 +24,8 @@ async function createKeyspace(client: Client, name: string, factor: number): Pro
   await client.execute(update, [], { consistency: types.consistencies.all })
 }
 
-function backup(name: string, ...words: readonly string[]): ReturnType<typeof belvedere> {
-  return belvedere("backup", "-h", FIRST_ADDRESS, ...words, `${scratch.path}/${name}`)
+function backup(name: string, ...args: readonly string[]): ReturnType<typeof belvedere> {
+  return belvedere("backup", "-h", FIRST_ADDRESS, ...args, `${scratch.path}/${name}`)
 }
 
 function isIn(ranges: readonly BackupRange[], key: number): boolean {

@@ -16,9 +16,9 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-function nodetool(node: number, ...words: string[]): ReturnType<typeof belvedere> {
+function nodetool(node: number, ...args: string[]): ReturnType<typeof belvedere> {
   const { address, adminPort } = cluster.local.node(node)
-  return belvedere("nodetool", "-h", address, "-p", String(adminPort), ...words)
+  return belvedere("nodetool", "-h", address, "-p", String(adminPort), ...args)
 }
 
 test("repair restores the writes that a replica missed, in the view too, and fails while a replica is down", async () => {

@@ -7,11 +7,11 @@ import { LAUNCHER, belvedere, temporaryDirectory } from "./launcher.ts"
 test("--nodes starts a cluster on one address, and advertises the mapped ports to clients", async () => {
   const { path, remove } = temporaryDirectory()
   onTestFinished(remove)
-  const words = ["node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  const args = ["node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
   const mapped = ["--broadcast-native-address", "127.9.9.9", "--broadcast-native-port", "19042"]
   const machine = await inForeground(
     process.execPath,
-    [LAUNCHER, ...words, "--nodes", "2", ...mapped],
+    [LAUNCHER, ...args, "--nodes", "2", ...mapped],
     /Startup complete/,
   )
   const client = new Client({ contactPoints: [`${FIRST_ADDRESS}:9042`], localDataCenter: "datacenter1" })
@@ -24,7 +24,7 @@ test("--nodes starts a cluster on one address, and advertises the mapped ports t
   expect((await fetch(`http://${FIRST_ADDRESS}:7200/ready`)).status).toBe(200)
   expect(await machine.stop()).toBe(0)
   // Without --nodes the command is rejected, because it would start an empty cluster beside the existing data.
-  expect(await belvedere(...words)).toMatchObject({
+  expect(await belvedere(...args)).toMatchObject({
     code: 1,
     error: expect.stringContaining("has the data of more nodes") as string,
   })

@@ -23,7 +23,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-async function shell(...words: string[]): Promise<{ code: number; out: string; error: string }> {
+async function shell(...args: string[]): Promise<{ code: number; out: string; error: string }> {
   const { address, nativePort } = cluster.local.node(1)
   try {
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [
@@ -31,7 +31,7 @@ async function shell(...words: string[]): Promise<{ code: number; out: string; e
       "shell",
       address,
       String(nativePort),
-      ...words,
+      ...args,
     ])
     return { code: 0, out: stdout, error: stderr }
   } catch (error) {

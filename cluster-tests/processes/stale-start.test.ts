@@ -12,10 +12,10 @@ test("the command prints the node's reason, and --on-stale-data applies to one s
     launched.process.kill("SIGTERM")
     await launched.exit.finally(remove)
   })
-  const command = (...words: readonly string[]): ReturnType<typeof belvedere> =>
-    belvedere("cluster", ...words, "--data", path)
+  const command = (...args: readonly string[]): ReturnType<typeof belvedere> =>
+    belvedere("cluster", ...args, "--data", path)
   const first = { host: FIRST_ADDRESS, port: "7199" }
-  const expectRefusal = async (): Promise<void> => {
+  const expectRejection = async (): Promise<void> => {
     await command("kill", "node2")
     const second = addressAfter(FIRST_ADDRESS, 1)
     const assassinate = (): Promise<unknown> => askNode(first, "assassinate", [["address", second]])
@@ -25,12 +25,12 @@ test("the command prints the node's reason, and --on-stale-data applies to one s
       error: expect.stringContaining("left the cluster"),
     })
   }
-  await expectRefusal()
+  await expectRejection()
   expect(await command("start", "node2", "--on-stale-data", "sometimes")).toMatchObject({ code: 1 })
   expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({ code: 0, error: "" })
   expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({
     code: 2,
     error: expect.stringContaining("already running"),
   })
-  await expectRefusal()
+  await expectRejection()
 }, 120_000)

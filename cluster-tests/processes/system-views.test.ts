@@ -48,9 +48,9 @@ async function ofTable(table: string): Promise<Row> {
   return (await rows(table, "WHERE keyspace_name = 'ks' AND table_name = 't'"))[0] ?? {}
 }
 
-async function nodetool(...words: string[]): Promise<void> {
+async function nodetool(...args: string[]): Promise<void> {
   const { address, adminPort } = cluster.local.node(1)
-  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "-h", address, "-p", String(adminPort), ...words])
+  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "-h", address, "-p", String(adminPort), ...args])
 }
 
 async function write(from: number, to: number): Promise<void> {
@@ -59,19 +59,19 @@ async function write(from: number, to: number): Promise<void> {
 }
 
 test("statements are counted by kind", async () => {
-  const figure = async (name: string): Promise<number> => (await named("cql_metrics", name))["value"] as number
+  const metric = async (name: string): Promise<number> => (await named("cql_metrics", name))["value"] as number
   const [prepared, executed, regular] = [
-    await figure("prepared_statements_count"),
-    await figure("prepared_statements_executed"),
-    await figure("regular_statements_executed"),
+    await metric("prepared_statements_count"),
+    await metric("prepared_statements_executed"),
+    await metric("regular_statements_executed"),
   ]
   await write(0, 20)
-  expect(await figure("prepared_statements_count")).toBe(prepared + 1)
-  expect(await figure("prepared_statements_executed")).toBe(executed + 20)
+  expect(await metric("prepared_statements_count")).toBe(prepared + 1)
+  expect(await metric("prepared_statements_executed")).toBe(executed + 20)
   // The three are the test's own queries of these metrics.
-  expect(await figure("regular_statements_executed")).toBe(regular + 3)
-  expect(await figure("prepared_statements_evicted")).toBe(0)
-  expect(await figure("prepared_statements_ratio")).toBeGreaterThan(0)
+  expect(await metric("regular_statements_executed")).toBe(regular + 3)
+  expect(await metric("prepared_statements_evicted")).toBe(0)
+  expect(await metric("prepared_statements_ratio")).toBeGreaterThan(0)
 })
 
 test("requests are timed by table and kind", async () => {
@@ -201,9 +201,13 @@ test("messages to and from every other node", async () => {
 })
 
 test("pending hints and view updates for a node that is down", async () => {
-  const owed = async (): Promise<Row> => (await rows("view_updates"))[0] ?? {}
-  await cluster.until("told", owed, (row) => row["pending_updates"] === 0 && row["build_status"] === "SUCCESS")
-  expect(await owed()).toEqual({
+  const pendingUpdates = async (): Promise<Row> => (await rows("view_updates"))[0] ?? {}
+  await cluster.until(
+    "told",
+    pendingUpdates,
+    (row) => row["pending_updates"] === 0 && row["build_status"] === "SUCCESS",
+  )
+  expect(await pendingUpdates()).toEqual({
     keyspace_name: "ks",
     view_name: "by_v",
     base_table_name: "t",
@@ -222,7 +226,7 @@ test("pending hints and view updates for a node that is down", async () => {
   )
   expect(hints).toMatchObject({ address: cluster.local.node(3).address, files: 1, status: "DOWN" })
   expect((hints!["newest"] as Date).getTime()).toBe((hints!["oldest"] as Date).getTime())
-  expect((await owed())["pending_updates"]).toBeGreaterThan(0)
+  expect((await pendingUpdates())["pending_updates"]).toBeGreaterThan(0)
   const outbound = (await rows("internode_outbound")).find((row) => row["address"] === cluster.local.node(3).address)
   expect(outbound).toMatchObject({ active_connections: 0 })
   await cluster.restart(3)
@@ -231,5 +235,5 @@ test("pending hints and view updates for a node that is down", async () => {
     () => rows("pending_hints"),
     (found) => found.length === 0,
   )
-  await cluster.until("told", owed, (row) => row["pending_updates"] === 0)
+  await cluster.until("told", pendingUpdates, (row) => row["pending_updates"] === 0)
 })

@@ -97,16 +97,16 @@ test.runIf(UPDATES > 0)(
       checkViews(client, "ks.t", VIEWS).catch((error: unknown) => [String(error)])
     await cluster.until("equal at ALL", differences, (found) => found.length === 0, 30_000)
     const seconds = ((performance.now() - healedMs) / 1000).toFixed(1)
-    let mended = 0
+    let repaired = 0
     for (const { name } of VIEWS) {
       const job = (await client.execute(`REPAIR MATERIALIZED VIEW ${name}`, [], { readTimeout: 600_000 })).first()
       expect(job["state"]).toBe("done")
-      mended += Number(job["missing"]) + Number(job["ghost"]) + Number(job["stale"])
+      repaired += Number(job["missing"]) + Number(job["ghost"]) + Number(job["stale"])
     }
     for (const node of [1, 2, 3])
       expect(await checkViews(await cluster.client(node), "ks.t", VIEWS, types.consistencies.one)).toEqual([])
     console.log(
-      `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub mended ${mended} entries`,
+      `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub mended ${repaired} entries`,
     )
   },
   1_800_000,

@@ -5,7 +5,7 @@ import { Client, types } from "cassandra-driver"
 import { expect, onTestFinished } from "vitest"
 import type { Certificates } from "../../runtime/testdata/certificates.ts"
 
-const PATIENT = { timeout: 120_000 }
+const POLL_OPTIONS = { timeout: 120_000 }
 
 /** Returns the node options that enable password authentication, and TLS for both client and internode connections. */
 export function securedBy({ server, authority }: Pick<Certificates, "server" | "authority">): string[] {
@@ -57,9 +57,9 @@ export async function restartUnderLoad(
   })
   for (const node of [1, 2, 3]) {
     await restart(node)
-    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), PATIENT).toEqual([true, true, true])
+    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), POLL_OPTIONS).toEqual([true, true, true])
     const before = count
-    await expect.poll(() => count > before + 200 || failures.length > 0, PATIENT).toBe(true)
+    await expect.poll(() => count > before + 200 || failures.length > 0, POLL_OPTIONS).toBe(true)
   }
   isDone = true
   await Promise.all(load)

@@ -12,7 +12,7 @@ import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.t
 
 /** The commit to upgrade from. The default is the latest release. */
 const EARLIER = process.env["UPGRADE_FROM"] ?? "2aff1fc"
-const PATIENT = { timeout: 120_000, interval: 200 }
+const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 
 /** Installs the earlier commit into `directory`, and returns the path of its launcher. */
 function installEarlier(directory: string): string {
@@ -39,7 +39,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   )
   const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
     const address = addressAfter(FIRST_ADDRESS, index)
-    const words = [
+    const args = [
       "node",
       "--data",
       join(directory.path, address),
@@ -51,14 +51,14 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
       `${FIRST_ADDRESS}:7000`,
       ...more,
     ]
-    const node = (nodes[index] = spawn(process.execPath, [launcher, ...words], {
+    const node = (nodes[index] = spawn(process.execPath, [launcher, ...args], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     }))
     await Promise.race([once(node, "message"), once(node, "exit")])
     expect(node.exitCode).toBeNull()
   }
-  const nodetool = async (index: number, ...words: string[]): Promise<void> => {
-    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...words)).toMatchObject({
+  const nodetool = async (index: number, ...args: string[]): Promise<void> => {
+    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...args)).toMatchObject({
       code: 0,
       error: "",
     })
@@ -101,7 +101,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     await stop(nodes[index]!)
     await start(index, LAUNCHER)
     // The driver forgets the fourth node a second after it has left.
-    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), PATIENT).toEqual([true, true, true])
+    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), POLL_OPTIONS).toEqual([true, true, true])
     for (const [place, host] of client.hosts.values().entries()) {
       await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
       expect(
@@ -117,7 +117,9 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await Promise.all(load)
   console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
   expect(failures).toEqual([])
-  await expect.poll(sent, PATIENT).toBe(1)
+  await expect.poll(sent, POLL_OPTIONS).toBe(1)
   for (const table of ["t", "by_v"])
-    await expect.poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, PATIENT).toBe(count)
+    await expect
+      .poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, POLL_OPTIONS)
+      .toBe(count)
 }, 900_000)

@@ -21,7 +21,7 @@ test("the executable starts a cluster, reports it in one line, and includes work
     bare,
   )
   expect((JSON.parse(cluster.ready) as { contactPoints: string[] }).contactPoints).toHaveLength(2)
-  const run = (...words: string[]): string => execFileSync(file, words, { ...bare, encoding: "utf8" })
+  const run = (...args: string[]): string => execFileSync(file, args, { ...bare, encoding: "utf8" })
   run(
     "shell",
     FIRST_ADDRESS,

@@ -32,6 +32,6 @@ test.each([
   ["operator,bank", "cannot be combined"],
   ["operator --knobs copies=3", "--knobs does not apply"],
   ["operator --minimise least.txt", "--minimise does not apply"],
-])("--workload %s is a usage error", async (words, message) => {
-  expect(await belvedere(`simulate --workload ${words}`)).toEqual({ code: 2, output: expect.stringContaining(message) })
+])("--workload %s is a usage error", async (args, message) => {
+  expect(await belvedere(`simulate --workload ${args}`)).toEqual({ code: 2, output: expect.stringContaining(message) })
 })

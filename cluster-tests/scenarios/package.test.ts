@@ -16,9 +16,9 @@ const processes: ChildProcess[] = []
 let packedFiles: readonly string[]
 
 /** Runs the installed command as npx and npm scripts do, with the folder's node_modules/.bin first on the path. */
-function belvedere(...words: readonly string[]): ChildProcess {
+function belvedere(...args: readonly string[]): ChildProcess {
   const path = join(folder, "node_modules/.bin") + delimiter + MACHINE_PATH
-  const child = spawn("belvedere", words, {
+  const child = spawn("belvedere", args, {
     cwd: folder,
     env: { ...process.env, PATH: path },
     stdio: ["ignore", "pipe", "inherit"],
@@ -95,9 +95,9 @@ test("startCluster works under the machine's own Node.js, and leaves nothing run
 test("the examples run from a user's folder, and pass a type check against the declarations", async () => {
   cpSync(join(folder, "node_modules/belvedere/examples"), folder, { recursive: true })
   symlinkSync(join(ROOT, "node_modules/vitest"), join(folder, "node_modules/vitest"))
-  const node = async (...words: string[]): Promise<string> =>
+  const node = async (...args: string[]): Promise<string> =>
     (
-      await promisify(execFile)(process.execPath, words, {
+      await promisify(execFile)(process.execPath, args, {
         cwd: folder,
         env: { PATH: process.env["PATH"], NO_COLOR: "1" },
       }).catch((error: { stdout: string; stderr: string }) => expect.fail(error.stdout + error.stderr))

@@ -8,7 +8,7 @@ import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { runForReal } from "../../simulation/scenario/run-for-real.ts"
 import { planted } from "../planted/planted-bug.ts"
 import { STORE_BUGS } from "../planted/store-bugs.ts"
-import { VIEW_FLAWS } from "../planted/view-flaws.ts"
+import { VIEW_BUGS } from "../planted/view-bugs.ts"
 import { ROOT, belvedere } from "./command.ts"
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
@@ -31,7 +31,7 @@ test.each(STORE_BUGS)("planted bug $name makes $scenario fail", async ({ name, s
   expect(output.split("FAILED")[1], output).toMatch(symptom)
 })
 
-test.each([...STORE_BUGS, ...VIEW_FLAWS])("$name still matches its source and is listed in testing.md", (bug) => {
+test.each([...STORE_BUGS, ...VIEW_BUGS])("$name still matches its source and is listed in testing.md", (bug) => {
   expect(planted(bug, read(bug.file))).not.toBe(read(bug.file))
   expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
 })

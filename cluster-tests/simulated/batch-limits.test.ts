@@ -1,13 +1,13 @@
 // Tests that oversized batches are rejected. The statements are too long for a golden file.
 import { expect, test } from "vitest"
-import { answerText } from "../../simulation/client/answer-text.ts"
+import { responseText } from "../../simulation/client/response-text.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 
 test("a multi-partition batch above 50 KiB is rejected and writes nothing; a single-partition batch is accepted", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const lines = async (query: string): Promise<readonly string[]> =>
-    answerText(await backEnd.wait(client.query(query, {}))).lines
+    responseText(await backEnd.wait(client.query(query, {}))).lines
   await lines("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await lines("CREATE TABLE ks.t (k int, c int, v text, PRIMARY KEY (k, c))")
   const batch = (kind: string, keys: readonly number[]): string =>

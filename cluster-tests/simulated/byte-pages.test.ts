@@ -96,7 +96,7 @@ async function startDiverged(seed: number): Promise<Clusters> {
     seed,
     nodes: NODES.length,
     simulation: JOBS,
-    storeOptions: seed % 3 === 0 ? { rowsPerShare: 3 } : {},
+    storeOptions: seed % 3 === 0 ? { rowsPerChunk: 3 } : {},
     configure: () => ({ maxHeldAnswerBytes, tokensPerNode: 1 }),
   })
   const oracle = await SimulatedCluster.start({ seed, nodes: 1, simulation: JOBS })
@@ -116,7 +116,7 @@ async function startDiverged(seed: number): Promise<Clusters> {
     if (number % 40 === 0) await cluster.wait(cluster.node(1 + random.below(3)).store.flush())
   }
   cluster.heal()
-  await cluster.simulation.run(() => cluster.isWhole)
+  await cluster.simulation.run(() => cluster.isStable)
   if (seed % 5 === 0) pretendOlderRelease(cluster)
   return { cluster, oracle, random }
 }

@@ -23,7 +23,7 @@ import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 const KEYS = [1, 2, 3]
 const RUN_MS = 8000
-const PATIENCE_MS = 8000
+const CLIENT_TIMEOUT_MS = 8000
 
 /** The model of a partition: its static column and its only row. */
 interface State {
@@ -148,13 +148,13 @@ class Run {
     }
   }
 
-  #add(key: number, calledMs: number, answeredMs: number, text: string, apply: Operation<State>["apply"]): void {
-    this.histories.get(key)?.push({ calledMs, answeredMs, text, apply })
+  #add(key: number, calledMs: number, respondedMs: number, text: string, apply: Operation<State>["apply"]): void {
+    this.histories.get(key)?.push({ calledMs, respondedMs, text, apply })
   }
 
   async #update(node: number, key: number, { text, holds, change }: Step): Promise<void> {
     const calledMs = this.#nowMs
-    const told = await this.#told(
+    const result = await this.#clientResult(
       this.cluster
         .client(node)
         .query(
@@ -164,7 +164,7 @@ class Run {
             : { consistency: CONSISTENCY.quorum },
         ),
     )
-    const outcome = typeof told === "string" ? told : told[0]?.[0]?.[0] === 1 ? "applied" : "refused"
+    const outcome = typeof result === "string" ? result : result[0]?.[0]?.[0] === 1 ? "applied" : "refused"
     this.counts[outcome]++
     // An update that definitely failed had no effect, so it stays out of the history.
     if (outcome === "failed") return
@@ -178,7 +178,7 @@ class Run {
   /** Runs a serial read and adds it to the history. Returns the state that it found, or null if it failed. */
   async read(node: number, key: number): Promise<State | null> {
     const calledMs = this.#nowMs
-    const rows = await this.#told(
+    const rows = await this.#clientResult(
       this.cluster.client(node).query(`SELECT s, v, l, c FROM ks.t WHERE k = ${key}`, {
         consistency: this.#isLocal ? CONSISTENCY.localSerial : CONSISTENCY.serial,
       }),
@@ -202,9 +202,9 @@ class Run {
    * Returns the rows of the response or, after an error or a client timeout, what that implies for the outcome of an
    * update.
    */
-  async #told(answer: Promise<ClientResult>): Promise<ClientResult["rows"] | "applied" | "unknown" | "failed"> {
+  async #clientResult(answer: Promise<ClientResult>): Promise<ClientResult["rows"] | "applied" | "unknown" | "failed"> {
     const { clock } = this.cluster.simulation
-    const told = answer.then(
+    const result = answer.then(
       ({ rows }) => rows,
       (error: unknown) => {
         if (!(error instanceof RequestError)) throw error
@@ -214,19 +214,24 @@ class Run {
         return isCommit ? "applied" : "failed"
       },
     )
-    return Promise.race([told, clock.sleep(PATIENCE_MS).then(() => "unknown" as const)])
+    return Promise.race([result, clock.sleep(CLIENT_TIMEOUT_MS).then(() => "unknown" as const)])
   }
 
   async #nemesis(random: Random): Promise<void> {
     const { clock, hub } = this.cluster.simulation
-    const { nodes, usual } = this.#environment
+    const { nodes, linkConditions } = this.#environment
     while (this.#nowMs < this.#endMs) {
       await clock.sleep(random.float() * 3000)
       const node = this.#aNode(random)
       const kind = random.below(6)
       if (kind === 0)
-        hub.conditions = { ...usual, delayMaxMs: usual.delayMaxMs + 50, dropRate: 0.15, duplicateRate: 0.15 }
-      else if (kind === 1) hub.conditions = usual
+        hub.conditions = {
+          ...linkConditions,
+          delayMaxMs: linkConditions.delayMaxMs + 50,
+          dropRate: 0.15,
+          duplicateRate: 0.15,
+        }
+      else if (kind === 1) hub.conditions = linkConditions
       else if (kind === 2) this.cluster.heal()
       else if (kind === 3)
         this.cluster.partition(
@@ -261,7 +266,7 @@ async function check(environment: Environment): Promise<void> {
   const create = (text: string) => cluster.wait(cluster.client(1).query(text))
   await create(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
   await create("CREATE TABLE ks.t (k int, c int, s int STATIC, v int, l list<text>, PRIMARY KEY (k, c))")
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const run = new Run(cluster, environment, cluster.simulation.random.child("run"))
   await run.all()
   await environment.settle(cluster, 10_000)

@@ -13,7 +13,7 @@ const FIRST = "INSERT INTO ks.t (k, a) VALUES ('k', 'first') IF NOT EXISTS"
 const SECOND = "INSERT INTO ks.t (k, b) VALUES ('k', 'second') IF NOT EXISTS"
 
 /** Runs a statement and returns whether it was applied, or the class name of its error. */
-async function told(cluster: SimulatedCluster, node: number, text: string): Promise<boolean | string> {
+async function outcomeOf(cluster: SimulatedCluster, node: number, text: string): Promise<boolean | string> {
   try {
     return (await cluster.client(node).query(text)).rows[0]?.[0]?.[0] === 1
   } catch (error) {
@@ -29,7 +29,7 @@ async function fillMemtables(cluster: SimulatedCluster, node: number): Promise<(
   const run = jobs.run.bind(jobs)
   jobs.run = (kind, spec, signal) => promise.then(() => run(kind, spec, signal))
   const fill = `UPDATE ks.filler SET v = '${"x".repeat(50_000)}' WHERE k = 'k' AND c = `
-  for (let count = 0; (await cluster.wait(told(cluster, node, fill + count))) === false; count++)
+  for (let count = 0; (await cluster.wait(outcomeOf(cluster, node, fill + count))) === false; count++)
     expect(count).toBeLessThan(1000)
   return resolve
 }
@@ -70,8 +70,8 @@ test.each([
   async (fullMs, answer) => {
     const { cluster, owner } = await start()
     const makeRoom = await fillMemtables(cluster, owner)
-    expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
-    const second = told(cluster, owner, SECOND)
+    expect(await cluster.wait(outcomeOf(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
+    const second = outcomeOf(cluster, owner, SECOND)
     await cluster.sleep(fullMs)
     makeRoom()
     expect([await cluster.wait(second), await row(cluster, owner)]).toEqual([answer, ["first", undefined]])
@@ -90,8 +90,8 @@ test("another coordinator cannot overtake a delayed commit either, although its 
     const copy = Buffer.from(mutation)
     return clock.sleep(2400).then(() => apply(copy, source, derive))
   })
-  expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
-  expect([await cluster.wait(told(cluster, 3 - owner, SECOND)), await row(cluster, owner)]).toEqual([
+  expect(await cluster.wait(outcomeOf(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
+  expect([await cluster.wait(outcomeOf(cluster, 3 - owner, SECOND)), await row(cluster, owner)]).toEqual([
     false,
     ["first", undefined],
   ])

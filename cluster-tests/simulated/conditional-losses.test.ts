@@ -6,7 +6,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 async function start(seed: number, nodes: number, table: string): Promise<SimulatedCluster> {
@@ -78,13 +78,16 @@ test("law 2: a coordinator that is not a replica receives only some of the respo
     const { key, owners } = keyElsewhere(cluster)
     await run(cluster, 1, `INSERT INTO ks.t (k, l) VALUES (${key}, ['-'])`)
     const { clock, random, hub } = cluster.simulation
-    for (const owner of owners) hub.setConditions(owner, 4, { ...CALM, dropRate: 0.3 })
-    const told = new Map<string, boolean | null>()
+    for (const owner of owners) hub.setConditions(owner, 4, { ...HEALTHY_LINK, dropRate: 0.3 })
+    const outcomes = new Map<string, boolean | null>()
     const client = async (node: number, count: number, pauseMs: number): Promise<void> => {
       for (let index = 0; index < count; index++) {
         await clock.sleep(random.float() * pauseMs)
         const name = `n${node}-${index}`
-        told.set(name, await isApplied(cluster, node, `UPDATE ks.t SET l = l + ['${name}'] WHERE k = ${key} IF EXISTS`))
+        outcomes.set(
+          name,
+          await isApplied(cluster, node, `UPDATE ks.t SET l = l + ['${name}'] WHERE k = ${key} IF EXISTS`),
+        )
       }
     }
     await cluster.wait(Promise.all([client(4, 6, 50), client(owners[0] as number, 12, 200)]))
@@ -94,16 +97,16 @@ test("law 2: a coordinator that is not a replica receives only some of the respo
     )
     const { l: list } = JSON.parse(rows[0]?.[0]?.toString() ?? "") as { l: string[] }
     expect(list, `seed ${seed}`).toEqual([...new Set(list)])
-    for (const [name, outcome] of told)
+    for (const [name, outcome] of outcomes)
       if (outcome !== null) expect(list.includes(name), `seed ${seed}: ${name}`).toBe(outcome)
-    applied += [...told.values()].filter((outcome) => outcome === true).length
+    applied += [...outcomes.values()].filter((outcome) => outcome === true).length
   }
   expect(applied).toBeGreaterThan(90)
 })
 
 test("updates succeed on links whose round trip is longer than the resend interval", async () => {
   const cluster = await start(1, 3, "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
-  cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 150, delayMaxMs: 250 }
+  cluster.simulation.hub.conditions = { ...HEALTHY_LINK, delayMinMs: 150, delayMaxMs: 250 }
   for (let key = 0; key < 5; key++) {
     expect(
       await cluster.wait(isApplied(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${key}, 'a') IF NOT EXISTS`)),

@@ -16,7 +16,7 @@ import { forSeeds } from "./seeds.ts"
 import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 
 const RUN_MS = 8000
-const PATIENCE_MS = 6000
+const CLIENT_TIMEOUT_MS = 6000
 
 class Run {
   readonly cluster: SimulatedCluster
@@ -102,21 +102,26 @@ class Run {
           throw error
         },
       )
-    return Promise.race([answer, clock.sleep(PATIENCE_MS).then(() => null)])
+    return Promise.race([answer, clock.sleep(CLIENT_TIMEOUT_MS).then(() => null)])
   }
 
   async #nemesis(random: Random): Promise<void> {
     const { clock, hub } = this.cluster.simulation
     while (!this.#isOver) {
       await clock.sleep(random.float() * 3000)
-      const { nodes, usual } = this.#environment
+      const { nodes, linkConditions } = this.#environment
       const node = nodes[random.below(nodes.length)] as number
       switch (random.below(3)) {
         case 0:
-          hub.conditions = { ...usual, delayMaxMs: usual.delayMaxMs + 50, dropRate: 0.1, duplicateRate: 0.1 }
+          hub.conditions = {
+            ...linkConditions,
+            delayMaxMs: linkConditions.delayMaxMs + 50,
+            dropRate: 0.1,
+            duplicateRate: 0.1,
+          }
           break
         case 1:
-          hub.conditions = usual
+          hub.conditions = linkConditions
           break
         case 2: {
           if (!this.cluster.isRunning(node)) break
@@ -132,7 +137,7 @@ class Run {
 
 forSeeds("increments by IF", "cluster-tests/simulated/conditional-updates.test.ts", 2, async (_seed, environment) => {
   const cluster = await environment.start({ schema: testSchema(environment.replication) })
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const run = new Run(cluster, environment, cluster.simulation.random.child("run"))
   await run.all()
   await environment.settle(cluster, 5000)

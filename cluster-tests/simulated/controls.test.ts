@@ -74,7 +74,7 @@ test("disablegossip marks a node as down; its hints can be truncated, disabled, 
   )
   await cluster.simulation.run(() => parts.repairCommands.progress(1)?.state !== "running", { maxMs: 120_000 })
   expect(parts.repairCommands.progress(1)?.lines.at(-2)?.text).toContain("completed successfully")
-  expect([stats(3).memtableRows, parts.repairRecords.knownBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
+  expect([stats(3).memtableRows, parts.repairRecords.repairedBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
 })
 
 test("compaction can be disabled, throttled and stopped, and appears in the history", async () => {
@@ -167,7 +167,7 @@ test("a backup pauses existing and new connections for a limited time, and needs
     [1, 1],
   ]) {
     await cluster.sleep(5000)
-    expect(connections.map((connection) => connection.takeAnswers().length)).toEqual(answers)
+    expect(connections.map((connection) => connection.takeResponses().length)).toEqual(answers)
   }
   await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
 })
@@ -175,7 +175,7 @@ test("a backup pauses existing and new connections for a limited time, and needs
 test("a backup is rejected if it would lack the rows of a quarantined SSTable", async () => {
   const { cluster, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)")
-  vi.spyOn(cluster.node(1).parts.store, "scrub", "get").mockReturnValue({ filesAside: () => 1 } as never)
+  vi.spyOn(cluster.node(1).parts.store, "scrub", "get").mockReturnValue({ quarantinedFiles: () => 1 } as never)
   await cluster.wait(begin(cluster, "backuphold?tag=a"))
   await expect(begin(cluster, "backupsnapshot?tag=a")).rejects.toThrow("ks.t has SSTables that cannot be read")
 })

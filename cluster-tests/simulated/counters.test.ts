@@ -140,14 +140,14 @@ class Run {
     const { clock, hub } = this.cluster.simulation
     while (!this.#isOver) {
       await clock.sleep(random.float() * 2000)
-      const { nodes, usual } = this.#environment
+      const { nodes, linkConditions } = this.#environment
       const node = nodes[random.below(nodes.length)] as number
       hub.conditions =
         random.below(3) === 0
-          ? usual
+          ? linkConditions
           : {
-              ...usual,
-              delayMaxMs: usual.delayMaxMs + 20,
+              ...linkConditions,
+              delayMaxMs: linkConditions.delayMaxMs + 20,
               dropRate: random.below(2) * 0.05,
               duplicateRate: random.below(2) * 0.1,
             }
@@ -162,7 +162,7 @@ class Run {
 forSeeds("additions under faults", "cluster-tests/simulated/counters.test.ts", 3, async (_seed, environment) => {
   const cluster = await environment.start({ schema: { keyspaces: [], nextTableId: 1000 } })
   await makeTable(cluster, environment.replicationText)
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const all = new Run(cluster, environment, cluster.simulation.random.child("run"))
   await all.all()
   await environment.settle(cluster, 20_000)

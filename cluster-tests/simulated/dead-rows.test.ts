@@ -59,7 +59,7 @@ async function startWithEmptyReplica(kind: string): Promise<SimulatedCluster> {
   cluster.partition([1], [2])
   await write(cluster, kind)
   cluster.heal()
-  await cluster.simulation.run(() => cluster.isWhole)
+  await cluster.simulation.run(() => cluster.isStable)
   return cluster
 }
 

@@ -28,7 +28,7 @@ export function restoreDisk(cluster: SimulatedCluster, node: number, copy: DiskC
   }
 }
 
-export interface Operated {
+export interface OperatedCluster {
   readonly cluster: SimulatedCluster
   /** The warnings and errors that nodes have logged, as "node: line". */
   readonly log: string[]
@@ -41,7 +41,7 @@ export interface Operated {
 }
 
 /** Starts a cluster with the table ks.t (k, v, pad) at replication factor 3. */
-export async function startOperated(options: Partial<ClusterOptions> = {}): Promise<Operated> {
+export async function startOperated(options: Partial<ClusterOptions> = {}): Promise<OperatedCluster> {
   const log: string[] = []
   const restarts: number[] = []
   const configs = new Map<number, Partial<NodeConfig>>()

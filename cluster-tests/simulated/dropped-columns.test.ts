@@ -123,7 +123,7 @@ forSeeds(
     )
     const history = new History(cluster, cluster.simulation.random.child("columns"), nodes)
     for (let round = 1; round <= ROUNDS; round++) {
-      environment.begin(cluster)
+      environment.startBackgroundFaults(cluster)
       const views = await history.round()
       await environment.settle(cluster, 30_000)
       // Read repair gives every base replica every write. The views must then catch up without further help.

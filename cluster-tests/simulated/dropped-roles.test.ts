@@ -15,7 +15,7 @@ async function connect({ cluster }: SecuredNode, password: string): Promise<() =
   const exchange = async (frame: Buffer): Promise<number | undefined> => {
     connection.send(frame)
     await cluster.sleep(500)
-    return connection.takeAnswers().at(-1)?.opcode
+    return connection.takeResponses().at(-1)?.opcode
   }
   await exchange(startupFrame())
   expect(await exchange(authResponseFrame(Buffer.from(`\0u\0${password}`)))).toBe(OPCODE.authSuccess)

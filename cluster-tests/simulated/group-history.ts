@@ -8,11 +8,16 @@
 // - After healing, each view equals its query over the base rows byte for byte, at every consistency level and as cells
 //   expire.
 import { expect } from "vitest"
-import { liveRows, receivedSpans, sliceOf, stretchOf } from "../../coordinator/views/aggregates/figure-messages.ts"
-import { EntryCounter, type Figures } from "../../coordinator/views/aggregates/figures.ts"
+import {
+  liveRows,
+  receivedSpans,
+  sliceOf,
+  entryRangeOf,
+} from "../../coordinator/views/aggregates/aggregate-messages.ts"
+import { EntryAggregator, type PartialAggregate } from "../../coordinator/views/aggregates/partial-aggregate.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
-import { figuresCommand } from "../../cql/select/select-figures.ts"
+import { aggregateCommand } from "../../cql/select/select-partial-aggregates.ts"
 import { prefixOf } from "../../cql/select/select-groups.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -64,7 +69,7 @@ const AGGREGATES = [
 ]
 const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
 const ROWS_PER_PARTITION = 24
-const LONGEST_TTL_SECONDS = 12
+const MAX_TTL_SECONDS = 12
 
 interface Definition {
   readonly name: string
@@ -73,7 +78,7 @@ interface Definition {
   readonly aggregates: readonly string[]
   readonly where: readonly string[]
   /** The HAVING threshold: groups with fewer rows are not shown. */
-  readonly leastRows: number
+  readonly minRows: number
 }
 
 export class GroupHistory {
@@ -93,24 +98,24 @@ export class GroupHistory {
       name,
       groupBy: this.#pick(GROUPINGS),
       where: this.#pick([[], [], ["n > 0"]]),
-      leastRows: this.#pick([0, 0, 4]),
+      minRows: this.#pick([0, 0, 4]),
       aggregates: ["count(*)", ...AGGREGATES.filter(() => random.below(4) === 0)],
     }))
   }
 
   static async start(environment: Environment): Promise<GroupHistory> {
     const random = new SimulatedRandom(`groups ${environment.seed}`)
-    const figureSizes = {
+    const aggregateSizes = {
       leafBits: 1 + random.below(2),
       fanoutBits: 1,
       entriesPerRead: random.below(3) === 0 ? 5 : 1000,
-      mostBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
+      maxBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
     }
     const cluster = await environment.start({
       simulation: { bodies: { flush, compact } },
-      configure: () => ({ hasViewExtensions: true, figureSizes }),
+      configure: () => ({ hasViewExtensions: true, aggregateSizes }),
       // A recount must see the whole view at one point in time.
-      storeOptions: { rowsPerShare: DEFAULT_SIZES.rowsPerShare },
+      storeOptions: { rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },
     })
     const history = new GroupHistory(cluster, environment, random)
     await history.#rows(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
@@ -133,7 +138,7 @@ export class GroupHistory {
         await clock.sleep(this.#random.float() * pauseMs)
       }
     }
-    this.#environment.begin(this.#cluster)
+    this.#environment.startBackgroundFaults(this.#cluster)
     await this.#cluster.wait(
       Promise.all([
         repeat(80, () => this.#send(this.#statement(this.#random.below(3) === 0))),
@@ -151,10 +156,10 @@ export class GroupHistory {
     // Let in-flight requests finish first.
     await this.#environment.settle(cluster, 12_000)
     await this.#rows("SELECT * FROM k.base")
-    const owes = ({ views, hints }: SimulatedNode): boolean =>
+    const hasPending = ({ views, hints }: SimulatedNode): boolean =>
       views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
     for (let round = 0; round < 3; round++) {
-      for (let waitedMs = 0; cluster.running.some(owes); waitedMs += 200) {
+      for (let waitedMs = 0; cluster.running.some(hasPending); waitedMs += 200) {
         expect(waitedMs, "all view updates and hints are eventually delivered").toBeLessThan(120_000)
         await cluster.sleep(200)
       }
@@ -166,14 +171,14 @@ export class GroupHistory {
   }
 
   async #compare(view: Definition): Promise<void> {
-    const { name, groupBy, aggregates, where, leastRows } = view
+    const { name, groupBy, aggregates, where, minRows } = view
     const node = this.#pick(this.#environment.nodes)
     const groups = groupBy.reduce<string[][]>(
       (all, column) => all.flatMap((key) => [0, 1].map((n) => [...key, `${column} = ${n}`])),
       [[]],
     )
     const select = `SELECT ${[...groupBy, ...aggregates.map((_, index) => `v${index}`)].join(", ")} FROM k.${name}`
-    const having = `HAVING count(*) >= ${Math.max(leastRows, Math.sign(groupBy.length))}`
+    const having = `HAVING count(*) >= ${Math.max(minRows, Math.sign(groupBy.length))}`
     const eachGroup = async (text: (key: string[]) => string, level: Consistency): Promise<string[]> => {
       const rows: string[] = []
       for (const key of groups) rows.push(...(await this.#rows(text(key), level, node)))
@@ -201,7 +206,7 @@ export class GroupHistory {
 
   async #fault(): Promise<void> {
     const cluster = this.#cluster
-    const { nodes, usual } = this.#environment
+    const { nodes, linkConditions } = this.#environment
     const { clock, hub } = cluster.simulation
     const node = this.#pick(nodes)
     const kind = this.#random.below(21)
@@ -211,8 +216,8 @@ export class GroupHistory {
         nodes.filter((other) => other !== node),
       )
     else if (kind < 7) cluster.heal()
-    else if (kind < 9) hub.conditions = { ...usual, delayMaxMs: 200, dropRate: 0.1, duplicateRate: 0.2 }
-    else if (kind < 11) hub.conditions = usual
+    else if (kind < 9) hub.conditions = { ...linkConditions, delayMaxMs: 200, dropRate: 0.1, duplicateRate: 0.2 }
+    else if (kind < 11) hub.conditions = linkConditions
     else if (kind < 16) {
       const store = cluster.node(node).store as Store
       const { id } = cluster.table("k", this.#pick(this.#views).name)
@@ -234,7 +239,7 @@ export class GroupHistory {
     const [p, q] = [this.#pick(VALUES.p), random.below(ROWS_PER_PARTITION)]
     this.#timestamp += random.below(3)
     const stamp = `USING TIMESTAMP ${this.#timestamp - this.#pick([0, 0, 0, 30])}`
-    const using = random.below(4) === 0 ? `${stamp} AND TTL ${1 + random.below(LONGEST_TTL_SECONDS)}` : stamp
+    const using = random.below(4) === 0 ? `${stamp} AND TTL ${1 + random.below(MAX_TTL_SECONDS)}` : stamp
     const columns = (["a", "b", "n", "x", "d", "t"] as const).filter(() => isWholeRow || random.below(3) === 0)
     const values = columns.map((column) => (random.below(10) === 0 ? "null" : this.#pick(VALUES[column])))
     if (isWholeRow)
@@ -278,12 +283,12 @@ export class GroupHistory {
   }
 }
 
-function createText({ name, groupBy, aggregates, where, leastRows }: Definition): string {
+function createText({ name, groupBy, aggregates, where, minRows }: Definition): string {
   return [
     `CREATE MATERIALIZED VIEW k.${name} AS SELECT ${aggregates.map((text, index) => `${text} AS v${index}`).join(", ")} FROM k.base`,
     whereText(where),
     groupBy.length === 0 ? "" : `GROUP BY ${groupBy.join(", ")}`,
-    leastRows === 0 ? "" : `HAVING v0 >= ${leastRows}`,
+    minRows === 0 ? "" : `HAVING v0 >= ${minRows}`,
   ].join(" ")
 }
 
@@ -296,8 +301,8 @@ function whereText(relations: readonly string[]): string {
  * its store. Returns the number of groups compared.
  */
 function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: number, level: number): number {
-  const counter = EntryCounter.of(view, node.metadata.current().schema)
-  const groups = new Map<string, { readonly command: ReadCommand; readonly recount: Figures }>()
+  const counter = EntryAggregator.of(view, node.metadata.current().schema)
+  const groups = new Map<string, { readonly command: ReadCommand; readonly recount: PartialAggregate }>()
   let key = Buffer.alloc(0)
   const reading = node.store.read(
     { ...wholeTable(view), nowSeconds },
@@ -308,7 +313,7 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
         const prefix = prefixOf(bytes, clusteringStart(from), groupDepth(view))
         const name = `${key.toString("hex")} ${prefix.toString("hex")}`
         const group = groups.get(name) ?? {
-          command: figuresCommand(view, { token: tokenOf(key), key, prefix }, nowSeconds),
+          command: aggregateCommand(view, { token: tokenOf(key), key, prefix }, nowSeconds),
           recount: counter.empty(),
         }
         groups.set(name, group)
@@ -324,12 +329,12 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
   }
   for (const [name, { command, recount }] of groups) {
     const kept = counter.empty()
-    let stretch = stretchOf(command)
+    let stretch = entryRangeOf(command)
     do {
       const answer = new ResponseWriter()
-      node.coordinator.figures.read({ ...command, slices: [sliceOf(stretch)] }, level, answer)
-      for (const { end, figures } of receivedSpans(answer.out.view())) {
-        kept.merge(counter.read(figures), 1)
+      node.coordinator.aggregateCache.read({ ...command, slices: [sliceOf(stretch)] }, level, answer)
+      for (const { end, aggregate } of receivedSpans(answer.out.view())) {
+        kept.merge(counter.read(aggregate), 1)
         stretch = { ...stretch, start: end }
       }
     } while (stretch.start !== null)
@@ -338,6 +343,6 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
   return groups.size
 }
 
-function textOf({ rows, fingerprint, states }: Figures): string {
+function textOf({ rows, fingerprint, states }: PartialAggregate): string {
   return [rows, fingerprint.join(), ...states.map((state) => state.compute()?.join() ?? "null")].join(" ")
 }

@@ -80,7 +80,7 @@ export async function built(cluster: SimulatedCluster, count: number): Promise<v
       ),
     )
   // Also wait until every node has learnt of the completed builds.
-  for (let step = 0; step < 1000 && !(isBuilt() && cluster.isWhole); step++) await cluster.sleep(50)
+  for (let step = 0; step < 1000 && !(isBuilt() && cluster.isStable); step++) await cluster.sleep(50)
   expect(isBuilt()).toBe(true)
   expect(ids().length).toBe(count)
 }

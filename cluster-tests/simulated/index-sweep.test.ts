@@ -43,7 +43,7 @@ test("a sweep reads each large collection once, yields to the event loop in betw
   })
   expect(await sweep(cluster)).toBe(30)
   expect(reads.total).toBe(15)
-  expect(reads.most).toBeLessThanOrEqual(11)
+  expect(reads.maxPerTurn).toBeLessThanOrEqual(11)
 })
 
 test.each([1, 5000])("a sweep that collects %i bytes of entries at a time deletes the same entries", async (bytes) => {

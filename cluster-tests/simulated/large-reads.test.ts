@@ -2,7 +2,7 @@
 // hold is bounded, and every read gets its own result or error.
 import { expect, test } from "vitest"
 import { CONSISTENCY, OverloadedError, ReadTimeoutError } from "../../cql/errors.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 
@@ -39,7 +39,7 @@ class Unanswered {
   readonly #perRequest: number
   begun = 0
   answered = 0
-  most = 0
+  peak = 0
 
   constructor(cluster: SimulatedCluster, node: number, perRequest = 1) {
     this.#perRequest = perRequest
@@ -47,7 +47,7 @@ class Unanswered {
     const read = store.read.bind(store)
     store.read = (command, sink) => {
       if (command.table.keyspace === "ks")
-        this.most = Math.max(this.most, ++this.begun - this.answered * this.#perRequest)
+        this.peak = Math.max(this.peak, ++this.begun - this.answered * this.#perRequest)
       return read(command, sink)
     }
   }
@@ -76,8 +76,8 @@ test("reads queue while too many response bytes are held, and all of them comple
   const unanswered = new Unanswered(cluster, 1)
   const results = await cluster.wait(readAll(cluster.client(1), unanswered))
   expect(new Set(results.map(rowsOf))).toEqual(new Set([10]))
-  expect(unanswered.most).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
-  expect(cluster.node(1).coordinator.heldAnswerBytes).toBe(0)
+  expect(unanswered.peak).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
+  expect(cluster.node(1).coordinator.heldResponseBytes).toBe(0)
 })
 
 test("a request that has read part of its data continues before new requests are admitted", async () => {
@@ -86,22 +86,22 @@ test("a request that has read part of its data continues before new requests are
   const results = await cluster.wait(readAll(cluster.client(1), unanswered, "SELECT * FROM ks.t WHERE k IN (1, 2)"))
   expect(new Set(results.map(rowsOf))).toEqual(new Set([20]))
   expect(unanswered.begun).toBe(2 * READS)
-  expect(unanswered.most).toBeLessThanOrEqual(2 * (BOUND / PARTITION_BYTES + 1))
+  expect(unanswered.peak).toBeLessThanOrEqual(2 * (BOUND / PARTITION_BYTES + 1))
 })
 
 test("when the other replicas are silent, each read times out or is rejected in time, and all memory is released", async () => {
   const cluster = await start(3, 3, 3)
   const { hub } = cluster.simulation
   const unanswered = new Unanswered(cluster, 1)
-  for (const node of [2, 3]) hub.setConditions(node, 1, { ...CALM, dropRate: 1 })
+  for (const node of [2, 3]) hub.setConditions(node, 1, { ...HEALTHY_LINK, dropRate: 1 })
   const begunMs = cluster.simulation.scheduler.nowMicros / 1000
   const results = await cluster.wait(readAll(cluster.client(1), unanswered))
   expect(cluster.simulation.scheduler.nowMicros / 1000 - begunMs).toBeLessThan(5100)
   const refused = results.filter((result) => result instanceof OverloadedError).length
   expect(refused).toBeGreaterThanOrEqual(READS - BOUND / PARTITION_BYTES - 1)
   expect(results.filter((result) => result instanceof ReadTimeoutError).length).toBe(READS - refused)
-  expect(unanswered.most).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
-  expect(cluster.node(1).coordinator.heldAnswerBytes).toBe(0)
+  expect(unanswered.peak).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
+  expect(cluster.node(1).coordinator.heldResponseBytes).toBe(0)
 })
 
 test("queued reads whose client has disconnected are dropped instead of admitted", async () => {
@@ -109,14 +109,14 @@ test("queued reads whose client has disconnected are dropped instead of admitted
   const client = cluster.client(1)
   const unanswered = new Unanswered(cluster, 1)
   const reading = readAll(client, unanswered)
-  client.state.takesAnswers = false
+  client.state.acceptsResponses = false
   await cluster.wait(reading)
   expect(unanswered.begun).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
 })
 
 test("a single read that exceeds the limit completes, even when replicas differ", async () => {
   const cluster = await start(7, 3, 3, PARTITION_BYTES / 4)
-  cluster.simulation.hub.setConditions(1, 3, { ...CALM, dropRate: 1 })
+  cluster.simulation.hub.setConditions(1, 3, { ...HEALTHY_LINK, dropRate: 1 })
   await cluster.wait(
     cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES (1, 10, '${"y".repeat(PARTITION_BYTES / 10)}')`, {
       consistency: CONSISTENCY.quorum,
@@ -125,7 +125,7 @@ test("a single read that exceeds the limit completes, even when replicas differ"
   cluster.simulation.hub.setConditions(1, 3, null)
   const result = await cluster.wait(cluster.client(1).query(SELECT, { consistency: CONSISTENCY.all }))
   expect(result.rows.length).toBe(11)
-  expect(cluster.node(1).coordinator.heldAnswerBytes).toBe(0)
+  expect(cluster.node(1).coordinator.heldResponseBytes).toBe(0)
 })
 
 test("small reads of other tables do not wait for large ones", async () => {
@@ -148,23 +148,23 @@ test("responses from other nodes are bounded too, even if all requests were sent
   const owners = [...reads.keys()].filter((node) => reads.get(node)?.begun !== 0)
   const other = [...reads.keys()].find((node) => !owners.includes(node)) as number
   const { coordinator } = cluster.node(other)
-  let mostBytes = 0
+  let peakBytes = 0
   let refused = 0
   // One replica is asked for data and the other for digests, so slow down each of them in turn.
   for (const slow of owners) {
-    cluster.simulation.hub.setConditions(slow, other, { ...CALM, delayMinMs: 1000, delayMaxMs: 1000 })
+    cluster.simulation.hub.setConditions(slow, other, { ...HEALTHY_LINK, delayMinMs: 1000, delayMaxMs: 1000 })
     const reading = readAll(cluster.client(other), null)
     for (let tick = 0; tick < 50; tick++) {
       await cluster.sleep(1)
-      mostBytes = Math.max(mostBytes, coordinator.heldAnswerBytes)
+      peakBytes = Math.max(peakBytes, coordinator.heldResponseBytes)
     }
     const results = await cluster.wait(reading)
     refused += results.filter((result) => result instanceof OverloadedError).length
     expect(results.filter((result) => !(result instanceof OverloadedError) && rowsOf(result) !== 10)).toEqual([])
     cluster.simulation.hub.setConditions(slow, other, null)
-    expect(coordinator.heldAnswerBytes).toBe(0)
+    expect(coordinator.heldResponseBytes).toBe(0)
   }
   expect(refused).toBeGreaterThan(0)
-  expect(mostBytes).toBeGreaterThan(BOUND)
-  expect(mostBytes).toBeLessThan(2 * BOUND + 2 * PARTITION_BYTES)
+  expect(peakBytes).toBeGreaterThan(BOUND)
+  expect(peakBytes).toBeLessThan(2 * BOUND + 2 * PARTITION_BYTES)
 })

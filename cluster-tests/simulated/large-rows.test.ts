@@ -19,7 +19,7 @@ const BLOB = `0x${"ab".repeat(20 << 10)}`
  */
 const SIZES = {
   ...DEFAULT_SIZES,
-  rowsPerShare: 50 + ROWS * 3,
+  rowsPerChunk: 50 + ROWS * 3,
   cursorStepBytes: 40 << 10,
   indexLookupBytes: 4 << 10,
   nearestKeptBytes: 40 << 10,
@@ -55,7 +55,7 @@ async function inSeveralTurns<T>(work: () => Promise<T>): Promise<T> {
   })
   const result = await work().finally(() => spy.mockRestore())
   expect(rows.total).toBeGreaterThanOrEqual(ROWS)
-  expect(rows.most).toBeLessThanOrEqual(ROWS / 2)
+  expect(rows.maxPerTurn).toBeLessThanOrEqual(ROWS / 2)
   return result
 }
 

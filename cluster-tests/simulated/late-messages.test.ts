@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -23,7 +23,7 @@ test("after a restart, an acknowledgement for the previous process does not coun
   await cluster.restart(1)
   await cluster.sleep(100)
   // Drop the new writes on their way to the replicas. The acknowledgements of the old writes are about to arrive.
-  for (const node of [2, 3]) hub.setConditions(1, node, { ...CALM, dropRate: 1 })
+  for (const node of [2, 3]) hub.setConditions(1, node, { ...HEALTHY_LINK, dropRate: 1 })
   const writes = Array.from({ length: 50 }, (_, index) =>
     cluster.startWrite(1, insert("new", index, "v", 1), CONSISTENCY.quorum),
   )
@@ -41,7 +41,7 @@ test("a counter update that reaches its leader twice is applied once", async () 
     const { high, low } = tokenOf(Buffer.from(candidate))
     return !cluster.node(1).metadata.current().placement("ks", high, low).write.includes(1)
   }) as string
-  cluster.simulation.hub.conditions = { ...CALM, delayMaxMs: 100, duplicateRate: 0.5 }
+  cluster.simulation.hub.conditions = { ...HEALTHY_LINK, delayMaxMs: 100, duplicateRate: 0.5 }
   for (let count = 0; count < 30; count++) await run(`UPDATE ks.t SET n = n + 1 WHERE k = '${key}'`)
   await cluster.sleep(1000)
   const [[count] = []] = (await run(`SELECT n FROM ks.t WHERE k = '${key}'`)).rows

@@ -103,7 +103,7 @@ class History {
   #keyspace: string | null = null
   #count = 0
   /** The number of confirmed schema changes. `checked` counts the reads that were compared with them. */
-  told = 0
+  confirmed = 0
   checked = 0
 
   constructor(cluster: SimulatedCluster, nodes: readonly number[]) {
@@ -151,7 +151,7 @@ class History {
     const result = await this.#ask(text)
     if (result === null || result.warnings.length > 0) return false
     expect([text, result.kind]).toEqual([text, "schema"])
-    this.told++
+    this.confirmed++
     return true
   }
 
@@ -192,12 +192,12 @@ forSeeds(
     const cluster = await environment.start({ schema: testSchema(1), inMemory: true })
     await ask(cluster, 1, KEYSPACE.replace("3", String(environment.knobs.copies)))
     await ask(cluster, 1, "CREATE TABLE app.t (id int PRIMARY KEY, b int)")
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     const history = new History(cluster, environment.nodes)
     for (let step = 0; step < 20; step++) await history.step()
     await environment.settle(cluster, 20_000)
     await history.step()
-    expect(history.told).toBeGreaterThan(0)
+    expect(history.confirmed).toBeGreaterThan(0)
   },
   { dataCenters: 1, copies: 3 },
 )

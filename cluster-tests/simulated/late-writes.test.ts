@@ -4,13 +4,13 @@ import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { TABLE_ID, insert } from "../../coordinator/testing.ts"
 import type { MetadataService } from "../../node/metadata/metadata-service.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
-const LATE = { ...CALM, delayMinMs: 800, delayMaxMs: 800 }
-const SLOW = { ...CALM, delayMinMs: 500, delayMaxMs: 500 }
-const DEAF = { ...CALM, dropRate: 1 }
+const LATE = { ...HEALTHY_LINK, delayMinMs: 800, delayMaxMs: 800 }
+const SLOW = { ...HEALTHY_LINK, delayMinMs: 500, delayMaxMs: 500 }
+const DEAF = { ...HEALTHY_LINK, dropRate: 1 }
 
 class Setting {
   readonly cluster: SimulatedCluster
@@ -33,7 +33,7 @@ class Setting {
   run(statement: string, consistency: Consistency = CONSISTENCY.quorum, node = 1): Promise<ClientResult> {
     return this.cluster.wait(this.cluster.client(node).query(statement, { consistency }))
   }
-  link(conditions: typeof CALM | null, from = 1, to = 3): void {
+  link(conditions: typeof HEALTHY_LINK | null, from = 1, to = 3): void {
     this.cluster.simulation.hub.setConditions(from, to, conditions)
   }
 

@@ -60,11 +60,11 @@ test.each([1, 3])("%i nodes: no node scans the tombstones of finished batches", 
     await cluster.wait(cluster.client(1).query(batch(round)))
     await cluster.sleep(1000)
   }
-  const looks = (): number =>
+  const batchLogReads = (): number =>
     reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "batches").length
-  expect(looks()).toBe(0)
+  expect(batchLogReads()).toBe(0)
   await cluster.wait(cluster.node(1).coordinator.batchReplay.replay())
-  expect(looks()).toBe(1)
+  expect(batchLogReads()).toBe(1)
 })
 
 test.each(["runs on", "starts again", "cannot read its batches once"])(
@@ -76,9 +76,9 @@ test.each(["runs on", "starts again", "cannot read its batches once"])(
     const apply = store.apply.bind(store)
     // Partition the network so that the coordinator never learns that the batch is logged, and therefore writes
     // nothing.
-    const applying = vi.spyOn(store, "apply").mockImplementation((...words) => {
-      if (words[1] === "batch") cluster.partition([1], [2])
-      return apply(...words)
+    const applying = vi.spyOn(store, "apply").mockImplementation((...args) => {
+      if (args[1] === "batch") cluster.partition([1], [2])
+      return apply(...args)
     })
     await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
     applying.mockRestore()
@@ -106,8 +106,8 @@ test.each([
   const { store } = cluster.node(1)
   const apply = store.apply.bind(store)
   let count = 0
-  vi.spyOn(store, "apply").mockImplementation((...words) => {
-    const applied = apply(...words)
+  vi.spyOn(store, "apply").mockImplementation((...args) => {
+    const applied = apply(...args)
     return ++count === failing ? Promise.reject(new DiskError("EIO", "log", "sync")) : applied
   })
   await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toBeInstanceOf(RequestError)
@@ -122,8 +122,8 @@ test("batches that keep failing are read by id, and their replay yields to the e
   const { store, process } = cluster.node(1)
   const apply = store.apply.bind(store)
   const writes = new TurnCounts(process.clock)
-  vi.spyOn(store, "apply").mockImplementation((...words) => {
-    if (words[1] === "batch") return apply(...words)
+  vi.spyOn(store, "apply").mockImplementation((...args) => {
+    if (args[1] === "batch") return apply(...args)
     writes.count()
     throw new DiskError("ENOSPC", "log", "write")
   })
@@ -133,16 +133,16 @@ test("batches that keep failing are read by id, and their replay yields to the e
   await cluster.sleep(30_000)
   expect(new Set(read.mock.calls.map(([{ target }]) => target.kind))).toEqual(new Set(["partition"]))
   expect(writes.total).toBeGreaterThan(2 * 200 * KEYS.length)
-  expect(writes.most).toBeLessThanOrEqual(16 * KEYS.length)
+  expect(writes.maxPerTurn).toBeLessThanOrEqual(16 * KEYS.length)
 })
 
 test("a batch leaves the batch log even if the clock is set back meanwhile", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3) })
   const { store } = cluster.node(2)
   const apply = store.apply.bind(store)
-  vi.spyOn(store, "apply").mockImplementation((...words) => {
-    if (words[1] === "batch") cluster.node(1).process.clock.skewMicros = -50_000
-    return apply(...words)
+  vi.spyOn(store, "apply").mockImplementation((...args) => {
+    if (args[1] === "batch") cluster.node(1).process.clock.skewMicros = -50_000
+    return apply(...args)
   })
   await cluster.wait(cluster.client(1).query(batch(1)))
   await cluster.sleep(100)
@@ -155,9 +155,9 @@ test.each(["is imported", "is never synced"])("a batch whose batch log row %s is
   const { store, coordinator } = cluster.node(1)
   const apply = store.apply.bind(store)
   const rows: Buffer[] = []
-  vi.spyOn(store, "apply").mockImplementationOnce((...words) => {
-    if (what === "is imported") rows.push(Buffer.from(words[0]))
-    else void apply(...words)
+  vi.spyOn(store, "apply").mockImplementationOnce((...args) => {
+    if (what === "is imported") rows.push(Buffer.from(args[0]))
+    else void apply(...args)
     return new Promise(() => undefined)
   })
   await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
@@ -203,7 +203,7 @@ forSeeds(
   async (_seed, environment) => {
     const { nodes } = environment
     const cluster = await environment.start({ schema: testSchema(environment.replication) })
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     const { clock } = cluster.simulation
     const random = cluster.simulation.random.child("run")
     const rounds = 6

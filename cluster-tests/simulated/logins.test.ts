@@ -55,10 +55,10 @@ test("three nodes create a single superuser, which can log in on each of them", 
 })
 
 test("if no superuser password is configured, one is generated and logged once", async () => {
-  const said: string[] = []
-  const cluster = await start(2, { superuserPassword: null }, (_, line) => said.push(line))
-  expect(said).toHaveLength(1)
-  const made = /^Its password is (\S{24}) /.exec(said[0]!)![1]!
+  const logLines: string[] = []
+  const cluster = await start(2, { superuserPassword: null }, (_, line) => logLines.push(line))
+  expect(logLines).toHaveLength(1)
+  const made = /^Its password is (\S{24}) /.exec(logLines[0]!)![1]!
   expect(await logIn(cluster, 3, "cassandra", made)).toBe("cassandra")
   await expect(logIn(cluster, 3, "cassandra", "cassandra")).rejects.toThrow()
 })
@@ -74,7 +74,7 @@ test.each([1, 2, 3])(
     for (const node of others) expect(await logIn(cluster, node, "u", "old")).toBe("u")
     await ask(cluster, others[0]!, "ALTER ROLE u WITH PASSWORD = 'new'")
     await cluster.restart(gone)
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+    await cluster.simulation.run(() => cluster.isStable, { maxMs: 20_000 })
     for (const node of [1, 2, 3]) {
       await expect(logIn(cluster, node, "u", "old"), `node ${node}`).rejects.toThrow()
       expect(await logIn(cluster, node, "u", "new")).toBe("u")

@@ -84,7 +84,7 @@ test("paging continues on other coordinators, after a restart and after a change
     if (index === 3) {
       node.cluster.kill(2)
       await node.cluster.restart(2)
-      await node.cluster.simulation.run(() => node.cluster.isWhole, { maxMs: 20_000 })
+      await node.cluster.simulation.run(() => node.cluster.isStable, { maxMs: 20_000 })
     }
     return 1 + (index % 2)
   })

@@ -1,7 +1,7 @@
 // Helpers for tests in which nodes join, leave or are down: a table with a view, and operator commands.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
-import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
+import { type OperationResponse, OPERATIONS } from "../../node/admin/operations.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as digest } from "../../storage/read/digest-job.ts"
@@ -75,13 +75,13 @@ export async function startOperation(
   node: number,
   verb: string,
   parameters: Record<string, string> = {},
-): Promise<Answer> {
+): Promise<OperationResponse> {
   const operation = OPERATIONS[verb]
   if (operation === undefined) throw new Error(`no operation ${verb}`)
   return operation(operationParts(cluster.node(node).parts), new URLSearchParams(parameters))
 }
 
 /** Runs an admin operation, and advances the simulation until it completes. */
-export function operate(...command: Parameters<typeof startOperation>): Promise<Answer> {
+export function operate(...command: Parameters<typeof startOperation>): Promise<OperationResponse> {
   return command[0].wait(startOperation(...command))
 }

@@ -114,14 +114,14 @@ export class MembershipChanges {
    * Injects faults while `shouldContinue` returns true. `ends` lists the ways in which a node may be stopped. A power
    * loss can lose acknowledged writes, because the commit log is synced only periodically.
    */
-  async trouble(
+  async injectFaults(
     random: Random,
-    goesOn: () => boolean,
+    shouldContinue: () => boolean,
     ends: readonly ("kill" | "powerLoss")[] = ["kill"],
   ): Promise<void> {
     const { cluster } = this
     const { simulation } = cluster
-    for (let left = FAULTS; left > 0 && goesOn(); left--) {
+    for (let left = FAULTS; left > 0 && shouldContinue(); left--) {
       await simulation.clock.sleep(random.float() * 1500)
       const machine = pick(random, [...this.#machines])
       this.faults++
@@ -165,7 +165,7 @@ export class MembershipChanges {
     for (let nextMs = 0; !isDone(); await clock.sleep(50)) {
       if (clock.monotonicMs() < nextMs) continue
       nextMs = clock.monotonicMs() + REPEAT_MS
-      attempt?.().catch(ignoreRefusal)
+      attempt?.().catch(ignoreRejection)
     }
   }
 
@@ -174,7 +174,7 @@ export class MembershipChanges {
     const { simulation } = this.cluster
     this.#machines.add(machine)
     this.cluster.startNode(machine).catch(async (error: unknown) => {
-      ignoreRefusal(error)
+      ignoreRejection(error)
       this.cluster.kill(machine)
       await simulation.clock.sleep(REPEAT_MS)
       if (this.#machines.has(machine) && !simulation.isRunning(machine)) this.#start(machine)
@@ -187,7 +187,7 @@ export class MembershipChanges {
   }
 }
 
-function ignoreRefusal(error: unknown): void {
+function ignoreRejection(error: unknown): void {
   if (kindOfError(error) !== "expected") throw error
 }
 

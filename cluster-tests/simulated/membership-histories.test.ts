@@ -25,9 +25,9 @@ import { forSeeds } from "./seeds.ts"
 
 const KEYS = [0, 1, 2, 3, 4, 5]
 const ROWS = 30
-const PATIENCE_MS = 8000
+const CLIENT_TIMEOUT_MS = 8000
 /** The maximum number of operations per client. It keeps the histories short enough for the linearizability check. */
-const MOST_TURNS = 80
+const MAX_OPERATIONS = 80
 
 /** A register, and the set of all values that it has had, ascending. */
 interface State {
@@ -71,7 +71,7 @@ class Clients {
     }
     return this.histories[key]?.push({
       calledMs,
-      answeredMs: isUnknown ? Infinity : this.#nowMs,
+      respondedMs: isUnknown ? Infinity : this.#nowMs,
       text: `${text}: ${!isRefused}`,
       apply,
     })
@@ -84,7 +84,7 @@ class Clients {
     const text = answer.rows[0]?.[0]?.toString() ?? "{}"
     const { v = null, had = [] } = JSON.parse(text) as { v?: number; had?: number[] }
     const apply = (state: State): State | null => (state.v === v && state.all.join() === had.join() ? state : null)
-    this.histories[key]?.push({ calledMs, answeredMs: this.#nowMs, text, apply })
+    this.histories[key]?.push({ calledMs, respondedMs: this.#nowMs, text, apply })
     return true
   }
 
@@ -126,7 +126,7 @@ class Clients {
         if (error instanceof RequestError) return error
         throw error
       })
-    return Promise.race([answer, this.#cluster.simulation.clock.sleep(PATIENCE_MS).then(() => null)])
+    return Promise.race([answer, this.#cluster.simulation.clock.sleep(CLIENT_TIMEOUT_MS).then(() => null)])
   }
 }
 
@@ -146,11 +146,11 @@ forSeeds(
       1,
       "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
     )
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     const clients = new Clients(cluster, random.child("clients"))
     let isChanging = true
     const repeat = async (turn: () => Promise<unknown>): Promise<void> => {
-      for (let left = MOST_TURNS; left > 0 && isChanging; left--)
+      for (let left = MAX_OPERATIONS; left > 0 && isChanging; left--)
         await turn().then(() => clock.sleep(random.float() * 300))
     }
     const operator = async (): Promise<void> => {
@@ -160,14 +160,18 @@ forSeeds(
     try {
       const turns = [() => clients.plain(), () => clients.conditional(), () => clients.conditional()]
       await cluster.wait(
-        Promise.all([operator(), changes.trouble(random.child("nemesis"), () => isChanging), ...turns.map(repeat)]),
+        Promise.all([
+          operator(),
+          changes.injectFaults(random.child("nemesis"), () => isChanging),
+          ...turns.map(repeat),
+        ]),
       )
-      environment.calm(cluster)
+      environment.stopBackgroundFaults(cluster)
       const isQuiet = (): boolean =>
         cluster.running.every(({ views }) => views.pending + views.dirty.views.length === 0)
-      for (let left = 600; left > 0 && !(changes.isWhole && cluster.isWhole && isQuiet()); left--)
+      for (let left = 600; left > 0 && !(changes.isWhole && cluster.isStable && isQuiet()); left--)
         await cluster.sleep(1000)
-      expect([changes.isWhole, cluster.isWhole, isQuiet()], "law 3").toEqual([true, true, true])
+      expect([changes.isWhole, cluster.isStable, isQuiet()], "law 3").toEqual([true, true, true])
       for (const key of KEYS) expect(await cluster.wait(clients.readSerially(key))).toBe(true)
       for (const history of clients.histories)
         expect(whyNotLinearizable(history, { v: null, all: [] }), "law 1").toBeNull()

@@ -28,7 +28,7 @@ describe("three nodes", () => {
       if (node !== gone)
         await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))
     await cluster.restart(gone)
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+    await cluster.simulation.run(() => cluster.isStable, { maxMs: 20_000 })
     expect([...cluster.node(gone).metadata.current().schema.keyspaces.get("ks")!.tables.keys()]).toHaveLength(3)
   })
 
@@ -69,12 +69,12 @@ describe("three nodes", () => {
       for (let number = 0; number < count; number++) await comment(`${number}`.padEnd(100_000, "-"))
     }
     await longComments(12)
-    await cluster.simulation.run(() => cluster.isWhole)
+    await cluster.simulation.run(() => cluster.isStable)
     cluster.partition([3], [1, 2])
     for (let number = 0; number < 110; number++) await comment(`${number}`)
     await longComments(40)
     cluster.heal()
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+    await cluster.simulation.run(() => cluster.isStable, { maxMs: 20_000 })
     cluster.kill(2)
     await cluster.wait(cluster.client(1).query("CREATE TABLE ks.later (id int PRIMARY KEY)"))
     expect(cluster.node(3).metadata.current().schema.table("ks", "later")).not.toBeNull()
@@ -102,7 +102,7 @@ describe("three nodes", () => {
       ).toHaveLength(1)
       await cluster.wait(cluster.client(others[0]!).query("CREATE TABLE ks.meanwhile (id int PRIMARY KEY)"))
       cluster.heal()
-      await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+      await cluster.simulation.run(() => cluster.isStable, { maxMs: 20_000 })
       await cluster.sleep(30_000)
       expect(
         (await cluster.wait(cluster.client(alone).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all }))).rows,
@@ -152,20 +152,20 @@ class Worker {
     if (kind < 1) {
       const name = `w${this.node}_${number}`
       this.tables.set(name, null)
-      const made = await this.#told(`CREATE TABLE ks.${name} (id int PRIMARY KEY)`)
+      const made = await this.#outcomeOf(`CREATE TABLE ks.${name} (id int PRIMARY KEY)`)
       this.tables.set(name, made)
     } else if (kind < 2) {
       const name = [...this.tables].find(([, isThere]) => isThere === true)?.[0]
       if (name === undefined) return
       this.tables.set(name, null)
-      const dropped = await this.#told(`DROP TABLE ks.${name}`)
+      const dropped = await this.#outcomeOf(`DROP TABLE ks.${name}`)
       this.tables.set(name, dropped === null ? null : !dropped)
     } else if (kind < 3) await this.#truncate()
     else {
       this.rows.set(number, null)
       if (this.#openTruncates > 0)
         this.besideTruncate.set(number, this.cluster.node(this.node).metadata.current().epoch)
-      const written = await this.#told(`INSERT INTO ks.own${this.node} (id) VALUES (${number})`)
+      const written = await this.#outcomeOf(`INSERT INTO ks.own${this.node} (id) VALUES (${number})`)
       this.rows.set(number, written === true ? true : null)
     }
   }
@@ -174,7 +174,7 @@ class Worker {
     const before = [...this.rows]
     for (const [id] of before) this.rows.set(id, null)
     this.#openTruncates++
-    const truncated = await this.#told(`TRUNCATE ks.own${this.node}`)
+    const truncated = await this.#outcomeOf(`TRUNCATE ks.own${this.node}`)
     this.#openTruncates--
     // A write with an unknown outcome may still be in flight, so its row stays unknown.
     for (const [id, isThere] of before)
@@ -185,7 +185,7 @@ class Worker {
    * Runs a statement. Returns true if it took effect, false if it was definitely rejected, and null if the outcome is
    * unknown.
    */
-  async #told(text: string): Promise<boolean | null> {
+  async #outcomeOf(text: string): Promise<boolean | null> {
     try {
       await this.cluster.client(this.node).query(text)
       return true
@@ -206,7 +206,7 @@ forSeeds(
     await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
     for (const node of environment.nodes)
       await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.own${node} (id int PRIMARY KEY)`))
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     const { simulation } = cluster
     const { clock, random, hub } = simulation
     const untilMs = clock.monotonicMs() + 40_000
@@ -235,7 +235,7 @@ forSeeds(
     await simulation.run(() => environment.nodes.every((one) => cluster.isRunning(one)), { maxMs: 300_000 })
     await environment.settle(cluster, 1000)
     await cluster.wait(Promise.all(working))
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
+    await cluster.simulation.run(() => cluster.isStable, { maxMs: 60_000 })
     // Law 2: all nodes have the same schema.
     for (const { metadata } of cluster.running)
       expect(metadata.current().schema.version).toBe(cluster.running[0]!.metadata.current().schema.version)

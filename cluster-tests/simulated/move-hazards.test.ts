@@ -1,7 +1,7 @@
 // Tests the ways in which a range movement could lose data, resurrect data or hang. There is one test for each hazard.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { QUESTION } from "../../coordinator/views/scrub/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../../coordinator/views/scrub/scrub-messages.ts"
 import { askToJoin } from "../../node/members/join.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -182,8 +182,8 @@ test("a node that has left is not admitted as a new one when it announces its ad
     identity: { hostId },
   } = cluster.node(3).parts
   await decommission(cluster, 3)
-  const asker = { config, hostId, network: cluster.node(2).parts.network, hasJoined: true }
-  expect(await cluster.wait(askToJoin(asker, "10.0.0.1"))).toMatchObject({ kind: "refused" })
+  const requester = { config, hostId, network: cluster.node(2).parts.network, hasJoined: true }
+  expect(await cluster.wait(askToJoin(requester, "10.0.0.1"))).toMatchObject({ kind: "refused" })
   expect(cluster.state.nodes).toHaveLength(2)
 })
 
@@ -192,8 +192,8 @@ test("a view scrub of dirty ranges does not wait for a node that was removed dur
   const { views, parts } = cluster.node(1)
   const { id } = cluster.table("ks", "by_v")
   await cluster.wait(views.dirty.mark(id, 1n))
-  cluster.node(4).parts.scrubber.messages.answer(QUESTION.dirty, () => new Promise(() => undefined))
-  void parts.dirtyWork.workOff(id)
+  cluster.node(4).parts.scrubber.messages.answer(SCRUB_REQUEST.dirty, () => new Promise(() => undefined))
+  void parts.dirtyWork.repair(id)
   await cluster.sleep(500)
   await decommission(cluster, 4)
   await cluster.simulation.run(() => views.dirty.views.length === 0, { maxMs: 60_000 })

@@ -154,7 +154,7 @@ class Town {
 
   async settled(): Promise<void> {
     const isSettled = (): boolean =>
-      this.cluster.isWhole &&
+      this.cluster.isStable &&
       this.cluster.state.move === null &&
       this.cluster.running.every(({ views }) => views.pending === 0)
     await this.cluster.simulation.run(isSettled, { maxMs: 600_000 })

@@ -59,7 +59,7 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
     seed,
     nodes: 1,
     schema: { keyspaces: [], nextTableId: 1000 },
-    storeOptions: { rowsPerShare: 3 },
+    storeOptions: { rowsPerChunk: 3 },
     simulation: { bodies: { flush, compact } },
   })
   const random = cluster.simulation.random.child("statements")
@@ -154,7 +154,7 @@ forSeeds(
     const reads = [1, 2, 3].map((node) => {
       const { store } = cluster.node(node)
       const apply = store.apply.bind(store)
-      store.apply = (...words) => (node === deaf ? store.lastPosition() : apply(...words))
+      store.apply = (...args) => (node === deaf ? store.lastPosition() : apply(...args))
       return vi.spyOn(store, "read")
     })
     const model = new Map<number, Vector>()

@@ -20,9 +20,11 @@ test("a node of an older release cannot join", async () => {
   const leader = cluster.running.find(({ metadata }) => metadata.isLeader)!.parts.config
   const { featureLevel: _, ...member } = cluster.state.nodes[0]!
   const old = { ...member, node: 0, hostId: "old", listenAddress: "127.0.0.9", nativeAddress: "127.0.0.9", tokens: [] }
-  const asker = cluster.running.find(({ metadata }) => !metadata.isLeader)!.parts
+  const requester = cluster.running.find(({ metadata }) => !metadata.isLeader)!.parts
   const question = encodeControl(["join", JSON.stringify(old), 2, false, "", false])
-  const answer = await cluster.wait(askByAddress(asker.network, leader.broadcastAddress, leader.listenPort, question))
+  const answer = await cluster.wait(
+    askByAddress(requester.network, leader.broadcastAddress, leader.listenPort, question),
+  )
   expect(answer).toEqual(["refused", expect.stringContaining("materialized view k.g requires")])
 })
 

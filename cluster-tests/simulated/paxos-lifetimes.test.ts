@@ -61,9 +61,9 @@ function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table 
   const spies = nodes.map((node) => {
     const { store } = cluster.node(node)
     const apply = store.apply.bind(store)
-    return vi.spyOn(store, "apply").mockImplementation((...words) => {
-      if (tablesOf(Buffer.from(words[0])).includes(id)) throw new DiskError("EIO", "log", "write")
-      return apply(...words)
+    return vi.spyOn(store, "apply").mockImplementation((...args) => {
+      if (tablesOf(Buffer.from(args[0])).includes(id)) throw new DiskError("EIO", "log", "write")
+      return apply(...args)
     })
   })
   return () => spies.forEach((spy) => spy.mockRestore())

@@ -56,13 +56,13 @@ class Statement {
   async execute(options: ClientOptions = {}): Promise<string> {
     const { version } = this.#client.state
     const resultMetadataId = version < 5 ? null : (this.#known?.resultMetadata?.id.toString("latin1") ?? null)
-    return this.#told(
+    return this.#describeResult(
       this.#client.execute(this.id, { skipMetadata: true, resultMetadataId, ...options }),
       options.skipMetadata ?? true,
     )
   }
   batch(values: readonly Buffer[]): Promise<string> {
-    return this.#told(
+    return this.#describeResult(
       this.#client.batch("LOGGED", [
         { query: null, preparedId: this.id.toString("latin1"), values: boundValues(values) },
       ]),
@@ -73,7 +73,7 @@ class Statement {
     return this.#known?.id as Buffer
   }
 
-  async #told(answer: Promise<ClientResult>, skips: boolean): Promise<string> {
+  async #describeResult(answer: Promise<ClientResult>, skips: boolean): Promise<string> {
     try {
       const { kind, metadata, metadataChanged, rows } = await this.#cluster.wait(answer)
       if (kind !== "rows") return kind

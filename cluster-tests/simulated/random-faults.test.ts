@@ -25,7 +25,7 @@ import { deletePartition, deleteRow, insert, testSchema } from "../../coordinato
 const KEYS = ["a", "b", "c"]
 const CLUSTERINGS = 4
 const RUN_MS = 40_000
-const PATIENCE_MS = 15_000
+const CLIENT_TIMEOUT_MS = 15_000
 
 /** Collects the newest timestamp of each row, keyed "key/clustering", and of each partition deletion, keyed "key/". */
 class Newest implements RowSink {
@@ -156,7 +156,7 @@ class Run {
         throw error
       },
     )
-    return Promise.race([outcome, clock.sleep(PATIENCE_MS).then(() => false)])
+    return Promise.race([outcome, clock.sleep(CLIENT_TIMEOUT_MS).then(() => false)])
   }
 
   async #nemesis(random: Random): Promise<void> {
@@ -174,7 +174,7 @@ class Run {
         case 1:
         case 2:
           this.cluster.heal()
-          hub.conditions = this.#environment.usual
+          hub.conditions = this.#environment.linkConditions
           break
         case 3:
           hub.conditions = { delayMinMs: 0.1, delayMaxMs: 100, dropRate: 0.1, duplicateRate: 0.1 }
@@ -205,7 +205,7 @@ class Run {
 
 forSeeds("faults at random", "cluster-tests/simulated/random-faults.test.ts", 5, async (seed, environment) => {
   const cluster = await environment.start({ schema: testSchema(environment.replication), inMemory: seed % 4 === 0 })
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const run = new Run(cluster, environment, cluster.simulation.random.child("run"))
   await run.all()
   await run.settle()

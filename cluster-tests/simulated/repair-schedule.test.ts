@@ -61,8 +61,8 @@ async function localRows(cluster: SimulatedCluster, node: number): Promise<numbe
 function repairAges(cluster: SimulatedCluster): number[] {
   const nowSeconds = cluster.simulation.clock.nowMicros() / 1e6
   return cluster.running.map(({ parts }) => {
-    const knownBefore = parts.repairRecords.knownBefore(cluster.table("ks", "t").id)
-    return knownBefore === 0 ? Infinity : nowSeconds - knownBefore
+    const repairedBefore = parts.repairRecords.repairedBefore(cluster.table("ks", "t").id)
+    return repairedBefore === 0 ? Infinity : nowSeconds - repairedBefore
   })
 }
 

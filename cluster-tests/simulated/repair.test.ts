@@ -11,7 +11,7 @@ import { ByteReader } from "../../data/bytes.ts"
 import { CELL_KIND } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { mergeAnswers } from "../../coordinator/reads/read-merge.ts"
+import { mergeResponses } from "../../coordinator/reads/read-merge.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { type ResponsePartition, readResponse } from "../../coordinator/reads/response-reader.ts"
 import { RepairError } from "../../coordinator/repair/range-repair.ts"
@@ -147,7 +147,7 @@ class Town {
     await cluster.wait(cluster.node(node).store.truncate(cluster.table("ks", "t").id))
     cluster.kill(node)
     await cluster.restart(node)
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
+    await cluster.simulation.run(() => cluster.isStable, { maxMs: 60_000 })
   }
 
   /** Runs a repair during which either nodes are killed or the table is truncated. */
@@ -213,7 +213,7 @@ async function expectEqual(town: Town, name: string, before: Map<number, Respons
   const { cluster } = town
   const table = cluster.table("ks", name)
   const atSeconds = Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
-  const merged = mergeAnswers(
+  const merged = mergeResponses(
     wholeTable(table, atSeconds),
     [...before].map(([node, partitions]) => ({ node, partitions })),
   )
@@ -296,7 +296,7 @@ forSeeds(
     const town = new Town(cluster, environment)
     await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
     for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     await town.write(WRITES)
     for (const node of environment.nodes) await town.forgetHints(node)
     await environment.settle(cluster, 10_000)
@@ -342,7 +342,7 @@ forSeeds(
     const town = new Town(cluster, environment)
     await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
     for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     await town.write(WRITES / 2)
     for (const node of environment.nodes) await town.forgetHints(node)
     // Give the writes that exist only as hints time to arrive.
@@ -365,9 +365,9 @@ forSeeds(
       parts: { repairs },
     } of cluster.running) {
       const run = repairs.run.bind(repairs)
-      repairs.run = (...words) => {
+      repairs.run = (...args) => {
         runs++
-        return run(...words)
+        return run(...args)
       }
     }
     await cluster.sleep(60_000)

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { forceRecovery } from "../../node/admin/force-recovery.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
+import { type OperatedCluster, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, rowsOf, run, untilMembers } from "./members.ts"
 
 function tablesOf(cluster: SimulatedCluster, node: number): string[] {
@@ -15,7 +15,7 @@ function tablesOf(cluster: SimulatedCluster, node: number): string[] {
  * Returns a cluster whose nodes are all down, with restored disks. Node 1's copy is the latest: it alone has ks.orders
  * or, depending on `between`, has seen two more elections.
  */
-async function restored(seed: number, between: "a table" | "elections" = "a table"): Promise<Operated> {
+async function restored(seed: number, between: "a table" | "elections" = "a table"): Promise<OperatedCluster> {
   const operated = await startOperated({ seed })
   const { cluster, start } = operated
   const older = [2, 3].map((node) => copyDisk(cluster, node))
@@ -81,7 +81,7 @@ describe("disk copies taken at different times", () => {
 
 describe("an old copy from when the node was the only voter elects itself, and", () => {
   /** Returns a cluster in which node 1 has run alone from such a copy, and has just reconnected to the others. */
-  async function split(nodes: number, arePeersRestarted: boolean): Promise<Operated> {
+  async function split(nodes: number, arePeersRestarted: boolean): Promise<OperatedCluster> {
     const operated = await startOperated({ nodes: 2 })
     const { cluster, start } = operated
     const copy = copyDisk(cluster, 1)
@@ -155,7 +155,7 @@ describe("a forced recovery", () => {
     await run(cluster, 4, "CREATE TABLE ks.ours (k int PRIMARY KEY)")
     cluster.heal()
     await cluster.sleep(15_000)
-    expect([1, 2, 3, 4, 5].map((node) => cluster.node(node).parts.admission.refusal?.why)).toEqual([
+    expect([1, 2, 3, 4, 5].map((node) => cluster.node(node).parts.admission.rejection?.why)).toEqual([
       "diverged",
       "diverged",
       "diverged",

@@ -38,8 +38,8 @@ interface Query {
 }
 type Below = (bound: number) => number
 
-const letters = (below: Below, least: number, most: number, from: string): string =>
-  Array.from({ length: least + below(most - least + 1) }, () => from[below(from.length)] ?? "").join("")
+const letters = (below: Below, minLength: number, maxLength: number, from: string): string =>
+  Array.from({ length: minLength + below(maxLength - minLength + 1) }, () => from[below(from.length)] ?? "").join("")
 
 /** Returns a random restriction, both as CQL and as the equivalent JavaScript predicate. */
 function randomQuery(below: Below): Query {
@@ -85,7 +85,7 @@ function randomQuery(below: Below): Query {
 }
 
 function randomWrite(below: Below, timestamp: number): string {
-  const text = (most = 6, from = "abAB"): string => `'${letters(below, 0, most, from)}'`
+  const text = (maxLength = 6, from = "abAB"): string => `'${letters(below, 0, maxLength, from)}'`
   const key = `k = ${below(5)} AND c = '${letters(below, 1, 2, "abB")}'`
   const using = `USING TIMESTAMP ${timestamp}`
   switch (below(9)) {

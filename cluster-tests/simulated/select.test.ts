@@ -3,7 +3,7 @@
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { PATIENT } from "../../simulation/cluster/environment.ts"
+import { NO_TIMEOUT_KNOBS } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
 import type { ClientOptions, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 
@@ -31,7 +31,7 @@ forSeeds(
       cluster.wait((clients[random.below(clients.length)] as SimulatedClient).query(text, options))
     await run(`CREATE KEYSPACE app WITH replication = ${environment.replicationText}`)
     await run("CREATE TABLE app.t (k int, c int, s int STATIC, v int, w text, PRIMARY KEY (k, c))")
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     for (let step = 0; step < 150; step++)
       await run(
         randomWrite((bound) => random.below(bound)),
@@ -63,7 +63,7 @@ forSeeds(
       }
     }
   },
-  PATIENT,
+  NO_TIMEOUT_KNOBS,
 )
 
 function randomWrite(below: (bound: number) => number): string {

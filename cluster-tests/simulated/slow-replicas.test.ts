@@ -7,7 +7,7 @@ import type { ApplySource, Derive } from "../../data/local-store.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { type Buffer, isPromise } from "../../runtime/pure.ts"
 import { LANE } from "../../runtime/network.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
@@ -25,20 +25,20 @@ const HINT_BYTES = 3 * 64 * 1100
 /** Wraps a node's store to measure the writes that wait in it. */
 class Waiting {
   bytes = 0
-  mostBytes = 0
+  peakBytes = 0
   longestMs = 0
 
   watch(cluster: SimulatedCluster, node: number): void {
     const { store } = cluster.node(node)
     const apply = store.apply.bind(store)
     const nowMs = (): number => cluster.simulation.scheduler.nowMicros / 1000
-    store.apply = (mutation: Buffer, source: ApplySource, derive: Derive | null, patienceMs?: number) => {
+    store.apply = (mutation: Buffer, source: ApplySource, derive: Derive | null, timeoutMs?: number) => {
       const size = mutation.readUInt32BE(0)
-      const applied = apply(mutation, source, derive, patienceMs)
+      const applied = apply(mutation, source, derive, timeoutMs)
       if (!isPromise(applied)) return applied
       const begunMs = nowMs()
       this.bytes += size
-      this.mostBytes = Math.max(this.mostBytes, this.bytes)
+      this.peakBytes = Math.max(this.peakBytes, this.bytes)
       const ended = (): void => {
         this.bytes -= size
         this.longestMs = Math.max(this.longestMs, nowMs() - begunMs)
@@ -125,8 +125,8 @@ function stallDisk(cluster: SimulatedCluster): () => void {
 function slowLink(cluster: SimulatedCluster): () => void {
   const { hub } = cluster.simulation
   for (const node of [1, 2]) {
-    hub.setConditions(node, SLOW, { ...CALM, delayMinMs: 2500, delayMaxMs: 3500 })
-    hub.setConditions(SLOW, node, { ...CALM, delayMinMs: 100, delayMaxMs: 200 })
+    hub.setConditions(node, SLOW, { ...HEALTHY_LINK, delayMinMs: 2500, delayMaxMs: 3500 })
+    hub.setConditions(SLOW, node, { ...HEALTHY_LINK, delayMinMs: 100, delayMaxMs: 200 })
   }
   return () => {
     for (const node of [1, 2])
@@ -150,9 +150,9 @@ test.each([
     waiting.watch(cluster, SLOW)
     const load: Load = { written: new Set(), refused: [], unanswered: 0 }
     const resume = makeSlow(cluster)
-    let mostBytes = 0
+    let peakBytes = 0
     await write(cluster, load, 200, 12, () => {
-      for (const { parts } of cluster.running) mostBytes = Math.max(mostBytes, parts.waiting.bytes)
+      for (const { parts } of cluster.running) peakBytes = Math.max(peakBytes, parts.waiting.bytes)
     })
     await cluster.sleep(3000)
     expect(load.unanswered).toBe(0)
@@ -199,7 +199,7 @@ test("a coordinator holds bounded bytes for an unresponsive replica; further wri
     configure: () => ({ maxUnansweredBytes: 8 * 21_000 }),
   })
   const { hub } = cluster.simulation
-  hub.setConditions(SLOW, 1, { ...CALM, dropRate: 1 })
+  hub.setConditions(SLOW, 1, { ...HEALTHY_LINK, dropRate: 1 })
   const value = "x".repeat(20_000)
   const write = (key: string, consistency: Consistency): Promise<unknown> =>
     cluster.startWrite(1, insert(key, 1, value, 1), consistency)
@@ -239,7 +239,7 @@ test("partly applied work is not rejected: a conditional update, a batch and a c
   await cluster.wait(run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)"))
   await cluster.wait(run("CREATE TABLE ks.n (k int PRIMARY KEY, n counter)"))
   await cluster.sleep(1000)
-  hub.setConditions(SLOW, 1, { ...CALM, dropRate: 1 })
+  hub.setConditions(SLOW, 1, { ...HEALTHY_LINK, dropRate: 1 })
   for (let key = 0; key < 3; key++)
     await cluster.wait(run(`INSERT INTO ks.t (k, v) VALUES (${key}, 'a')`, CONSISTENCY.quorum))
   expect((await timed(cluster, run("INSERT INTO ks.t (k, v) VALUES (4, 'a')"))).error).toBeInstanceOf(OverloadedError)

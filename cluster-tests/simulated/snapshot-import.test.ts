@@ -1,7 +1,7 @@
 // Tests importing a snapshot while its table is truncated. The remainder of the import must not be written after the
 // truncation.
 import { expect, test } from "vitest"
-import { type Answer, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
+import { type OperationResponse, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -29,7 +29,7 @@ async function keysIn(cluster: SimulatedCluster): Promise<number> {
   return (await cluster.wait(cluster.client(1).query("SELECT k FROM ks.t"))).rows.length
 }
 
-async function startImport(parts: OperationParts): Promise<Answer> {
+async function startImport(parts: OperationParts): Promise<OperationResponse> {
   const { import: operation } = OPERATIONS
   if (operation === undefined) throw new Error("there is no import")
   return operation(parts, new URLSearchParams({ snapshot: "s", keyspace: "ks", table: "t" }))

@@ -4,11 +4,11 @@ import { expect, test, vi } from "vitest"
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
+import { type OperatedCluster, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, rowsOf, run, untilMembers } from "./members.ts"
 
 /** Node 3 is down with an old copy on its disk. Only node 2 has row 1, which was acknowledged at QUORUM. */
-async function withOldCopy(): Promise<Operated> {
+async function withOldCopy(): Promise<OperatedCluster> {
   const operated = await startOperated()
   const { cluster, start } = operated
   const copy = copyDisk(cluster, 3)
@@ -85,7 +85,7 @@ test("a peer that is down still counts as upgraded after a restart", async () =>
 async function refuseAndAccept(cluster: SimulatedCluster): Promise<void> {
   const { admission } = cluster.node(3).parts
   const refusal = vi
-    .spyOn(admission, "refusal", "get")
+    .spyOn(admission, "rejection", "get")
     .mockReturnValue({ why: "left", remedy: "wait", reason: "stale" })
   admission.onChange()
   await cluster.sleep(100)
@@ -119,7 +119,7 @@ test("late messages of a node's previous process do not make it look down or sta
   await cluster.sleep(1000)
   hub.setConditions(3, 1, null)
   await cluster.wait(start(3))
-  await cluster.simulation.run(() => cluster.isWhole)
+  await cluster.simulation.run(() => cluster.isStable)
   const untilMs = cluster.simulation.clock.monotonicMs() + 10_000
   await cluster.simulation.run(
     () => !cluster.node(1).liveness.isAlive(3) || cluster.simulation.clock.monotonicMs() > untilMs,
@@ -135,10 +135,10 @@ test("a late heartbeat of a process that never served costs one exchange of hell
   const { id } = diskAge.run
   cluster.simulation.hub.setConditions(3, 1, { delayMinMs: 1, delayMaxMs: 1, dropRate: 0, duplicateRate: 0 })
   Object.assign(diskAge.run, { id: id + 1 })
-  heartbeats.beat()
+  heartbeats.sendHeartbeats()
   Object.assign(diskAge.run, { id })
   await cluster.sleep(2000)
-  expect([judge.mock.calls.length, cluster.isWhole]).toEqual([1, true])
+  expect([judge.mock.calls.length, cluster.isStable]).toEqual([1, true])
 })
 
 test("an old copy does not serve while another node is down, unless the operator keeps it", async () => {
@@ -164,7 +164,7 @@ test("a node that was removed while partitioned stops serving when it reaches a 
   cluster.heal()
   await cluster.sleep(10_000)
   const { admission, isBinaryOpen } = cluster.node(4).parts
-  expect([admission.refusal?.why, isBinaryOpen, restarts]).toEqual(["left", false, []])
+  expect([admission.rejection?.why, isBinaryOpen, restarts]).toEqual(["left", false, []])
   await cluster.wait(start(4, { onStaleData: "replace" }))
   await untilMembers(cluster, 4)
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 5])
@@ -175,7 +175,7 @@ test("a node whose own metadata marks it as given up does not serve, even withou
   const { leader } = cluster.node(1).metadata
   await cluster.wait(cluster.node(leader).metadata.propose({ kind: "giveUp", node: leader, fate: "replace" }))
   await cluster.sleep(2000)
-  expect(cluster.node(leader).parts.admission.refusal?.why).toBe("left")
+  expect(cluster.node(leader).parts.admission.rejection?.why).toBe("left")
   cluster.partition([1], [2], [3])
   await expect(cluster.wait(start(leader))).rejects.toThrow("was marked as lost")
 })
@@ -222,7 +222,7 @@ test("a node that only one peer could not reach is not absent", async () => {
   for (let left = 20 * 86_400; left > 0; left -= 50) for (const { parts } of cluster.running) parts.attendance.tick(50)
   cluster.heal()
   await cluster.sleep(5000)
-  expect([cluster.isWhole, cluster.running.map(({ parts }) => parts.admission.refusal)]).toEqual([
+  expect([cluster.isStable, cluster.running.map(({ parts }) => parts.admission.rejection)]).toEqual([
     true,
     [null, null, null],
   ])
@@ -349,12 +349,12 @@ test("a stale node does not replace itself on the report of a peer that has sinc
   const { cluster, restarts, passDays } = await startOperated()
   await fillDisk(cluster, 3)
   await passDays(11)
-  expect(cluster.node(3).parts.admission.refusal?.remedy).toBe("replace")
+  expect(cluster.node(3).parts.admission.rejection?.remedy).toBe("replace")
   cluster.kill(1)
   await cluster.sleep(5000)
   cluster.simulation.disk(3).capacityBytes = null
   await cluster.sleep(10_000)
-  expect([restarts, cluster.node(3).parts.admission.refusal?.remedy]).toEqual([[], "wait"])
+  expect([restarts, cluster.node(3).parts.admission.rejection?.remedy]).toEqual([[], "wait"])
 })
 
 test("a stale node does not replace itself while the others have no leader to admit it", async () => {

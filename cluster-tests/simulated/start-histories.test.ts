@@ -12,7 +12,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const FILE = "cluster-tests/simulated/start-histories.test.ts"
-const PATIENCE = { maxMs: 180_000 }
+const TIMEOUT = { maxMs: 180_000 }
 
 /**
  * How the seed lists are configured:
@@ -127,7 +127,7 @@ class History {
       this.cluster.running.length > 0 &&
       this.cluster.state.nodes.some((one) => one.node === node && one.listenAddress === this.#addressOf(node))
     const isSettled = (): boolean =>
-      nodes.every((node) => this.cluster.isRunning(node)) && this.cluster.isWhole && nodes.every(isFound)
+      nodes.every((node) => this.cluster.isRunning(node)) && this.cluster.isStable && nodes.every(isFound)
     await this.until(isSettled)
     this.checkOne()
     expect(this.cluster.state.nodes.map(({ node }) => node)).toEqual(this.nodes)
@@ -135,7 +135,7 @@ class History {
 
   async until(condition: () => boolean): Promise<void> {
     try {
-      await this.cluster.simulation.run(condition, PATIENCE)
+      await this.cluster.simulation.run(condition, TIMEOUT)
     } catch (error) {
       throw new Error(`${this.way}, not settled: ${this.nodes.map((node) => this.#stateOf(node)).join("; ")}`, {
         cause: error,
@@ -240,6 +240,6 @@ forSeeds("a node that has lost its disk is refused, and the others go on", FILE,
   await history.trouble(history.way === "single" ? 0 : history.random.below(9))
   for (const node of history.nodes) history.start(node)
   await history.refused(lost)
-  await history.until(() => others.every((node) => history.cluster.isRunning(node)) && history.cluster.isWhole)
+  await history.until(() => others.every((node) => history.cluster.isRunning(node)) && history.cluster.isStable)
   history.checkOne()
 })

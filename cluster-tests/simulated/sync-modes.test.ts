@@ -64,7 +64,7 @@ async function cql(
 async function powerFails(environment: Environment): Promise<Outcome> {
   const { nodes, seed } = environment
   const cluster = await start(environment)
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const acknowledged: Outcome["acknowledged"] = {
     plain: new Set(),
     conditional: new Set(),
@@ -106,7 +106,7 @@ async function powerFails(environment: Environment): Promise<Outcome> {
     run(() => ["UPDATE ks.n SET n = n + 1 WHERE k = 1", () => acknowledged.additions++])
   }
   // Vary the duration with the seed, so that it is not a multiple of the sync period.
-  for (let passedMs = 0; passedMs < MAX_RUN_MS && least(acknowledged) < 2; passedMs += RUN_MS)
+  for (let passedMs = 0; passedMs < MAX_RUN_MS && minAcknowledged(acknowledged) < 2; passedMs += RUN_MS)
     await cluster.sleep(RUN_MS + (seed % 7))
   isOver = true
   for (const node of nodes) cluster.powerLoss(node)
@@ -116,7 +116,7 @@ async function powerFails(environment: Environment): Promise<Outcome> {
   return { acknowledged, missing: await missing(cluster, acknowledged) }
 }
 
-function least({ plain, conditional, batched, additions }: Outcome["acknowledged"]): number {
+function minAcknowledged({ plain, conditional, batched, additions }: Outcome["acknowledged"]): number {
   return Math.min(plain.size, conditional.size, batched.size, additions)
 }
 

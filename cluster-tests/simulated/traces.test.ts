@@ -4,7 +4,7 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -270,7 +270,7 @@ test("a slow replica's events are added to the trace when they arrive", async ()
   const session = await Session.start(6, 3, TABLE)
   const { cluster } = session
   const { hub } = cluster.simulation
-  hub.setConditions(1, 3, { ...CALM, delayMinMs: 4000, delayMaxMs: 4000 })
+  hub.setConditions(1, 3, { ...HEALTHY_LINK, delayMinMs: 4000, delayMaxMs: 4000 })
   const { tracingId } = await session.run(1, "INSERT INTO app.t (k, c, v) VALUES (1, 1, 1)", {
     traced: true,
     consistency: CONSISTENCY.one,

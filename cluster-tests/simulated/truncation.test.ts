@@ -16,12 +16,12 @@ import { tokenOf } from "../../data/token.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { CALM } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const RUN_MS = 20_000
-const PATIENCE_MS = 15_000
+const CLIENT_TIMEOUT_MS = 15_000
 const CREATE = "CREATE TABLE ks.t (k int PRIMARY KEY, v int)"
 
 interface Written {
@@ -118,7 +118,7 @@ class Run {
           throw error
         },
       )
-    return Promise.race([outcome, this.cluster.simulation.clock.sleep(PATIENCE_MS).then(() => false)])
+    return Promise.race([outcome, this.cluster.simulation.clock.sleep(CLIENT_TIMEOUT_MS).then(() => false)])
   }
 
   async #client(random: Random): Promise<void> {
@@ -187,7 +187,7 @@ class Run {
       this.emptied.push(emptied)
       emptied.isDone =
         kind < 6 || !mayDrop ? await this.#ask(node, `TRUNCATE ks.${emptied.table}`) : await this.#replace(random)
-      if (!emptied.isDone) await clock.sleep(PATIENCE_MS)
+      if (!emptied.isDone) await clock.sleep(CLIENT_TIMEOUT_MS)
       emptied.answeredMs = this.nowMs
     }
   }
@@ -232,7 +232,7 @@ class Run {
           this.cluster.heal()
           for (const from of this.#nodes)
             for (const to of this.#nodes) if (from !== to) hub.setConditions(from, to, null)
-          hub.conditions = CALM
+          hub.conditions = HEALTHY_LINK
           break
         case 3:
           hub.conditions = { delayMinMs: 0.1, delayMaxMs: lagMs, dropRate: 0.1, duplicateRate: 0.1 }
@@ -240,7 +240,8 @@ class Run {
         case 4:
         case 5:
         case 6:
-          if (node !== other) hub.setConditions(node, other, { ...CALM, delayMinMs: lagMs, delayMaxMs: lagMs * 2 })
+          if (node !== other)
+            hub.setConditions(node, other, { ...HEALTHY_LINK, delayMinMs: lagMs, delayMaxMs: lagMs * 2 })
           break
         case 7:
           if (!this.cluster.isRunning(node)) break
@@ -263,7 +264,7 @@ class Run {
     cluster.heal()
     for (const from of this.#nodes)
       for (const to of this.#nodes) if (from !== to) cluster.simulation.hub.setConditions(from, to, null)
-    cluster.simulation.hub.conditions = CALM
+    cluster.simulation.hub.conditions = HEALTHY_LINK
     await cluster.sleep(40_000)
     const t = cluster.table("ks", "t")
     const kept = cluster.table("ks", "kept")

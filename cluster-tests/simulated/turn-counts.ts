@@ -3,7 +3,7 @@ import type { Clock } from "../../runtime/clock.ts"
 /** Counts an event on a node, both in total and as the maximum within one event loop iteration. */
 export class TurnCounts {
   total = 0
-  most = 0
+  maxPerTurn = 0
   readonly #clock: Clock
   #inTurn = 0
 
@@ -14,6 +14,6 @@ export class TurnCounts {
   count(): void {
     if (this.#inTurn === 0) this.#clock.atTurnEnd(() => (this.#inTurn = 0))
     this.total++
-    this.most = Math.max(this.most, ++this.#inTurn)
+    this.maxPerTurn = Math.max(this.maxPerTurn, ++this.#inTurn)
   }
 }

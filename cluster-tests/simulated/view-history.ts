@@ -53,7 +53,7 @@ const KEYS = {
 } as const
 const VALUES = { b: ["'1'", "'2'"], c: ["'3'", "'4'"], f: ["'on'", "'off'"], u: ["'5'"] } as const
 const LATER_SECONDS = [0, 1, 3, 10, 20, 35, 60, 1000]
-const PATIENCE_MS = 12_000
+const WRITE_TIMEOUT_MS = 12_000
 const BODIES = { flush, compact }
 const STORE_OPTIONS: Partial<StoreOptions> = {
   commitlogSegmentBytes: 4096,
@@ -71,7 +71,7 @@ function bytesOf(literal: string): Buffer {
  * Two seeds in three derive the view updates of a deletion in several chunks, even though it covers only a few rows.
  */
 function storeOptionsOf(seed: number): Partial<StoreOptions> {
-  return { ...STORE_OPTIONS, deletedRowsPerShare: [1, 200, 2][Math.floor(seed / 2) % 3] as number }
+  return { ...STORE_OPTIONS, deletedRowsPerChunk: [1, 200, 2][Math.floor(seed / 2) % 3] as number }
 }
 
 interface Place {
@@ -141,14 +141,14 @@ export class ViewHistory {
   static async start(environment: Environment, options: HistoryOptions): Promise<ViewHistory> {
     const views = namedViews(options.shapes, options.keyType)
     const schema = schemaOf(views.slice(0, views.length - options.lateShapes), environment.replication, options.keyType)
-    const configure = () => (environment.seed % 2 === 0 ? { maxOwedViewEntries: 4 } : {})
+    const configure = () => (environment.seed % 2 === 0 ? { maxObligationsInMemory: 4 } : {})
     const cluster = await environment.start({
       schema,
       simulation: { bodies: BODIES },
       storeOptions: storeOptionsOf(environment.seed),
       configure,
     })
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     return new ViewHistory(cluster, environment, options, views)
   }
 
@@ -270,7 +270,7 @@ export class ViewHistory {
       const place = this.#place(random)
       const count = random.below(3) === 0 ? 2 + random.below(4) : 1
       const writes = Array.from({ length: count }, () => this.#write(random, place))
-      await Promise.race([Promise.all(writes), clock.sleep(PATIENCE_MS)])
+      await Promise.race([Promise.all(writes), clock.sleep(WRITE_TIMEOUT_MS)])
     }
   }
 

@@ -16,9 +16,9 @@ const ONE = { consistency: CONSISTENCY.one }
 async function wrongView(): Promise<ViewSession> {
   const session = await ViewSession.start(20)
   await session.createView()
-  await session.writeUntold("DELETE FROM k.t WHERE p = 0")
-  await session.writeUntold("UPDATE k.t SET a = 9 WHERE p = 1")
-  await session.writeUntold("UPDATE k.t SET b = 99 WHERE p = 2")
+  await session.writeBypassingViews("DELETE FROM k.t WHERE p = 0")
+  await session.writeBypassingViews("UPDATE k.t SET a = 9 WHERE p = 1")
+  await session.writeBypassingViews("UPDATE k.t SET b = 99 WHERE p = 2")
   return session
 }
 
@@ -188,11 +188,11 @@ test("the background scrub can be paused and sped up", async () => {
 test("checking a view requires SELECT on the base table, and repairing it also requires MODIFY", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasViewExtensions: true })
   await prepareWith("CREATE TABLE ks.t (p int PRIMARY KEY, a int)", BY_A.replaceAll("k.", "ks."))
-  const looking = ["WAIT FOR VIEW ks.v", "REPAIR MATERIALIZED VIEW ks.v DRY RUN"]
-  const mending = ["REPAIR", "PRUNE", "REFRESH"].map((verb) => `${verb} MATERIALIZED VIEW ks.v`)
+  const readOnly = ["WAIT FOR VIEW ks.v", "REPAIR MATERIALIZED VIEW ks.v DRY RUN"]
+  const modifying = ["REPAIR", "PRUNE", "REFRESH"].map((verb) => `${verb} MATERIALIZED VIEW ks.v`)
   for (const [permission, statements] of [
-    ["SELECT", looking],
-    ["MODIFY", mending],
+    ["SELECT", readOnly],
+    ["MODIFY", modifying],
   ] as const) {
     for (const statement of statements) await expect(ask("u", statement)).rejects.toThrow(`no ${permission} permission`)
     await prepareWith(`GRANT ${permission} ON ks.t TO u`)

@@ -2,7 +2,7 @@
 // flight is bounded in bytes.
 import { afterEach, expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
-import { JobPace } from "../../coordinator/views/state/job-pace.ts"
+import { JobThrottle } from "../../coordinator/views/state/job-throttle.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -84,7 +84,7 @@ const ALL_LARGE = { ...DEFAULT_SIZES, largeRowBytes: 1 }
 test("an append during a build does not show the row without its other columns", async () => {
   const session = await ViewSession.start(10, { sizes: ALL_LARGE })
   await session.run("ALTER TABLE k.t ADD s set<int>")
-  const building = vi.spyOn(JobPace.prototype, "rest").mockReturnValue(new Promise(() => undefined))
+  const building = vi.spyOn(JobThrottle.prototype, "wait").mockReturnValue(new Promise(() => undefined))
   await session.run(BY_A)
   await session.run("UPDATE k.t SET s = s + {1} WHERE p = 7")
   await session.cluster.sleep(100)

@@ -158,7 +158,7 @@ test("a key that only a replica with a lost base table had sent is retracted by 
  * Cuts node 1's power just as it is due to send node 3 the retraction of an old key, while only node 1 has a newer,
  * unsynced write of the row. `isLost` reports whether that write was lost.
  */
-async function lostWhileTelling(seed: number): Promise<{ cluster: SimulatedCluster; isLost: boolean }> {
+async function losePowerWhileSending(seed: number): Promise<{ cluster: SimulatedCluster; isLost: boolean }> {
   const cluster = await start(seed)
   await write(cluster, 1, insert("one", 1))
   await cluster.sleep(1000)
@@ -192,7 +192,7 @@ async function lostWhileTelling(seed: number): Promise<{ cluster: SimulatedClust
 test("view replicas never receive a write that a power loss can undo", async () => {
   let lost = 0
   for (let seed = 100; seed < 108; seed++) {
-    const { cluster, isLost } = await lostWhileTelling(seed)
+    const { cluster, isLost } = await losePowerWhileSending(seed)
     if (isLost) lost++
     // This timestamp is older than the lost write, and newer than all remaining ones.
     await write(cluster, 2, `UPDATE k.base USING TIMESTAMP 5 SET a = 'one' WHERE p = 'p' AND q = 'q'`)

@@ -19,7 +19,7 @@ export async function runNemesis(
 ): Promise<void> {
   const { isOver, truncated, note } = options
   const { clock, hub } = cluster.simulation
-  const { usual, nodes } = environment
+  const { linkConditions, nodes } = environment
   while (!isOver()) {
     await clock.sleep(random.float() * 1500)
     const node = nodes[random.below(nodes.length)] as number
@@ -34,11 +34,11 @@ export async function runNemesis(
     else if (kind === 3)
       hub.conditions = {
         delayMinMs: 0.1,
-        delayMaxMs: usual.delayMaxMs + random.below(2) * 300,
+        delayMaxMs: linkConditions.delayMaxMs + random.below(2) * 300,
         dropRate: random.below(3) * 0.1,
         duplicateRate: random.below(3) * 0.15,
       }
-    else if (kind === 4) hub.conditions = usual
+    else if (kind === 4) hub.conditions = linkConditions
     else if (!cluster.isRunning(node)) continue
     // The flush and the TRUNCATE are not awaited, because the node may be killed meanwhile or another may be down.
     else if (kind === 5)

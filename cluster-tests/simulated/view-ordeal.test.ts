@@ -18,7 +18,7 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { MembershipChanges } from "./membership-changes.ts"
 import { type ModelRow, type Modelled, pick, randomJoin, randomTable, randomView, randomWrite } from "./random-views.ts"
 import { forSeeds } from "./seeds.ts"
-import { intRows, isDelivered, sorted } from "./view-answers.ts"
+import { intRows, isDelivered, sorted } from "./int-queries.ts"
 import { NOTHING_FOUND, valuesOf } from "./view-session.ts"
 
 const WRITES = 60
@@ -107,8 +107,8 @@ async function check(
 ): Promise<void> {
   const { cluster } = changes
   const { node } = pick(random, cluster.running)
-  const scrub = async (words: string) =>
-    valuesOf(await cluster.wait(cluster.client(node).query(`REPAIR MATERIALIZED VIEW k.${words}`)))[0]
+  const scrub = async (args: string) =>
+    valuesOf(await cluster.wait(cluster.client(node).query(`REPAIR MATERIALIZED VIEW k.${args}`)))[0]
   const base = (nowSeconds: number): Promise<ModelRow[]> => intRows(cluster, "SELECT * FROM k.t", { node, nowSeconds })
   const now = (): number => Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
   for (const { create } of views) await intRows(cluster, create, { node })
@@ -161,7 +161,7 @@ forSeeds(
         await cluster.wait(
           write(cluster, random, table, -WRITES / 2, []).then(() => clock.sleep(VIEW_PURGE_AFTER_SECONDS * 1000)),
         )
-      environment.begin(cluster)
+      environment.startBackgroundFaults(cluster)
       let isOver = false
       const work = Promise.all([
         write(cluster, random, table, 0, [late.create, "ALTER TABLE k.t ADD more int", "ALTER TABLE k.t DROP more"]),
@@ -170,10 +170,10 @@ forSeeds(
       await cluster.wait(
         Promise.all([
           work.then(() => (isOver = true)),
-          changes.trouble(random.child("nemesis"), () => !isOver, ["kill", "powerLoss"]),
+          changes.injectFaults(random.child("nemesis"), () => !isOver, ["kill", "powerLoss"]),
         ]),
       )
-      environment.calm(cluster)
+      environment.stopBackgroundFaults(cluster)
       // Let the requests that are still in flight finish or time out.
       await cluster.sleep(12_000)
       await healed(changes)

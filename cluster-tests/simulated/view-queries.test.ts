@@ -22,7 +22,7 @@ import {
   tableText,
 } from "./random-views.ts"
 import { forSeeds } from "./seeds.ts"
-import { delivered, intRows, sorted } from "./view-answers.ts"
+import { delivered, intRows, sorted } from "./int-queries.ts"
 import { runNemesis } from "./view-nemesis.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "./view-session.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
@@ -105,7 +105,7 @@ test("waiting, status and repair cover the hidden side of a join, and computed k
   expect(await session.status()).toMatchObject({ backlog_rows: 2, unreachable_nodes: 0 })
   feed()
   await session.run("WAIT FOR VIEW k.v")
-  await session.writeUntold("UPDATE k.t SET b = 50 WHERE p = 1")
+  await session.writeBypassingViews("UPDATE k.t SET b = 50 WHERE p = 1")
   expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 2")).toMatchObject(NOTHING_FOUND)
   expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 1")).toMatchObject({
     ...NOTHING_FOUND,
@@ -131,7 +131,7 @@ async function runHistory(
   await intRows(cluster, `CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
   for (const { create } of [...tables, ...views.slice(0, -1)]) await intRows(cluster, create)
 
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const { clock } = cluster.simulation
   const endMs = clock.monotonicMs() + RUN_MS
   const isOver = (): boolean => clock.monotonicMs() >= endMs

@@ -103,7 +103,7 @@ test("a view replica that was partitioned hides no rows at QUORUM and ALL, and s
   // Node 3 has none of the retractions. Read from it at once, before they arrive.
   const before = cluster.node(3).views.pending
   cluster.heal()
-  await cluster.simulation.run(() => cluster.isWhole)
+  await cluster.simulation.run(() => cluster.isStable)
   expect(before).toBe(0)
   for (const node of [1, 2, 3])
     expect(await ints("SELECT c FROM app.by_a WHERE a = 1 LIMIT 3", CONSISTENCY.all, node)).toEqual(["8", "9", "100"])

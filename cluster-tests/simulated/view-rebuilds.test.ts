@@ -8,7 +8,7 @@ import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { OUTDATED_ANSWERS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
+import { OUTDATED_RESULTS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
 import { storedDataOf } from "../stored-data/stored-data.ts"
 import { JOBS, operate, run } from "./members.ts"
 import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
@@ -48,7 +48,7 @@ function namesOf(cluster: SimulatedCluster, suffix: string): string[] {
 }
 
 async function expectAnswers(cluster: SimulatedCluster, when: "before" | "after"): Promise<void> {
-  for (const [query, answers] of Object.entries(OUTDATED_ANSWERS)) {
+  for (const [query, answers] of Object.entries(OUTDATED_RESULTS)) {
     expect(await run(cluster, 2, query, CONSISTENCY.one), query).toEqual(answers[when])
   }
 }
@@ -113,7 +113,7 @@ test("each read shows the old rows or the new ones, also when the leader is kill
   const read = async (rounds: number): Promise<void> => {
     for (let round = 0; round < rounds; round++) {
       await Promise.all(
-        Object.entries(OUTDATED_ANSWERS).map(async ([query, { before, after }]) => {
+        Object.entries(OUTDATED_RESULTS).map(async ([query, { before, after }]) => {
           const client = cluster.client(readers[round % 2] as number)
           const { rows, warnings } = await client.query(query, { consistency: CONSISTENCY.quorum })
           const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
@@ -178,7 +178,7 @@ test.each(["SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.m
       for (const row of page.rows) rows.push(row)
     }
     const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
-    expect(lines).toEqual(OUTDATED_ANSWERS[query]?.before)
+    expect(lines).toEqual(OUTDATED_RESULTS[query]?.before)
   },
 )
 

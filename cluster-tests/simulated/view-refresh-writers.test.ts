@@ -1,7 +1,7 @@
 // Tests refreshes while rows are being written. Afterwards, every row that existed throughout must be in the view
 // exactly once.
 import { expect, test, vi } from "vitest"
-import { JobPace } from "../../coordinator/views/state/job-pace.ts"
+import { JobThrottle } from "../../coordinator/views/state/job-throttle.ts"
 import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -99,10 +99,10 @@ test.each([
 test("a view has each busy row once after a build during which ranges have moved", async () => {
   const session = await ViewSession.start(ROWS, { nodes: 4 }, 2)
   const { cluster } = session
-  const { rest } = JobPace.prototype
+  const { wait } = JobThrottle.prototype
   const moved = Promise.withResolvers<void>()
-  const paused = vi.spyOn(JobPace.prototype, "rest").mockImplementation(function (this: JobPace, ...given) {
-    return moved.promise.then(() => rest.apply(this, given))
+  const paused = vi.spyOn(JobThrottle.prototype, "wait").mockImplementation(function (this: JobThrottle, ...given) {
+    return moved.promise.then(() => wait.apply(this, given))
   })
   await session.run(`${BY_A} ${ON_DEMAND}`)
   await operate(cluster, 4, "decommission")

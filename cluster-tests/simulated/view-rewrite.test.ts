@@ -8,7 +8,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions, ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { COMPARISONS, type ModelRow, condition, pick, randomWrite, randomTable, shuffled } from "./random-views.ts"
 import { forSeeds } from "./seeds.ts"
-import { delivered, intRows, sorted } from "./view-answers.ts"
+import { delivered, intRows, sorted } from "./int-queries.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
 const OPERATORS = [...Object.keys(COMPARISONS), "IN"]
@@ -97,7 +97,7 @@ test("rewriting depends on each request's values, consistency level and paging s
   await intRows(cluster, "CREATE TABLE k.t (id int PRIMARY KEY, a int)")
   for (let id = 0; id < 8; id++) await intRows(cluster, `INSERT INTO k.t (id, a) VALUES (${id}, ${id % 2})`)
   const { prepared } = await cluster.wait(client.prepare("SELECT id FROM k.t WHERE a = ? ALLOW FILTERING"))
-  const ask = async (a: number, options: ClientOptions = {}): Promise<ClientResult & { told: string }> => {
+  const ask = async (a: number, options: ClientOptions = {}): Promise<ClientResult & { traceText: string }> => {
     const result = await cluster.wait(
       client.execute(prepared!.id, { ...ONE, values: [Buffer.from([0, 0, 0, a])], traced: true, ...options }),
     )
@@ -106,7 +106,7 @@ test("rewriting depends on each request's values, consistency level and paging s
     const { rows } = await cluster.wait(client.query(events, ONE))
     return {
       ...result,
-      told: rows
+      traceText: rows
         .map(String)
         .filter((line) => /aterialized view/.test(line))
         .join(),
@@ -121,28 +121,28 @@ test("rewriting depends on each request's values, consistency level and paging s
     cluster,
     "CREATE MATERIALIZED VIEW k.v AS SELECT id AS x, a AS y FROM k.t WHERE a > 0 PRIMARY KEY (y, x)",
   )
-  expect((await ask(1)).told).toBe("")
+  expect((await ask(1)).traceText).toBe("")
   await alter("query_rewrite = true")
   const ofTable = await ask(1, { pageSize: 3 })
-  expect(ofTable.told).toMatch(/being built/)
+  expect(ofTable.traceText).toMatch(/being built/)
   await cluster.restart(3)
   await delivered(cluster)
   const ofView = await ask(1, { pageSize: 3 })
-  expect([ofView.told, ofView.metadata]).toEqual([USED, prepared!.resultMetadata])
-  for (const [first, told] of [
+  expect([ofView.traceText, ofView.metadata]).toEqual([USED, prepared!.resultMetadata])
+  for (const [first, expectedTrace] of [
     [ofTable, /first page/],
     [ofView, USED],
   ] as const) {
     const rest = await ask(1, { pagingState: first.pagingState })
-    expect(rest.told).toMatch(told)
+    expect(rest.traceText).toMatch(expectedTrace)
     expect([...first.rows, ...rest.rows].map(([id]) => id!.readInt32BE()).sort()).toEqual([1, 3, 5, 7])
   }
   expect((await ask(0)).rows).toHaveLength(4)
-  expect((await ask(1, { consistency: CONSISTENCY.quorum })).told).toMatch(/needs synchronous_updates/)
+  expect((await ask(1, { consistency: CONSISTENCY.quorum })).traceText).toMatch(/needs synchronous_updates/)
   await alter("synchronous_updates = true")
-  expect((await ask(1, { consistency: CONSISTENCY.quorum })).told).toBe(USED)
+  expect((await ask(1, { consistency: CONSISTENCY.quorum })).traceText).toBe(USED)
   await alter("synchronous_updates = false AND refresh = 'on_demand'")
-  expect((await ask(1)).told).toMatch(/not refreshed immediately/)
+  expect((await ask(1)).traceText).toMatch(/not refreshed immediately/)
 })
 
 test("a query that its table can answer is rewritten only when the view reads no more, in the same order", async () => {

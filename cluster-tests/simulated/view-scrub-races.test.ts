@@ -27,7 +27,7 @@ const NODES = [1, 2, 3]
 const GC_GRACE_SECONDS = 60
 const RUN_MS = 240_000
 /** Faults are injected only during this first part of RUN_MS. */
-const CALM_MS = 80_000
+const FAULTS_MS = 80_000
 const ROWS = 24
 
 /** Returns the schema with a short gc_grace_seconds, so that tombstones can be purged during the test. */
@@ -53,12 +53,12 @@ class Race {
   async run(): Promise<void> {
     const { clock } = this.cluster.simulation
     this.#endMs = clock.monotonicMs() + RUN_MS
-    const calmMs = clock.monotonicMs() + CALM_MS
+    const faultsEndMs = clock.monotonicMs() + FAULTS_MS
     await this.cluster.wait(
       Promise.all([
         this.#writes(this.#random.child("writes")),
         this.#scrubs(),
-        this.#nemesis(this.#random.child("nemesis"), calmMs),
+        this.#nemesis(this.#random.child("nemesis"), faultsEndMs),
         this.#housekeeping(this.#random.child("files")),
       ]),
     )
@@ -134,10 +134,10 @@ class Race {
     expect(await scrub(this.cluster, name, true)).toMatchObject({ state: "done" })
   }
 
-  async #nemesis(random: Random, calmMs: number): Promise<void> {
+  async #nemesis(random: Random, faultsEndMs: number): Promise<void> {
     const { cluster } = this
     const { clock, hub } = cluster.simulation
-    while (clock.monotonicMs() < calmMs) {
+    while (clock.monotonicMs() < faultsEndMs) {
       await clock.sleep(random.float() * 20_000)
       const node = NODES[random.below(3)] as number
       const kind = random.below(4)
@@ -183,15 +183,15 @@ function addGarbage(cluster: SimulatedCluster, random: Random): Set<string> {
     const row = random.below(ROWS)
     wrong.add(`q${row}`)
     const stamp = BigInt(Math.floor(cluster.simulation.clock.nowMicros())) + BigInt(random.below(2)) * 1_000_000_000n
-    const told = rowView(`p${row % 5}`, baseRow(`q${row}`, 1, { a: "xyz"[random.below(3)] as string, b: "wrong" }))
-    const cells = told.row.cells.map((cell) => ({
+    const invented = rowView(`p${row % 5}`, baseRow(`q${row}`, 1, { a: "xyz"[random.below(3)] as string, b: "wrong" }))
+    const cells = invented.row.cells.map((cell) => ({
       ...cell,
       timestampHigh: Number(stamp >> 32n),
       timestampLow: Number(stamp & 0xffffffffn),
     }))
     const view = cluster.table("k", `v${random.below(2)}`)
-    for (const viewKey of keysToNotify(base, view, null, told, told)) {
-      const entry = projectEntry(base, view, { ...told, row: { ...told.row, cells } }, viewKey)
+    for (const viewKey of keysToNotify(base, view, null, invented, invented)) {
+      const entry = projectEntry(base, view, { ...invented, row: { ...invented.row, cells } }, viewKey)
       void cluster
         .node(1 + random.below(3))
         .store.apply(mutationOf({ view, key: viewPartitionKey(view, viewKey) }, entry), "client", null)

@@ -35,7 +35,7 @@ function start(seed: number, shapes: readonly ViewDefinition[], replicationFacto
     schema: schemaOf(namedViews(shapes), replicationFactor),
     simulation: { bodies: { flush, compact } },
     // Keep the production chunk size, because `shownBy` must read a whole view synchronously.
-    sizes: { ...drawSizes(seed, "mixed"), rowsPerShare: DEFAULT_SIZES.rowsPerShare },
+    sizes: { ...drawSizes(seed, "mixed"), rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },
   })
 }
 
@@ -104,8 +104,8 @@ test("a view table that is lost on one node is rebuilt", async () => {
   const found = await scrub(cluster, "v0", false)
   expect(found).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
   expect(shownBy(cluster, 2, BY_A)).toEqual([])
-  const mended = await scrub(cluster, "v0", true)
-  expect(mended).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
+  const repaired = await scrub(cluster, "v0", true)
+  expect(repaired).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
   for (const node of NODES) expect(shownBy(cluster, node, BY_A)).toEqual(expected)
 })
 
@@ -116,13 +116,13 @@ test("the background view scrub yields to the event loop every few local rows", 
   const { store, process } = cluster.node(1)
   const read = store.read.bind(store)
   const reads = new TurnCounts(process.clock)
-  vi.spyOn(store, "read").mockImplementation((...words) => {
-    if (words[0].table.name === "base") reads.count()
-    return read(...words)
+  vi.spyOn(store, "read").mockImplementation((...args) => {
+    if (args[0].table.name === "base") reads.count()
+    return read(...args)
   })
   await cluster.sleep(80_000)
   expect(reads.total).toBeGreaterThanOrEqual(100)
-  expect(reads.most).toBeLessThanOrEqual(20)
+  expect(reads.maxPerTurn).toBeLessThanOrEqual(20)
 })
 
 const pick = <T>(random: Random, of: readonly T[]): T => of[random.below(of.length)] as T
@@ -172,18 +172,18 @@ async function corrupt(cluster: SimulatedCluster, random: Random, base: TableSch
   if (kind === 0) await cluster.wait(store.truncate(view.id))
   if (kind === 1) await cluster.wait(store.flush(view.id))
   for (let count = random.below(6); count > 0; count--) {
-    const told = rowView(`p${random.below(3)}`, inventedRow(random))
+    const invented = rowView(`p${random.below(3)}`, inventedRow(random))
     const other = rowView("", inventedRow(random))
     // Also add retractions, at keys that the row does not have.
     for (const viewKey of keysToNotify(
       base,
       view,
       null,
-      { ...other, key: told.key, row: { ...other.row, clustering: told.row.clustering } },
-      told,
+      { ...other, key: invented.key, row: { ...other.row, clustering: invented.row.clustering } },
+      invented,
     )) {
       void store.apply(
-        mutationOf({ view, key: viewPartitionKey(view, viewKey) }, projectEntry(base, view, told, viewKey)),
+        mutationOf({ view, key: viewPartitionKey(view, viewKey) }, projectEntry(base, view, invented, viewKey)),
         "client",
         null,
       )

@@ -4,7 +4,7 @@ import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { decodeValue } from "../../data/types/type-operations.ts"
-import type { Answer } from "../../node/admin/operations.ts"
+import type { OperationResponse } from "../../node/admin/operations.ts"
 import { viewStatusFamilies } from "../../node/metrics/view-metrics.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import type { WritePlan } from "../../cql/plan.ts"
@@ -21,8 +21,8 @@ export const BY_A = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY K
  * Runs a view scrub of k.`name` on all nodes, and resolves with the job's row when it finishes. It is a dry run unless
  * `repairs` is true.
  */
-export function scrub(cluster: SimulatedCluster, name: string, mends: boolean): Promise<Values> {
-  return new ViewSession(cluster).one(`REPAIR MATERIALIZED VIEW k.${name}${mends ? "" : " DRY RUN"}`)
+export function scrub(cluster: SimulatedCluster, name: string, repairs: boolean): Promise<Values> {
+  return new ViewSession(cluster).one(`REPAIR MATERIALIZED VIEW k.${name}${repairs ? "" : " DRY RUN"}`)
 }
 
 export class ViewSession {
@@ -96,7 +96,7 @@ export class ViewSession {
   }
 
   /** Runs the admin operation behind `belvedere view VERB` on a node. */
-  operate(verb: string, parameters: Values, node = this.#first): Promise<Answer> {
+  operate(verb: string, parameters: Values, node = this.#first): Promise<OperationResponse> {
     return operate(
       this.cluster,
       node,
@@ -106,7 +106,7 @@ export class ViewSession {
   }
 
   /** Writes directly to the base table on every node, without generating view updates. */
-  async writeUntold(text: string): Promise<void> {
+  async writeBypassingViews(text: string): Promise<void> {
     const { cluster } = this
     await cluster.sleep(10)
     const now = cluster.simulation.clock.nowMicros()

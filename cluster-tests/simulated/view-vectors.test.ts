@@ -171,7 +171,7 @@ forSeeds(
       })),
     )
     const run = new Run(cluster, environment.nodes)
-    environment.begin(cluster)
+    environment.startBackgroundFaults(cluster)
     if (seed % 2 === 0)
       cluster.simulation.hub.conditions = { delayMinMs: 0.1, delayMaxMs: 200, dropRate: 0.05, duplicateRate: 0.1 }
     await run.write(cases)

@@ -156,11 +156,11 @@ describe("a view's table gets neither read repair nor hints", () => {
 })
 
 forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async (seed, environment) => {
-  const { nodes, usual } = environment
+  const { nodes, linkConditions } = environment
   const cluster = await environment.start({ schema: testSchema(1), inMemory: seed % 4 === 0 })
   for (const statement of schemaWith(environment.replicationText))
     await cluster.wait(cluster.client(1).query(statement))
-  environment.begin(cluster)
+  environment.startBackgroundFaults(cluster)
   const random = cluster.simulation.random.child("views")
   const { clock, hub } = cluster.simulation
   const endMs = clock.monotonicMs() + RUN_MS
@@ -197,8 +197,8 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
       else if (kind === 1) cluster.heal()
       else if (kind === 2)
         hub.conditions = {
-          ...usual,
-          delayMaxMs: own.below(2) * 100 + usual.delayMaxMs,
+          ...linkConditions,
+          delayMaxMs: own.below(2) * 100 + linkConditions.delayMaxMs,
           dropRate: own.below(2) * 0.1,
           duplicateRate: own.below(2) * 0.1,
         }

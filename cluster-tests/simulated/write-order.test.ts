@@ -7,7 +7,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 const TURNS = 20
-const MOST_SKEW_MICROS = 50_000
+const MAX_SKEW_MICROS = 50_000
 
 class Session {
   readonly #cluster: SimulatedCluster
@@ -33,7 +33,7 @@ test.for([1, 2, 3, 4, 5])(
   async (seed) => {
     const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: true })
     const random = cluster.simulation.random.child("writes")
-    for (const { process } of cluster.running) process.clock.skewMicros = random.below(MOST_SKEW_MICROS)
+    for (const { process } of cluster.running) process.clock.skewMicros = random.below(MAX_SKEW_MICROS)
     const session = new Session(cluster, random)
     for (let turn = 0; turn < TURNS; turn++) {
       const isDeleted = random.below(3) === 0

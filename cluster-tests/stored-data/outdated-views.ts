@@ -34,13 +34,13 @@ export const OUTDATED_ROWS = [
   "REFRESH MATERIALIZED VIEW ks.sent_per_shop",
 ]
 
-interface Answers {
+interface ExpectedRows {
   readonly before: readonly string[]
   readonly after: readonly string[]
 }
 
 /** The sorted rows of each query, before and after the rebuild. */
-export const OUTDATED_ANSWERS: Readonly<Record<string, Answers>> = {
+export const OUTDATED_RESULTS: Readonly<Record<string, ExpectedRows>> = {
   "SELECT id FROM ks.plain": { before: ["1", "2", "3"], after: ["1", "2", "3"] },
   "SELECT shop, cast(n AS int) FROM ks.per_shop": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
   "SELECT shop, cast(n AS int) FROM ks.tagged": { before: ["7 2", "8 1"], after: [] },

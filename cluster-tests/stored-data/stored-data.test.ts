@@ -15,7 +15,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
-import { OUTDATED_ANSWERS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
+import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
 
 const DAY_MS = 86_400_000
@@ -132,7 +132,7 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
   test("stay as they are until the last node is upgraded, and are rebuilt then", async () => {
     const cluster = install("2aff1fc-views", 60_000)
     const expectAnswers = async (when: "before" | "after"): Promise<void> => {
-      for (const [query, answers] of Object.entries(OUTDATED_ANSWERS)) {
+      for (const [query, answers] of Object.entries(OUTDATED_RESULTS)) {
         expect(await run(cluster, 1, query, CONSISTENCY.one), query).toEqual(answers[when])
       }
     }
@@ -157,7 +157,7 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
     })
     const client = await cluster.client(1)
     await client.execute("WAIT FOR VIEW ks.sent_per_shop")
-    for (const [query, { after }] of Object.entries(OUTDATED_ANSWERS)) {
+    for (const [query, { after }] of Object.entries(OUTDATED_RESULTS)) {
       expect((await client.execute(query)).rows.map((row) => row.values().join(" ")).sort(), query).toEqual(after)
     }
   })

@@ -48,9 +48,9 @@ try {
 
 async function startNode(node: number): Promise<void> {
   const address = `127.0.0.${node}`
-  const words = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
+  const args = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
-  const child = spawn(process.execPath, [launcher, "node", ...words, "--no-auto-snapshot", ...more], {
+  const child = spawn(process.execPath, [launcher, "node", ...args, "--no-auto-snapshot", ...more], {
     cwd: directory,
     stdio: ["ignore", "ignore", "inherit"],
   })
@@ -65,8 +65,8 @@ async function kill(child: ChildProcess): Promise<void> {
   if (child.kill("SIGKILL")) await once(child, "exit")
 }
 
-function belvedere(...words: readonly string[]): void {
-  execFileSync(process.execPath, [launcher, ...words], { cwd: directory })
+function belvedere(...args: readonly string[]): void {
+  execFileSync(process.execPath, [launcher, ...args], { cwd: directory })
 }
 
 async function run(level: "all" | "one", ...statements: readonly string[]): Promise<void> {

@@ -2,7 +2,7 @@
 // themselves, so that hidden ones are included.
 import { Command } from "commander"
 import { vi } from "vitest"
-import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
+import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
 import { main } from "../../cli/main.ts"
 
 /** `cqlsh` passes its arguments to another program, and `fault` does not use commander. */

@@ -30,11 +30,11 @@ import { GroupCompletion } from "../requests/group-completion.ts"
 import { VERB } from "../requests/messages.ts"
 import { mutationSizeAt } from "../requests/mutation-tables.ts"
 import { TimeUuids } from "../requests/time-uuids.ts"
-import { isVoid } from "../writes/local-writes.ts"
+import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { BatchReplay } from "./batch-replay.ts"
 import { BatchSink, type LoggedBatch, batchMutation, batchesCommand, removalMutation } from "./batch-rows.ts"
-import type { KeptBatches } from "./kept-batches.ts"
+import type { BatchTracker } from "./batch-tracker.ts"
 
 const COPIES = 2
 
@@ -51,7 +51,7 @@ export class BatchLog {
   readonly #view: ClusterView
   readonly #writes: WritePath
   readonly #coordinator: Coordinator
-  readonly #kept: KeptBatches
+  readonly #tracker: BatchTracker
   readonly #ids: TimeUuids
   /** The ids of the batches that this node is still coordinating. Replay skips them. */
   readonly #open = new Set<string>()
@@ -62,16 +62,16 @@ export class BatchLog {
     view: ClusterView,
     writes: WritePath,
     coordinator: Coordinator,
-    kept: KeptBatches,
+    tracker: BatchTracker,
   ) {
     this.#deps = deps
     this.#view = view
     this.#writes = writes
     this.#coordinator = coordinator
-    this.#kept = kept
+    this.#tracker = tracker
     this.#ids = new TimeUuids(deps.clock, deps.random.child("batch log"))
-    const isAtWork = (id: Buffer): boolean => this.#open.has(id.toString("latin1"))
-    this.replay = new BatchReplay(deps, view, writes, kept, isAtWork, (id) => this.#remove(id, [view.self]))
+    const isCoordinating = (id: Buffer): boolean => this.#open.has(id.toString("latin1"))
+    this.replay = new BatchReplay(deps, view, writes, tracker, isCoordinating, (id) => this.#remove(id, [view.self]))
   }
 
   stop(): void {
@@ -79,7 +79,7 @@ export class BatchLog {
   }
 
   async keepsAny(): Promise<boolean> {
-    const page = new BatchSink(this.#table(), (id) => this.#kept.seen(id))
+    const page = new BatchSink(this.#table(), (id) => this.#tracker.seen(id))
     await this.#deps.store.read(batchesCommand(this.#table(), 1, null), page)
     return page.batches.length > 0
   }
@@ -108,7 +108,7 @@ export class BatchLog {
       epoch: madeAt,
       mutations: parts.flatMap(({ bytes }) => split(bytes)),
     }
-    const keepers = this.#keepers()
+    const keepers = this.#batchLogNodes()
     const name = batch.id.toString("latin1")
     this.#open.add(name)
     const written: Completion = {
@@ -119,7 +119,7 @@ export class BatchLog {
         // UnavailableError would imply that nothing is written, but the batch is logged and will be replayed.
         if (error instanceof UnavailableError) {
           completion.done(new WriteTimeoutError(consistency, 0, error.required, "BATCH"))
-        } else if (error !== null || readAt !== 0 || !this.#isVoided(batch)) completion.done(error)
+        } else if (error !== null || readAt !== 0 || !this.#isTruncated(batch)) completion.done(error)
         else if (this.#hasUnknownTable(batch)) completion.done(this.#droppedError(consistency))
         else tracing.run(trace, () => this.#attempt(parts, consistency, completion, 0))
       },
@@ -141,11 +141,11 @@ export class BatchLog {
     this.#deliver(batchMutation(this.#table(), batch), keepers, stored)
   }
 
-  #isVoided({ epoch, mutations }: LoggedBatch): boolean {
+  #isTruncated({ epoch, mutations }: LoggedBatch): boolean {
     const snapshot = this.#view.snapshot()
     return (
       snapshot.epoch > epoch &&
-      mutations.some((mutation) => tablesOf(mutation).some((table) => isVoid(table, epoch, snapshot)))
+      mutations.some((mutation) => tablesOf(mutation).some((table) => isTruncatedOrDropped(table, epoch, snapshot)))
     )
   }
 
@@ -175,7 +175,7 @@ export class BatchLog {
   }
 
   /** Chooses the nodes that store a batch coordinated by this node, preferring other racks. */
-  #keepers(): readonly NodeId[] {
+  #batchLogNodes(): readonly NodeId[] {
     const view = this.#view
     const { nodes } = view.snapshot()
     const own = nodes.get(view.self)

@@ -21,18 +21,18 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
-import { isVoid } from "../writes/local-writes.ts"
+import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { BatchSink, type LoggedBatch, batchCommand, batchesCommand } from "./batch-rows.ts"
-import type { KeptBatches } from "./kept-batches.ts"
+import type { BatchTracker } from "./batch-tracker.ts"
 
 const INTERVAL_MS = 10_000
-const AT_A_TIME = 16
+const CONCURRENCY = 16
 /** An update is replayed for at least this long, even if its table's gc_grace_seconds is lower. */
 const MIN_GRACE_SECONDS = 60
 const MAX_REMEMBERED = 10_000
 /** Describes the activity in bug reports. */
-const DOING = "batch log replay"
+const ACTIVITY = "batch log replay"
 
 type Outcome = "done" | "at live replicas" | "failed"
 
@@ -44,8 +44,8 @@ export class BatchReplay {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #writes: WritePath
-  readonly #kept: KeptBatches
-  readonly #isAtWork: (id: Buffer) => boolean
+  readonly #kept: BatchTracker
+  readonly #isCoordinating: (id: Buffer) => boolean
   readonly #remove: (id: Buffer) => void
   /**
    * Batches that have reached all their live replicas, each with the value of `#liveMembers` at that time. They are not
@@ -63,15 +63,15 @@ export class BatchReplay {
     deps: CoordinatorDeps,
     view: ClusterView,
     writes: WritePath,
-    kept: KeptBatches,
-    isAtWork: (id: Buffer) => boolean,
+    kept: BatchTracker,
+    isCoordinating: (id: Buffer) => boolean,
     remove: (id: Buffer) => void,
   ) {
     this.#deps = deps
     this.#view = view
     this.#writes = writes
     this.#kept = kept
-    this.#isAtWork = isAtWork
+    this.#isCoordinating = isCoordinating
     this.#remove = remove
     this.#schedule()
   }
@@ -88,10 +88,10 @@ export class BatchReplay {
           if (!this.#stopped) this.#schedule()
         },
         (error: unknown) => {
-          this.#kept.doubt()
+          this.#kept.requireFullScan()
           // A failed disk read is retried in the next pass. A bug is reported, not thrown: one bad batch must not crash
           // every node that stores it.
-          failureCodeOf(error, this.#deps.reportBug, DOING)
+          failureCodeOf(error, this.#deps.reportBug, ACTIVITY)
           if (!this.#stopped) this.#schedule()
         },
       )
@@ -107,7 +107,7 @@ export class BatchReplay {
     for await (const page of ids === "all" ? this.#allPages(table) : this.#pagesOf(table, ids)) {
       const left = page.batches.values()
       // The workers share one iterator, so each takes the next batch when it has finished its own.
-      await Promise.all(Array.from({ length: AT_A_TIME }, () => this.#finishEach(left)))
+      await Promise.all(Array.from({ length: CONCURRENCY }, () => this.#finishEach(left)))
     }
   }
 
@@ -137,7 +137,7 @@ export class BatchReplay {
     for (const batch of batches) {
       if (this.#stopped) return
       if (!this.#isOverdue(batch.id)) continue
-      if (this.bytesPerSecond > 0) await this.#pace(batch)
+      if (this.bytesPerSecond > 0) await this.#throttle(batch)
       if (await this.#write(batch)) this.#remove(batch.id)
       // Yield to the event loop. A write that is rejected immediately never waits, and thousands of them in a row would
       // stall clients for seconds.
@@ -147,13 +147,13 @@ export class BatchReplay {
 
   #isOverdue(id: Buffer): boolean {
     // A batch dated in the future comes from a wrong clock. Replay it without waiting for that time.
-    return Math.abs(this.#ageMs(id)) >= 2 * this.#deps.timeouts.writeMs && !this.#isAtWork(id)
+    return Math.abs(this.#ageMs(id)) >= 2 * this.#deps.timeouts.writeMs && !this.#isCoordinating(id)
   }
   #ageMs(id: Buffer): number {
     return (this.#deps.clock.nowMicros() - this.#kept.writtenAtMicros(id)) / 1000
   }
 
-  #pace({ mutations }: LoggedBatch): Promise<void> {
+  #throttle({ mutations }: LoggedBatch): Promise<void> {
     const { clock } = this.#deps
     const waitMs = Math.max(0, this.#nextMs - clock.monotonicMs())
     this.#nextMs =
@@ -167,7 +167,7 @@ export class BatchReplay {
   async #write(batch: LoggedBatch): Promise<boolean> {
     const name = batch.id.toString("latin1")
     const members = this.#liveMembers()
-    if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#longestLifeMs(batch)) return false
+    if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#maxLifeMs(batch)) return false
     this.#sentToLive.delete(name)
     const outcomes = await Promise.all(batch.mutations.map((mutation) => this.#writeOne(batch, mutation)))
     if (outcomes.every((outcome) => outcome === "done")) return true
@@ -178,7 +178,10 @@ export class BatchReplay {
   async #writeOne({ id, epoch }: LoggedBatch, mutation: Buffer): Promise<Outcome> {
     const snapshot = this.#view.snapshot()
     const ageMs = this.#ageMs(id)
-    const kept = keepUpdates(mutation, (table) => !isVoid(table, epoch, snapshot) && ageMs < this.#lifeMs(table))
+    const kept = keepUpdates(
+      mutation,
+      (table) => !isTruncatedOrDropped(table, epoch, snapshot) && ageMs < this.#lifeMs(table),
+    )
     const keyspace = kept === null ? undefined : snapshot.schema.tableById(firstTable(kept))?.keyspace
     if (kept === null || keyspace === undefined) return "done"
     if (this.#writes.unavailable(keyspace, kept, CONSISTENCY.quorum) === null) {
@@ -202,7 +205,7 @@ export class BatchReplay {
     return new Promise((resolve) =>
       start({
         done: (error) => {
-          reportUnexpected(error, this.#deps.reportBug, DOING)
+          reportUnexpected(error, this.#deps.reportBug, ACTIVITY)
           resolve(error === null)
         },
       }),
@@ -219,7 +222,7 @@ export class BatchReplay {
     const graceSeconds = this.#view.snapshot().schema.tableById(table)?.options.gcGraceSeconds ?? 0
     return 1000 * Math.max(graceSeconds, MIN_GRACE_SECONDS)
   }
-  #longestLifeMs({ mutations }: LoggedBatch): number {
+  #maxLifeMs({ mutations }: LoggedBatch): number {
     return mutations.flatMap((mutation) => tablesOf(mutation)).reduce((ms, id) => Math.max(ms, this.#lifeMs(id)), 0)
   }
 }

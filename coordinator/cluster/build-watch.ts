@@ -24,8 +24,8 @@ export class BuildWatch {
 
   start(): void {
     const { metadata } = this.#options
-    this.#unsubscribe = metadata.subscribe((snapshot) => this.#look(snapshot))
-    this.#look(metadata.current())
+    this.#unsubscribe = metadata.subscribe((snapshot) => this.#startMissingBuilds(snapshot))
+    this.#startMissingBuilds(metadata.current())
   }
 
   stop(): void {
@@ -37,7 +37,7 @@ export class BuildWatch {
     this.#begun.delete(table)
   }
 
-  #look(snapshot: Snapshot): void {
+  #startMissingBuilds(snapshot: Snapshot): void {
     for (const table of this.#options.builds(snapshot)) {
       if (this.#begun.has(table) || snapshot.viewBuilds.get(table)?.get(this.#options.self) === "SUCCESS") continue
       this.#begun.add(table)

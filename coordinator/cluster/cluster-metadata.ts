@@ -1,6 +1,6 @@
 // The coordinator's interface to cluster metadata: a single Raft-replicated log that holds the schema, topology, roles
 // and view jobs. An epoch is a position in that log. The implementation is in `node/metadata/`.
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
@@ -101,19 +101,19 @@ export interface ClusterMetadata {
    * Waits until this node has applied `epoch`. Returns synchronously if it already has, and rejects with
    * MetadataUnavailableError at the deadline.
    */
-  waitFor(epoch: Epoch, deadlineMs: number): Maybe<void>
+  waitFor(epoch: Epoch, deadlineMs: number): MaybePromise<void>
   /** Resolves true once every node that is up has applied `epoch`, false at the deadline. */
   waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean>
   /**
    * Whether this node's metadata lease has expired, so that a client may already know of a schema change that this node
    * has not applied. If so, requests must wait for `catchUpToLatest`. Cheap enough to call for every request.
    */
-  isInDoubt(nowMs: number): boolean
+  mayBeStale(nowMs: number): boolean
   /**
    * Waits until this node has applied every entry that was committed before the call, and returns true. Returns false
    * if the latest epoch could not be obtained from other nodes, or if the local disk cannot store the entries.
    */
-  reachedNewest(): Maybe<boolean>
+  catchUpToLatest(): MaybePromise<boolean>
   /** The last epoch that the node is known to have applied, or 0 if that is unknown. */
   appliedEpoch(node: number): Epoch
   /**

@@ -75,12 +75,12 @@ function begin(
   const { kind } = move
   const subject = kind === "join" || kind === "replication" ? 0 : kind === "replace" ? move.replaced : move.node
   const old = state.nodes.find(({ node }) => node === subject)
-  const newcomer = kind === "join" || kind === "replace" ? descriptor : null
-  if (!mayBegin(state, kind === "replace" ? old : undefined, newcomer)) {
+  const joiningNode = kind === "join" || kind === "replace" ? descriptor : null
+  if (!mayBegin(state, kind === "replace" ? old : undefined, joiningNode)) {
     throw new StaleSchemaError("another move is in progress")
   }
   if (subject !== 0 && old?.state !== "normal") throw new StaleSchemaError(`node ${subject} owns nothing`)
-  if (kind === "leave" || kind === "tokens") checkNobodyLost(state)
+  if (kind === "leave" || kind === "tokens") checkNoLostNodes(state)
   const changed = (node: NodeDescriptor): NodeDescriptor => {
     if (kind === "tokens") return { ...node, nextTokens: descriptor?.tokens ?? node.tokens, epoch }
     return { ...node, state: "leaving", epoch, ...(kind === "replace" || kind === "remove" ? { lost: kind } : {}) }
@@ -97,7 +97,7 @@ function begin(
   }
   // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
   const dropped = state.move?.dropped
-  const begun = { ...beginning(move, epoch), ...(dropped === undefined ? {} : { dropped }) }
+  const begun = { ...atCopyStart(move, epoch), ...(dropped === undefined ? {} : { dropped }) }
   return { move: begun, nodes: nodes.sort((a, b) => a.node - b.node) }
 }
 
@@ -121,14 +121,14 @@ function replaceInMove(
     { ...dead, state: "leaving", lost: "replace", epoch },
     { ...descriptor, state: "joining", tokens: dead.tokens, epoch },
   ]
-  return { move: beginning(move, epoch), nodes: nodes.sort((a, b) => a.node - b.node) }
+  return { move: atCopyStart(move, epoch), nodes: nodes.sort((a, b) => a.node - b.node) }
 }
 
 /**
  * Throws StaleSchemaError if any member is marked as lost. Called before live nodes give up ranges, because those
  * ranges could be assigned to the lost node.
  */
-export function checkNobodyLost({ nodes }: Ownership): void {
+export function checkNoLostNodes({ nodes }: Ownership): void {
   const lost = nodes.find((node) => node.lost !== undefined)
   if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} must first be removed or replaced`)
 }
@@ -146,17 +146,17 @@ function giveUp(
   if (move?.step !== "copy") return { nodes }
   // A replacement that was part of a replication move has no data yet, and must not become an owner that is read.
   if (move.kind === "replication" && nodes.some(({ node, state: own }) => node === number && own === "joining")) {
-    return { nodes: nodes.filter(({ node }) => node !== number), move: beginning(move, epoch) }
+    return { nodes: nodes.filter(({ node }) => node !== number), move: atCopyStart(move, epoch) }
   }
   // The move no longer waits for the lost node to stream, so that node must not take over ranges from live owners.
-  if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: beginning(move, epoch) }
+  if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: atCopyStart(move, epoch) }
   const isPointless =
     move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
   return isPointless ? abandon({ move, nodes }, move, epoch) : { nodes }
 }
 
 /** The move at the start of its copy step, with no progress and no failures. */
-export function beginning(move: Pick<Move, "kind" | "node" | "replaced" | "failures">, epoch: Epoch): Move {
+export function atCopyStart(move: Pick<Move, "kind" | "node" | "replaced" | "failures">, epoch: Epoch): Move {
   const { failures: _, ...kept } = move
   return { ...kept, epoch, step: "copy", since: epoch, done: [] }
 }
@@ -169,10 +169,14 @@ export function beginning(move: Pick<Move, "kind" | "node" | "replaced" | "failu
  * - Replacing a dead node on the same rack, so that a whole rack can be replaced node by node.
  * - Joining after an abort or while cleanup is failing, so that a full disk does not block adding capacity.
  */
-export function mayBegin({ move }: Ownership, dead: NodeDescriptor | undefined, heir: NodeDescriptor | null): boolean {
+export function mayBegin(
+  { move }: Ownership,
+  dead: NodeDescriptor | undefined,
+  newNode: NodeDescriptor | null,
+): boolean {
   if (move === null) return true
-  if (move.step !== "clean" || heir === null) return false
-  if (dead !== undefined) return dead.dataCenter === heir.dataCenter && dead.rack === heir.rack
+  if (move.step !== "clean" || newNode === null) return false
+  if (dead !== undefined) return dead.dataCenter === newNode.dataCenter && dead.rack === newNode.rack
   return move.isAborted === true || Object.keys(move.failures ?? {}).length > 0
 }
 

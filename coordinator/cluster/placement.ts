@@ -49,7 +49,7 @@ interface KeyspaceRing {
 }
 
 /** A token, as its high and low 32 bits, and the node that owns it. */
-interface Owned {
+interface OwnedToken {
   readonly high: number
   readonly low: number
   readonly node: NodeDescriptor
@@ -77,7 +77,7 @@ export class TokenRing {
     ofSameNodes: TokenRing | null = null,
   ) {
     const earlier = ofSameNodes === null ? null : ofSameNodes.#shared
-    let owned: Owned[] | null = null
+    let owned: OwnedToken[] | null = null
     for (const [keyspace, replication] of replications) {
       const options = [replication, replication.readers].map(
         (one) => one && [one.kind, one.factor, [...one.dataCenters].sort(), one.since],
@@ -135,8 +135,8 @@ export class TokenRing {
   }
 }
 
-function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
-  const owned: Owned[] = []
+function sortedTokens(nodes: Iterable<NodeDescriptor>): OwnedToken[] {
+  const owned: OwnedToken[] = []
   for (const node of nodes) {
     if (node.state === "left") continue
     const { state, tokens, nextTokens = tokens } = node
@@ -155,7 +155,12 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
   return owned.sort((a, b) => compareInt64(a.high, a.low, b.high, b.low) || a.node.node - b.node.node)
 }
 
-function buildRing(owned: readonly Owned[], replication: Replication, since: Epoch, isSwitched: boolean): KeyspaceRing {
+function buildRing(
+  owned: readonly OwnedToken[],
+  replication: Replication,
+  since: Epoch,
+  isSwitched: boolean,
+): KeyspaceRing {
   const [now, later] = [owned.filter(({ isNow }) => isNow), owned.filter(({ isLater }) => isLater)]
   const [readRing, otherRing] = isSwitched ? [later, now] : [now, later]
   const { readers } = replication
@@ -205,13 +210,13 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
 }
 
 /** The replicas of the range that holds the token, in ring order. */
-function replicasOf(ring: readonly Owned[], high: number, low: number, replication: Replication): number[] {
+function replicasOf(ring: readonly OwnedToken[], high: number, low: number, replication: Replication): number[] {
   let first = ring.findIndex((owner) => compareInt64(owner.high, owner.low, high, low) >= 0)
   if (first < 0) first = 0
   const walk =
     replication.kind === "simple" ? new SimpleWalk(replication.factor) : new NetworkTopologyWalk(ring, replication)
   for (let step = 0; step < ring.length && !walk.done; step++)
-    walk.visit((ring[(first + step) % ring.length] as Owned).node)
+    walk.visit((ring[(first + step) % ring.length] as OwnedToken).node)
   return walk.replicas
 }
 
@@ -238,7 +243,7 @@ class NetworkTopologyWalk {
    */
   readonly #left = new Map<string, { missing: number; repeats: number; racks: Set<string> }>()
 
-  constructor(ring: readonly Owned[], replication: Replication) {
+  constructor(ring: readonly OwnedToken[], replication: Replication) {
     for (const [dataCenter, factor] of replication.dataCenters) {
       const nodes = new Set<number>()
       const racks = new Set<string>()

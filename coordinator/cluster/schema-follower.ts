@@ -5,7 +5,7 @@ import { pushAll } from "../../data/arrays.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
-import type { VoidedTables } from "./voided-tables.ts"
+import type { TruncationBarrier } from "./truncation-barrier.ts"
 
 /** Every table of the snapshot that has local storage, including system tables and the hidden tables of indexes. */
 export function storedTables(snapshot: Snapshot): TableSchema[] {
@@ -25,7 +25,7 @@ export function storedTables(snapshot: Snapshot): TableSchema[] {
  */
 export async function truncateFirst(
   store: LocalStore,
-  voided: VoidedTables,
+  barrier: TruncationBarrier,
   next: Snapshot,
   previous: Snapshot,
   persist: () => Promise<void>,
@@ -36,22 +36,22 @@ export async function truncateFirst(
   )
   if (tables.length === 0) return persist()
   const ids = tables.map(({ id }) => id)
-  voided.begin(next.epoch, ids)
+  barrier.begin(next.epoch, ids)
   try {
     // Start all truncations together. A write between those of a table and its view would survive in only one.
     await Promise.all(ids.map((id) => store.truncate(id)))
     await persist()
   } catch (error) {
     // Let writes continue until the retry. They precede the TRUNCATE, so the retry discards them.
-    voided.interrupt()
+    barrier.interrupt()
     throw error
   }
 }
 
 /** Updates the store's tables at every schema change, and lifts the truncation barrier once a new epoch is applied. */
-export function followSchema(metadata: ClusterMetadata, store: LocalStore, voided: VoidedTables): Unsubscribe {
+export function followSchema(metadata: ClusterMetadata, store: LocalStore, barrier: TruncationBarrier): Unsubscribe {
   return metadata.subscribe((next, previous) => {
     if (next.schema !== previous.schema) store.setTables(storedTables(next))
-    voided.end()
+    barrier.end()
   })
 }

@@ -3,7 +3,7 @@ import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { StaleSchemaError } from "./cluster-metadata.ts"
-import { type MetadataState, applyChange, buildSnapshot, emptyState, voidsData } from "./snapshot.ts"
+import { type MetadataState, applyChange, buildSnapshot, emptyState, discardsData } from "./snapshot.ts"
 
 function table(id: number, name: string, baseTable: number | null = null): TableDescriptor {
   const column = {
@@ -153,12 +153,12 @@ describe("truncation", () => {
     const far = (state: MetadataState): MetadataState => JSON.parse(JSON.stringify(state)) as MetadataState
     const system = applyChange(first, { kind: "truncate", table: 110 })
     const user = applyChange(first, { kind: "truncate", table: 1000 })
-    expect([first, system, user].map((next) => [voidsData(first, next), voidsData(first, far(next))])).toEqual([
+    expect([first, system, user].map((next) => [discardsData(first, next), discardsData(first, far(next))])).toEqual([
       [false, false],
       [true, true],
       [true, true],
     ])
-    expect(voidsData(system, far(applyChange(system, { kind: "node", node: node(1) })))).toBe(false)
+    expect(discardsData(system, far(applyChange(system, { kind: "node", node: node(1) })))).toBe(false)
   })
   test("survives a later schema change that was computed before it", () => {
     const truncated = applyChange(first, { kind: "truncate", table: 1000 })

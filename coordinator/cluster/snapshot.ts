@@ -18,7 +18,7 @@ import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, Ownership } from "./move.ts"
-import { applyMove, beginning, checkNobodyLost } from "./moves.ts"
+import { applyMove, atCopyStart, checkNoLostNodes } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
@@ -27,7 +27,7 @@ import {
   NO_VIEW_JOBS,
   type ViewJobsState,
   applyJobStep,
-  followViews,
+  applyViewChanges,
   isBuilt,
   schemaAfterStep,
   viewsOf,
@@ -106,11 +106,11 @@ export function emptyState(clusterName: string, clusterId = ""): MetadataState {
 
 /** Returns the state after one more log entry. Throws StaleSchemaError if the change does not fit the state. */
 export function applyChange(state: MetadataState, change: Change): MetadataState {
-  return withViewsFollowed(state, applyAlone(state, change))
+  return withViewStateUpdated(state, applyDirectEffects(state, change))
 }
 
 /** Updates view builds and view jobs after a change to the schema, the builds or the nodes. */
-function withViewsFollowed(before: MetadataState, after: MetadataState): MetadataState {
+function withViewStateUpdated(before: MetadataState, after: MetadataState): MetadataState {
   if (after.schema === before.schema && after.viewBuilds === before.viewBuilds) return after
   const views = viewsOf(after.schema)
   // Drop the builds of deferred views, since a node may report a build that has been cancelled in the meantime.
@@ -118,7 +118,7 @@ function withViewsFollowed(before: MetadataState, after: MetadataState): Metadat
     ...after,
     viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true),
   }
-  const viewJobs = followViews(state.viewJobs ?? NO_VIEW_JOBS, before.schema, state)
+  const viewJobs = applyViewChanges(state.viewJobs ?? NO_VIEW_JOBS, before.schema, state)
   return viewJobs === NO_VIEW_JOBS ? state : { ...state, viewJobs }
 }
 
@@ -130,7 +130,7 @@ function applyViewJob(state: MetadataState, step: JobStep, epoch: Epoch): Metada
   return { ...next, viewJobs }
 }
 
-function applyAlone(state: MetadataState, change: Change): MetadataState {
+function applyDirectEffects(state: MetadataState, change: Change): MetadataState {
   const epoch = state.epoch + 1
   switch (change.kind) {
     case "schema":
@@ -212,8 +212,8 @@ function formerReplication(state: MetadataState, epoch: Epoch): Partial<Metadata
  */
 function buildsOfMembers(state: MetadataState, members: readonly number[]): ViewBuild[] {
   const built = [...viewsOf(state.schema).keys()].filter((view) => isBuilt(view, state))
-  const newcomers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
-  const inherited = newcomers.flatMap((node) => built.map((view): ViewBuild => ({ view, node, status: "SUCCESS" })))
+  const newMembers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
+  const inherited = newMembers.flatMap((node) => built.map((view): ViewBuild => ({ view, node, status: "SUCCESS" })))
   return [...state.viewBuilds.filter(({ node }) => members.includes(node)), ...inherited]
 }
 
@@ -246,7 +246,7 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
   // Replication cannot change during a move. A node that has finished streaming would lack its additional ranges, and a
   // node that is cleaning up would remove data that it is about to own again.
   if (isMove && state.move !== null) throw new StaleSchemaError("a range movement is in progress")
-  if (isMove) checkNobodyLost(state)
+  if (isMove) checkNoLostNodes(state)
   const ids = new Set(
     keyspaces.flatMap(({ tables }) =>
       tables.flatMap(({ id, indexes = [] }) => [id, ...indexes.map((index) => index.id)]),
@@ -259,7 +259,7 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
     schema: { ...schema, keyspaces },
     replicationEpochs: replicationEpochs(state, schema, epoch),
     readReplications: readReplications(state, schema),
-    ...(isMove ? { ringEpoch: epoch, move: beginning({ kind: "replication", node: 0, replaced: 0 }, epoch) } : {}),
+    ...(isMove ? { ringEpoch: epoch, move: atCopyStart({ kind: "replication", node: 0, replaced: 0 }, epoch) } : {}),
     viewBuilds: state.viewBuilds.filter(({ view }) => ids.has(view)),
   }
 }
@@ -329,7 +329,7 @@ function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): M
   return {
     ...state,
     epoch,
-    ringEpoch: owns(old) === owns(node) ? state.ringEpoch : epoch,
+    ringEpoch: ringSignature(old) === ringSignature(node) ? state.ringEpoch : epoch,
     nodes,
     lastNode: Math.max(state.lastNode, node.node),
   }
@@ -338,13 +338,13 @@ function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): M
 function applyRemove(state: MetadataState, gone: number, epoch: Epoch): MetadataState {
   const stays = ({ node }: { readonly node: number }): boolean => node !== gone
   const next = { ...state, epoch, nodes: state.nodes.filter(stays), viewBuilds: state.viewBuilds.filter(stays) }
-  if (owns(state.nodes.find(({ node }) => node === gone)) === "") return next
+  if (ringSignature(state.nodes.find(({ node }) => node === gone)) === "") return next
   // The ranges to stream have changed, so a copy step in progress restarts.
-  return { ...next, ringEpoch: epoch, move: state.move?.step === "copy" ? beginning(state.move, epoch) : state.move }
+  return { ...next, ringEpoch: epoch, move: state.move?.step === "copy" ? atCopyStart(state.move, epoch) : state.move }
 }
 
 /** The node's properties that affect the ring, as a string for comparison. Empty if the node has no tokens. */
-function owns(node: NodeDescriptor | undefined): string {
+function ringSignature(node: NodeDescriptor | undefined): string {
   if (node === undefined || (node.nextTokens ?? node.tokens).length === 0) return ""
   return JSON.stringify([node.state, node.dataCenter, node.rack, node.tokens])
 }
@@ -362,7 +362,7 @@ function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): Metadat
 }
 
 /** Whether going from `before` to `after` discards data: a table was truncated or dropped, or an index was dropped. */
-export function voidsData(before: MetadataState, after: MetadataState): boolean {
+export function discardsData(before: MetadataState, after: MetadataState): boolean {
   // Compare by value, because a state received from another node shares no objects with the local one.
   if (Object.entries(after.systemTruncations).some(([id, epoch]) => epoch > (before.systemTruncations[id] ?? 0)))
     return true

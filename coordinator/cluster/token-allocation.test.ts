@@ -13,17 +13,17 @@ function random(seed: number): Random {
   return { uint32, below: (bound: number) => uint32() % bound } as unknown as Random
 }
 
-function shares(nodes: readonly NodeDescriptor[]): number[] {
+function ownedFractionsOf(nodes: readonly NodeDescriptor[]): number[] {
   const owned = nodes
     .flatMap(({ node, tokens }) => tokens.map((token) => ({ node, token: BigInt(token) })))
     .sort((a, b) => (a.token < b.token ? -1 : 1))
-  const shares = new Map<number, number>()
+  const byNode = new Map<number, number>()
   owned.forEach(({ node, token }, index) => {
     const before = (owned[index === 0 ? owned.length - 1 : index - 1] as { token: bigint }).token
     const size = Number(token > before ? token - before : token - before + (1n << 64n)) / 2 ** 64
-    shares.set(node, (shares.get(node) ?? 0) + size)
+    byNode.set(node, (byNode.get(node) ?? 0) + size)
   })
-  return [...shares.values()]
+  return [...byNode.values()]
 }
 
 function cluster(count: number, seed: number): NodeDescriptor[] {
@@ -39,8 +39,8 @@ function cluster(count: number, seed: number): NodeDescriptor[] {
 
 test("every node owns about the same fraction of the ring, at any cluster size", () => {
   for (const count of [1, 2, 3, 4, 7, 12]) {
-    for (const share of shares(cluster(count, count * 100))) expect(share * count).toBeGreaterThan(0.8)
-    for (const share of shares(cluster(count, count * 100))) expect(share * count).toBeLessThan(1.25)
+    for (const fraction of ownedFractionsOf(cluster(count, count * 100))) expect(fraction * count).toBeGreaterThan(0.8)
+    for (const fraction of ownedFractionsOf(cluster(count, count * 100))) expect(fraction * count).toBeLessThan(1.25)
   }
 })
 

@@ -38,15 +38,15 @@ function evenTokens(count: number, random: Random): bigint[] {
 
 function stolenTokens(taken: ReadonlyMap<bigint, number>, count: number, random: Random): bigint[] {
   const owners = new Set(taken.values())
-  const share = RING / BigInt((owners.size + 1) * count)
+  const sliceSize = RING / BigInt((owners.size + 1) * count)
   const ranges = rangesOf(taken)
   const chosen: bigint[] = []
   for (let left = count; left > 0; left--) {
-    const index = widestOfRichest(ranges)
+    const index = widestRangeOfLargestOwner(ranges)
     const range = ranges[index] as Range
     // A range that is not much wider than the slice is cut in half instead, so that no sliver remains. A little jitter
     // keeps clusters of the same shape from getting the same tokens.
-    let size = range.size * 4n > share * 5n ? share : range.size / 2n
+    let size = range.size * 4n > sliceSize * 5n ? sliceSize : range.size / 2n
     size -= (size * BigInt(random.below(1024))) >> 16n
     if (size <= 0n) size = 1n
     chosen.push(wrap(range.start + size))
@@ -64,7 +64,7 @@ function rangesOf(taken: ReadonlyMap<bigint, number>): Range[] {
   })
 }
 
-function widestOfRichest(ranges: readonly Range[]): number {
+function widestRangeOfLargestOwner(ranges: readonly Range[]): number {
   const owned = new Map<number, bigint>()
   for (const { owner, size } of ranges) owned.set(owner, (owned.get(owner) ?? 0n) + size)
   let richest = -1

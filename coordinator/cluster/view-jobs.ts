@@ -149,13 +149,13 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
   if (job.state !== "running") return state
   if (step.step === "cancel") return ended(state, { ...job, state: "cancelled", endedAtMs: step.atMs })
   const reported: ViewJob["shares"] = { ...job.shares, [step.node]: { counts: step.counts, ringEpoch: step.ringEpoch } }
-  const shares = without(reported, (node) => reported[node]?.ringEpoch !== cluster.ringEpoch)
-  if (replicasOf(job.view, cluster).some(({ node }) => shares[node] === undefined)) {
-    return { ...state, jobs: state.jobs.map((each) => (each === job ? { ...job, shares } : each)) }
+  const tasks = without(reported, (node) => reported[node]?.ringEpoch !== cluster.ringEpoch)
+  if (replicasOf(job.view, cluster).some(({ node }) => tasks[node] === undefined)) {
+    return { ...state, jobs: state.jobs.map((each) => (each === job ? { ...job, shares: tasks } : each)) }
   }
-  const isDone = Object.values(shares).every(({ counts }) => counts.unsettled === 0)
+  const isDone = Object.values(tasks).every(({ counts }) => counts.unsettled === 0)
   const next = isDone && !job.isDryRun ? withOutcome(state, job, step.atMs) : state
-  return ended(next, { ...job, shares, state: isDone ? "done" : "incomplete", endedAtMs: step.atMs })
+  return ended(next, { ...job, shares: tasks, state: isDone ? "done" : "incomplete", endedAtMs: step.atMs })
 }
 
 /**
@@ -183,16 +183,16 @@ export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescript
 }
 
 /** Updates the job state after views have been built, altered or dropped. `before` is the schema before that change. */
-export function followViews(given: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
+export function applyViewChanges(given: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
   const [views, earlier] = [viewsOf(cluster.schema), viewsOf(before)]
   let state = given
   for (const old of earlier.values()) {
     const view = views.get(old.id)
     if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred))
-      state = forgotten(state, old, views)
+      state = withoutView(state, old, views)
     else if (isImmediate(view) && maintenanceOf(old).refresh !== "immediate") {
       // The view has become immediate, but lacks the writes since its last refresh.
-      state = withCatchUp(forgotten(state, old, views), view, cluster.epoch)
+      state = withCatchUp(withoutView(state, old, views), view, cluster.epoch)
     }
   }
   for (const view of views.values()) {
@@ -268,7 +268,7 @@ function ended(state: ViewJobsState, { scope: _scope, refresh: _refresh, ...job 
 }
 
 /** Removes the jobs, controls and refresh state of a view. `views` holds the views that still exist. */
-function forgotten(
+function withoutView(
   state: ViewJobsState,
   { id, view }: TableDescriptor,
   views: ReadonlyMap<TableId, TableDescriptor>,

@@ -12,7 +12,7 @@
 //
 // The result carries the metadata epoch at which the shards were read, so a later TRUNCATE invalidates it.
 import { ByteReader } from "../../data/bytes.ts"
-import { asWritten, countOf, isCounterColumn, shardValue } from "../../data/counters.ts"
+import { withClientTimestamp, countOf, isCounterColumn, shardValue } from "../../data/counters.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { MutationWriter, mutationKey, mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { decodeUpdates } from "../../data/mutation-parts.ts"
@@ -147,7 +147,7 @@ export class CounterLeader {
     const micros = Math.max(this.#clocks.nextMicros(), existing.newestMicros + 1)
     this.#clocks.follow(micros)
     const count = (shard === undefined ? 0n : countOf(shard.value as Uint8Array)) + countOf(delta.value as Uint8Array)
-    const before = shard === undefined ? null : asWritten(shard)
+    const before = shard === undefined ? null : withClientTimestamp(shard)
     const latest =
       before !== null &&
       compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0

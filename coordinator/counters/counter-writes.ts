@@ -35,8 +35,8 @@ import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
-import { LocalWrites, isVoid } from "../writes/local-writes.ts"
-import { RequestsTaken } from "../requests/requests-taken.ts"
+import { LocalWrites, isTruncatedOrDropped } from "../writes/local-writes.ts"
+import { RequestDeduplicator } from "../requests/request-deduplicator.ts"
 import { unavailableForWrite } from "../writes/write-availability.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import type { WritePath } from "../writes/write-path.ts"
@@ -46,7 +46,7 @@ const never = (): boolean => false
 const FAILED = { unavailable: 1, timeout: 2, failure: 3 } as const
 
 /** An in-flight update that was forwarded to another node as its leader. */
-class LedElsewhere implements InFlight {
+class ForwardedUpdate implements InFlight {
   requestId = 0
   readonly consistency: Consistency
   readonly required: number
@@ -68,7 +68,7 @@ export class CounterWrites {
   readonly #requests: RequestTable
   readonly #writes: WritePath
   readonly #leader: CounterLeader
-  readonly #taken: RequestsTaken
+  readonly #deduplicator: RequestDeduplicator
 
   constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath) {
     this.#deps = deps
@@ -76,7 +76,7 @@ export class CounterWrites {
     this.#requests = requests
     this.#writes = writes
     this.#leader = new CounterLeader(deps, new LocalWrites(deps))
-    this.#taken = new RequestsTaken(deps.clock)
+    this.#deduplicator = new RequestDeduplicator(deps.clock)
     // A leader that cannot catch up with the metadata adds nothing and sends no response.
     deps.router.handle(
       VERB.counterWrite,
@@ -122,7 +122,7 @@ export class CounterWrites {
       completion.done(new UnavailableError(consistency, required, 0))
       return
     }
-    const request = new LedElsewhere(consistency, required, completion)
+    const request = new ForwardedUpdate(consistency, required, completion)
     const { router, timeouts } = this.#deps
     const timeoutMs = timeouts.counterWriteMs ?? timeouts.writeMs
     this.#requests.add(request, timeoutMs)
@@ -176,7 +176,7 @@ export class CounterWrites {
         }
         const written: Completion = {
           done: (error) => {
-            const again = error === null ? this.#voided(mutation, resolved.readAt) : null
+            const again = error === null ? this.#truncatedPart(mutation, resolved.readAt) : null
             // Replicas went down after the local increment. UnavailableError would imply that nothing was added, and
             // drivers would retry and count twice.
             if (error instanceof UnavailableError)
@@ -207,9 +207,11 @@ export class CounterWrites {
   /**
    * Returns the part of the mutation whose tables were truncated or dropped after `readAt`, or null if there is none.
    */
-  #voided(mutation: Buffer, readAt: Epoch): Buffer | null {
+  #truncatedPart(mutation: Buffer, readAt: Epoch): Buffer | null {
     const snapshot = this.#view.snapshot()
-    return snapshot.epoch === readAt ? null : keepUpdates(mutation, (table) => isVoid(table, readAt, snapshot))
+    return snapshot.epoch === readAt
+      ? null
+      : keepUpdates(mutation, (table) => isTruncatedOrDropped(table, readAt, snapshot))
   }
 
   #failure(consistency: Consistency, code: number): WriteFailureError {
@@ -224,7 +226,7 @@ export class CounterWrites {
 
   #receive(message: Message): void {
     const { from, requestId, bytes, at, trace } = message
-    if (!this.#taken.take(from, requestId)) return
+    if (!this.#deduplicator.take(from, requestId)) return
     const consistency = bytes[at + 4] as Consistency
     const mutation = Buffer.from(bytes.subarray(at + 5))
     const keyspace = this.#view.snapshot().schema.tableById(firstTable(mutation))?.keyspace
@@ -273,12 +275,12 @@ export class CounterWrites {
 
   #answered(message: Message, failure: Buffer | null): void {
     const request = this.#requests.get(message.requestId)
-    if (!(request instanceof LedElsewhere)) return
+    if (!(request instanceof ForwardedUpdate)) return
     this.#requests.remove(request)
     request.completion.done(failure === null ? null : this.#error(request, message))
   }
 
-  #error({ consistency }: LedElsewhere, { from, bytes, at }: Message): RequestError {
+  #error({ consistency }: ForwardedUpdate, { from, bytes, at }: Message): RequestError {
     const required = bytes.readUInt16BE(at + 1)
     const count = bytes.readUInt16BE(at + 3)
     if (bytes[at] === FAILED.unavailable) return new UnavailableError(consistency, required, count)

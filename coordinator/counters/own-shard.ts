@@ -18,7 +18,7 @@ export class OwnShard {
   readonly #random: Random
   readonly #store: LocalStore
   /** The number of quarantined SSTables when the current shard was started, for each table that has any. */
-  readonly #filesAside = new Map<TableId, number>()
+  readonly #quarantinedFiles = new Map<TableId, number>()
   #path: Buffer
 
   constructor({ self, random, metadata, store }: CoordinatorDeps) {
@@ -37,9 +37,9 @@ export class OwnShard {
    */
   path(tables: readonly TableId[]): Buffer {
     for (const table of tables) {
-      const filesAside = this.#store.scrub?.filesAside(table) ?? 0
-      if (filesAside === (this.#filesAside.get(table) ?? 0)) continue
-      this.#filesAside.set(table, filesAside)
+      const quarantinedFiles = this.#store.scrub?.quarantinedFiles(table) ?? 0
+      if (quarantinedFiles === (this.#quarantinedFiles.get(table) ?? 0)) continue
+      this.#quarantinedFiles.set(table, quarantinedFiles)
       this.#path = this.#newPath()
     }
     return this.#path

@@ -42,7 +42,7 @@ export class Guard {
   }
 
   /** Reports that a replica of the write is above a disk usage threshold. The message does not name the replica. */
-  tightDisk(isFull: boolean): void {
+  replicaDiskUsage(isFull: boolean): void {
     if (isFull)
       throw new InvalidRequestError(
         violation("replica_disk_usage", "Write request failed because disk usage exceeds failure threshold"),

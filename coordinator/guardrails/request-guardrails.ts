@@ -24,7 +24,7 @@ import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 import type { Feature } from "./guardrail-texts.ts"
 import { DISK_STATE } from "./storage-guardrails.ts"
 import { TombstoneGuard } from "./tombstone-guard.ts"
-import { ABOUT_VALUES, guardValues } from "./value-guardrails.ts"
+import { VALUE_SETTINGS, guardValues } from "./value-guardrails.ts"
 
 /** The failure reason code that the native protocol defines for this case. */
 const READ_TOO_MANY_TOMBSTONES = 1
@@ -54,13 +54,13 @@ export class RequestGuardrails {
   readonly #settings: GuardrailSettings
   readonly #deps: GuardrailDeps
   readonly #usages = new WeakMap<Prepared, Usage>()
-  readonly #looksAtValues: boolean
+  readonly #checksValues: boolean
 
   constructor(settings: GuardrailSettings, deps: GuardrailDeps) {
     this.#settings = settings
     this.#deps = deps
-    this.#looksAtValues = Object.keys(settings).some(
-      (name) => ABOUT_VALUES.test(name) && limitOf(settings, name) !== null,
+    this.#checksValues = Object.keys(settings).some(
+      (name) => VALUE_SETTINGS.test(name) && limitOf(settings, name) !== null,
     )
   }
 
@@ -90,7 +90,7 @@ export class RequestGuardrails {
   mutations(mutations: Buffer, reply: Reply): void {
     const { metadata, clock, isGuarded, tightDisks } = this.#deps
     if (tightDisks.size > 0 && isGuarded(reply.client)) this.#guardDisks(new Guard(this.#settings, reply), mutations)
-    if (!this.#looksAtValues || !isGuarded(reply.client)) return
+    if (!this.#checksValues || !isGuarded(reply.client)) return
     guardValues(new Guard(this.#settings, reply), mutations, metadata.current().schema, clock.nowMicros())
   }
 
@@ -101,7 +101,7 @@ export class RequestGuardrails {
       if (table === null) continue
       for (const node of snapshot.placement(table.keyspace, mutationTokenHigh(rest), mutationTokenLow(rest)).write) {
         const state = this.#deps.tightDisks.get(node)
-        if (state !== undefined) guard.tightDisk(state === DISK_STATE.full)
+        if (state !== undefined) guard.replicaDiskUsage(state === DISK_STATE.full)
       }
     }
   }
@@ -140,13 +140,13 @@ export class RequestGuardrails {
         warn,
         fail,
         query,
-        failure: () => this.#tooMany(consistency),
+        failure: () => this.#tooManyTombstonesError(consistency),
       })
     }
     return { ...plan, direct: null, bind }
   }
 
-  #tooMany(consistency: QueryOptions["consistency"]): Error {
+  #tooManyTombstonesError(consistency: QueryOptions["consistency"]): Error {
     const { listenAddress: address = "0.0.0.0", listenPort = 0 } =
       this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
     const error = new ReadFailureError(consistency, 0, 1, [{ address, code: READ_TOO_MANY_TOMBSTONES }], false)

@@ -8,7 +8,7 @@ import type { GuardrailSettings } from "./guardrail-settings.ts"
 import type { Threshold } from "./guardrail-texts.ts"
 
 /** A value to check against a threshold guardrail. `what` names the measured object in the message. */
-interface Figure {
+interface Measurement {
   readonly name: Threshold
   readonly what: string
   readonly value: number
@@ -16,16 +16,16 @@ interface Figure {
 
 /** Returns the client warnings for a schema change. Throws InvalidRequestError if the change violates a guardrail. */
 export function guardSchema(settings: GuardrailSettings, before: SchemaDescriptor, outcome: SchemaOutcome): string[] {
-  const told: { warnings: string[] } = { warnings: [] }
-  const guard = new Guard(settings, told)
-  for (const { name, what, value } of figuresOf(before, outcome)) guard.threshold(name, what, value)
+  const collected: { warnings: string[] } = { warnings: [] }
+  const guard = new Guard(settings, collected)
+  for (const { name, what, value } of measurementsOf(before, outcome)) guard.threshold(name, what, value)
   const [old, next] = [before, outcome.next].map(({ keyspaces }) =>
     keyspaces.find(({ name }) => name === outcome.event?.keyspace),
   )
-  if (next === undefined) return told.warnings
+  if (next === undefined) return collected.warnings
   if (outcome.event?.target === "KEYSPACE") guardReplication(guard, next)
   else guardDefinition(guard, outcome.event?.name ?? "", old, next)
-  return told.warnings
+  return collected.warnings
 }
 
 function guardReplication(
@@ -53,7 +53,7 @@ function guardDefinition(
   const isPlain = (keyspace?: KeyspaceDescriptor): boolean =>
     keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
   if (isPlain(next) && !isPlain(old)) guard.feature("uncompressed_tables_enabled")
-  if (keepsWindowsForEver(next.tables.find(isNamed)) && !keepsWindowsForEver(old?.tables.find(isNamed)))
+  if (isTwcsWithoutTtl(next.tables.find(isNamed)) && !isTwcsWithoutTtl(old?.tables.find(isNamed)))
     guard.feature("zero_ttl_on_twcs_enabled")
   const partsOf = (keyspace?: KeyspaceDescriptor) => [
     ...(keyspace?.tables.find(isNamed)?.columns ?? []),
@@ -67,7 +67,7 @@ function guardDefinition(
 /**
  * Whether the table uses TimeWindowCompactionStrategy without a default TTL. Views are exempt, since they have no TTL.
  */
-function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
+function isTwcsWithoutTtl(table: TableDescriptor | undefined): boolean {
   if (table === undefined || table.view !== null) return false
   return (
     table.options.defaultTimeToLive === 0 &&
@@ -91,7 +91,7 @@ function dimensionsOf(type: CqlType): number {
 /**
  * The counts that the change may increase (keyspaces, tables, columns and so on), with their values after the change.
  */
-function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Figure[] {
+function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Measurement[] {
   if (event === null || event.change === "DROPPED") return []
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
   if (event.target === "KEYSPACE")
@@ -128,15 +128,15 @@ function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Fi
   ]
 }
 
-function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Figure[] {
+function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Measurement[] {
   const known = new Set((before?.indexes ?? []).map(({ name }) => name))
   const indexes = table.indexes ?? []
   const made = indexes.find(({ name }) => !known.has(name))
-  const figures: Figure[] =
+  const measurements: Measurement[] =
     made === undefined
       ? []
       : [{ name: "secondary_indexes_per_table", what: `${made.name} on table ${table.name}`, value: indexes.length }]
   if (table.columns.length > (before?.columns.length ?? 0))
-    figures.push({ name: "columns_per_table", what: table.name, value: table.columns.length })
-  return figures
+    measurements.push({ name: "columns_per_table", what: table.name, value: table.columns.length })
+  return measurements
 }

@@ -60,7 +60,7 @@ export class StorageGuardrails {
   }
 
   /** Returns the DISK_STATE for this usage, and logs it if it has changed. */
-  judgeDisk({ sstableBytes, memtableBytes, freeBytes }: DiskUsage): number {
+  checkDiskUsage({ sstableBytes, memtableBytes, freeBytes }: DiskUsage): number {
     const roomBytes = Math.min(
       sstableBytes + freeBytes,
       limitOf(this.#settings, "data_disk_usage_max_disk_size") ?? Infinity,

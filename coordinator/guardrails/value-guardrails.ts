@@ -9,7 +9,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Guard } from "./guard.ts"
 
 /** Matches the names of the settings that `guardValues` enforces. */
-export const ABOUT_VALUES = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp|sai)_/
+export const VALUE_SETTINGS = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp|sai)_/
 
 export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, nowMicros: number): void {
   for (const update of decodeMutations(mutations)) {

@@ -23,15 +23,15 @@ import { type Disk, DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import type { Pace } from "../requests/backlog-pace.ts"
+import type { RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import { UndeliverableError } from "../requests/failure.ts"
-import { isVoid } from "../writes/local-writes.ts"
+import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import { type HintRecord, decodeHint } from "./hint-file.ts"
 import type { HintFile, PeerHints } from "./peer-hints.ts"
 
 const FIRST_PAUSE_MS = 1000
-const LONGEST_PAUSE_MS = 60_000
+const MAX_PAUSE_MS = 60_000
 
 /**
  * Sends one hint to its peer, and completes with the peer's acknowledgement or an error. If the peer no longer owns the
@@ -55,15 +55,15 @@ export interface HintDeliveryOptions {
   readonly deliver: DeliverHint
   /** The maximum number of hints in flight. */
   readonly batch: number
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
   /** Writes all buffered hints to their files. */
   readonly writeOut: () => void
   readonly isStopped: () => boolean
 }
 
-type Answer = "taken" | "refused" | "never" | "none"
+type HintOutcome = "taken" | "refused" | "never" | "none"
 
-function answerOf(error: RequestError | null): Answer {
+function outcomeOf(error: RequestError | null): HintOutcome {
   if (error === null) return "taken"
   if (error instanceof UndeliverableError) return "never"
   return error instanceof WriteFailureError ? "refused" : "none"
@@ -92,7 +92,7 @@ export class HintDelivery {
       }
       if (file.refused.length > 0 || peer.sealed.includes(file)) isAllDone = false
     }
-    peer.pauseMs = isAllDone ? 0 : Math.min(Math.max(peer.pauseMs * 2, FIRST_PAUSE_MS), LONGEST_PAUSE_MS)
+    peer.pauseMs = isAllDone ? 0 : Math.min(Math.max(peer.pauseMs * 2, FIRST_PAUSE_MS), MAX_PAUSE_MS)
     peer.pausedUntilMs = clock.monotonicMs() + peer.pauseMs
   }
 
@@ -107,13 +107,13 @@ export class HintDelivery {
         // No progress means a torn tail, which ends the file.
         if (end === file.deliveredTo) break
         file.deliveredTo = end
-        if (end < content.length) await this.#options.pace.take(this.#options.batch)
+        if (end < content.length) await this.#options.rateLimiter.take(this.#options.batch)
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       log(`hint file ${file.path} is damaged; the rest of it is quarantined: ${error.message}`)
       await this.#tryLater(peer, file)
-      peer.leaveAside(file)
+      peer.quarantine(file)
       return true
     }
     await this.#tryLater(peer, file)
@@ -127,7 +127,7 @@ export class HintDelivery {
   async #deliverSome(peer: PeerHints, file: HintFile, content: Buffer): Promise<number> {
     const { clock, log } = this.#options
     const hints: HintRecord[] = []
-    const waiting: Promise<Answer>[] = []
+    const waiting: Promise<HintOutcome>[] = []
     let at = file.deliveredTo
     while (waiting.length < this.#options.batch) {
       const hint = decodeHint(content, at)
@@ -145,26 +145,29 @@ export class HintDelivery {
     for (const [index, answer] of answers.entries()) {
       const hint = hints[index] as HintRecord
       if (answer === "never")
-        log(`node ${peer.node} permanently rejected a hint; it is stored in ${peer.setAside(hint, clock.nowMicros())}`)
+        log(
+          `node ${peer.node} permanently rejected a hint; it is stored in ${peer.storeRejected(hint, clock.nowMicros())}`,
+        )
       else if (answer !== "taken") file.refused.push(hint)
     }
     return at
   }
 
   /** Sends the updates of a hint that are still valid. Returns null if there are none. */
-  #deliver(to: NodeId, hint: HintRecord): Promise<Answer> | null {
+  #deliver(to: NodeId, hint: HintRecord): Promise<HintOutcome> | null {
     const { clock, metadata, deliver } = this.#options
     const snapshot = metadata.current()
     const ageSeconds = clock.nowMicros() / 1_000_000 - hint.writtenAtSeconds
     const mutation = keepUpdates(
       hint.mutation,
       (id) =>
-        !isVoid(id, hint.madeAt, snapshot) && ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0),
+        !isTruncatedOrDropped(id, hint.madeAt, snapshot) &&
+        ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0),
     )
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
     return new Promise((resolve) => {
-      const completion: Completion = { done: (error) => resolve(answerOf(error)) }
+      const completion: Completion = { done: (error) => resolve(outcomeOf(error)) }
       deliver(keyspace, mutation, hint.madeAt, to, completion, hint.writtenAtSeconds)
     })
   }

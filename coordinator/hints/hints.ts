@@ -15,9 +15,9 @@ import type { Epoch } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { Buffer, type Maybe } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
-import { NO_PACE, type Pace } from "../requests/backlog-pace.ts"
+import { NO_RATE_LIMIT, type RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import type { HintSink } from "../requests/coordinator-deps.ts"
 import { type DeliverHint, HintDelivery } from "./hint-delivery.ts"
 import { HINT_HEADER_SIZE, type HintHeader, decodeHintHeader } from "./hint-file.ts"
@@ -36,7 +36,7 @@ export interface HintsOptions {
   readonly diskFailed: (error: DiskError) => void
   readonly maxBytesPerPeer?: number
   readonly maxWindowMs?: number
-  readonly pace?: Pace
+  readonly rateLimiter?: RateLimiter
   readonly intervalMs?: number
   /** Whether `store` waits for a sync. True when commitlog_sync is batch or group. */
   readonly syncsBeforeAck?: boolean
@@ -51,7 +51,7 @@ export interface PendingHints {
 }
 
 /** A count of the hints that a peer rejected permanently. */
-export interface RefusedHints {
+export interface RejectedHints {
   readonly node: NodeId
   /** The number rejected since this node started. */
   readonly count: number
@@ -73,7 +73,7 @@ export class Hints implements HintSink {
   #delivery: HintDelivery | null = null
   #timer: Timer | null = null
   #stopped = false
-  #hasDurableName = false
+  #isDirectoryDurable = false
   /** The sync shared by all `store` calls in the current event loop iteration. */
   #storing: Promise<boolean> | null = null
 
@@ -121,8 +121,8 @@ export class Hints implements HintSink {
         if (!(error instanceof DiskError)) throw error
         areKept = false
         // A full disk fails on every write. Report the error once, until a write succeeds again.
-        if (peer.lostBy === error.code) continue
-        peer.lostBy = error.code
+        if (peer.lastErrorCode === error.code) continue
+        peer.lastErrorCode = error.code
         this.#options.log(`hints for node ${peer.node} are lost: ${error.message}`)
         this.#options.diskFailed(error)
       }
@@ -131,7 +131,7 @@ export class Hints implements HintSink {
     return areKept
   }
 
-  store(): Maybe<boolean> {
+  store(): MaybePromise<boolean> {
     if (!this.writeOut()) return false
     if (this.#options.syncsBeforeAck !== true) return true
     // All hints added in this event loop iteration share one sync.
@@ -146,7 +146,7 @@ export class Hints implements HintSink {
 
   async #sync(): Promise<boolean> {
     try {
-      if (!this.#hasDurableName) await this.#syncName()
+      if (!this.#isDirectoryDurable) await this.#syncParentDirectory()
       await Promise.all([...this.#peers.values()].map((peer) => peer.synced()))
       return true
     } catch (error) {
@@ -158,7 +158,7 @@ export class Hints implements HintSink {
   }
 
   /** Syncs the parent directory, so that a newly created hints directory survives a power loss. */
-  async #syncName(): Promise<void> {
+  async #syncParentDirectory(): Promise<void> {
     const { disk, directory } = this.#options
     const slash = directory.lastIndexOf("/")
     await new Promise<void>((resolve, reject) => {
@@ -166,12 +166,20 @@ export class Hints implements HintSink {
         error === null ? resolve() : reject(error),
       )
     })
-    this.#hasDurableName = true
+    this.#isDirectoryDurable = true
   }
 
   /** Starts periodic delivery. */
   start(deliver: DeliverHint): void {
-    const { disk, clock, metadata, log, diskFailed, pace = NO_PACE, intervalMs = INTERVAL_MS } = this.#options
+    const {
+      disk,
+      clock,
+      metadata,
+      log,
+      diskFailed,
+      rateLimiter = NO_RATE_LIMIT,
+      intervalMs = INTERVAL_MS,
+    } = this.#options
     this.#delivery = new HintDelivery({
       disk,
       clock,
@@ -179,7 +187,7 @@ export class Hints implements HintSink {
       log,
       diskFailed,
       deliver,
-      pace,
+      rateLimiter,
       batch: (this.#options.sizes ?? DEFAULT_SIZES).hintBatch,
       writeOut: () => this.writeOut(),
       isStopped: () => this.#isHalted,
@@ -227,10 +235,10 @@ export class Hints implements HintSink {
       }))
   }
 
-  refused(): RefusedHints[] {
+  refused(): RejectedHints[] {
     return [...this.#peers.values()]
-      .filter((peer) => peer.setAsideCount > 0)
-      .map(({ node, setAsideCount }) => ({ node, count: setAsideCount }))
+      .filter((peer) => peer.rejectedCount > 0)
+      .map(({ node, rejectedCount }) => ({ node, count: rejectedCount }))
   }
 
   stop(): void {

@@ -35,9 +35,9 @@ export class PeerHints {
   pausedUntilMs = 0
   pauseMs = 0
   /** The number of hints that the peer rejected permanently. */
-  setAsideCount = 0
+  rejectedCount = 0
   /** The disk error code of the last write, or null if it succeeded. */
-  lostBy: string | null = null
+  lastErrorCode: string | null = null
   readonly #disk: Disk
   readonly #directory: string
   readonly #fileBytes: number
@@ -95,7 +95,7 @@ export class PeerHints {
       open.file.write(this.#buffer.view())
       this.#isSynced = false
       open.hintFile.size = open.file.size
-      this.lostBy = null
+      this.lastErrorCode = null
       if (open.file.size >= this.#fileBytes) this.seal()
     } catch (error) {
       if (error instanceof DiskError) this.bytes -= this.#buffer.length
@@ -167,7 +167,7 @@ export class PeerHints {
   }
 
   /** Quarantines a damaged file by giving it a name that startup ignores. Throws DiskError. */
-  leaveAside(file: HintFile): void {
+  quarantine(file: HintFile): void {
     this.forget(file)
     this.#disk.rename(file.path, `${file.path}.damaged`)
   }
@@ -180,8 +180,8 @@ export class PeerHints {
   }
 
   /** Appends a permanently rejected hint to a file for operators to inspect, and returns its path. Throws DiskError. */
-  setAside(hint: HintRecord, nowMicros: number): string {
-    this.setAsideCount++
+  storeRejected(hint: HintRecord, nowMicros: number): string {
+    this.rejectedCount++
     const path = `${this.#directory}/${this.node}.refused`
     const file = this.#disk.appendFile(path)
     try {

@@ -125,7 +125,7 @@ export class Candidates {
   /** Adds index entries. REQUIRES: their partitions are in token order, and none precedes a partition added earlier. */
   add(positions: readonly EntryPosition[]): void {
     for (const { token, key, clustering } of positions) {
-      if (!this.#isBehind(token, key)) this.#candidateOf(token, key).add(clustering)
+      if (!this.#isBeforePagingPosition(token, key)) this.#candidateOf(token, key).add(clustering)
     }
   }
 
@@ -146,7 +146,7 @@ export class Candidates {
     return candidate
   }
 
-  #isBehind(token: Token, key: Buffer): boolean {
+  #isBeforePagingPosition(token: Token, key: Buffer): boolean {
     const { after } = this.#command
     return (
       after !== null &&

@@ -22,7 +22,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
 import type { Exchanges } from "../reads/exchanges.ts"
 import type { ReadExchange } from "../reads/read-exchange.ts"
-import { type MergedAnswer, mergeAnswers } from "../reads/read-merge.ts"
+import { type MergeResult, mergeResponses } from "../reads/read-merge.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
 import { type ResponsePartition, readResponse } from "../reads/response-reader.ts"
@@ -63,10 +63,10 @@ interface Round {
 export class EntriesMovedError extends Error {
   override readonly name = "EntriesMovedError"
   /** The error to return to the client if the caller cannot fall back. */
-  readonly refusal: RequestError
-  constructor(refusal: RequestError) {
-    super(refusal.message)
-    this.refusal = refusal
+  readonly clientError: RequestError
+  constructor(clientError: RequestError) {
+    super(clientError.message)
+    this.clientError = clientError
   }
 }
 
@@ -150,7 +150,7 @@ export class EntrySearch {
       node,
       partitions: readResponse(bytes).map(withoutDead),
     }))
-    return roundOf(mergeAnswers(command, answers))
+    return roundOf(mergeResponses(command, answers))
   }
 }
 
@@ -162,7 +162,7 @@ function withoutDead(partition: ResponsePartition): ResponsePartition {
   return { ...partition, rows: partition.rows.filter(({ live }) => live) }
 }
 
-function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {
+function roundOf({ partitions, isCut, cutAt }: MergeResult): Round {
   const positions = partitions.flatMap(({ rows }) =>
     rows.filter(({ live }) => live).map(({ row }) => decodeEntry(row.clustering)),
   )

@@ -99,7 +99,7 @@ export class IndexBuilder {
     const sink = new RowCollector()
     const cursor = store.cursor(begun.table.id, FULL_RANGE, null)
     const rowsPerStep = begun.index.sasi === null ? ROWS_PER_STEP : SASI_ROWS_PER_STEP
-    let said = 0
+    let loggedCount = 0
     let count = 0
     try {
       for (let isMore = true; isMore;) {
@@ -108,9 +108,9 @@ export class IndexBuilder {
         const rows = sink.take()
         count += rows.length
         await this.#write(store, begun, rows)
-        if (count - said >= ROWS_PER_REPORT) {
-          said = count
-          log(`Index ${begun.table.keyspace}.${begun.index.name}: ${said} rows so far`)
+        if (count - loggedCount >= ROWS_PER_REPORT) {
+          loggedCount = count
+          log(`Index ${begun.table.keyspace}.${begun.index.name}: ${loggedCount} rows so far`)
         }
         if (isMore) await clock.sleep(PAUSE_MS)
       }

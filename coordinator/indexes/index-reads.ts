@@ -99,7 +99,7 @@ export class IndexReads {
         const done: Completion["done"] = (error) => (error === null ? resolve() : reject(error))
         router.tracing.run(trace, () => this.#read(plain, consistency, into, { done }))
       })
-    const budget = new TurnBudget(clock, sizes.rowsPerShare)
+    const budget = new TurnBudget(clock, sizes.rowsPerChunk)
     const rows = new RowLookups(command, sink, readRows, sizes, budget)
     const read: IndexRead = { command, search: command.index as IndexSearch, consistency, rows, budget, trace }
     this.#run(read)
@@ -145,7 +145,7 @@ export class IndexReads {
       return true
     } catch (error) {
       if (!(error instanceof EntriesMovedError)) throw error
-      if (read.rows.out.passed > passed) throw error.refusal
+      if (read.rows.out.passed > passed) throw error.clientError
       return false
     }
   }
@@ -182,7 +182,7 @@ export class IndexReads {
       nowSeconds: command.nowSeconds,
       consistency,
       placement,
-      isLocal: this.#isEnough(read, placement),
+      isLocal: this.#isLocalReadEnough(read, placement),
       slices: search.slices,
     }
   }
@@ -204,7 +204,7 @@ export class IndexReads {
   }
 
   /** Whether reading this node's index alone satisfies the consistency level. */
-  #isEnough({ command, consistency }: IndexRead, placement: Placement): boolean {
+  #isLocalReadEnough({ command, consistency }: IndexRead, placement: Placement): boolean {
     if (placement === LOCAL_PLACEMENT) return true
     if (consistency === CONSISTENCY.eachQuorum || this.#view.requiredForRead(command.table.keyspace, consistency) !== 1)
       return false

@@ -11,7 +11,7 @@
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
 // The sweep is deliberately slow, since queries are correct with any number of stale entries.
-import { decodeEntry, formedEntry } from "../../data/index-table.ts"
+import { decodeEntry, normalizeEntry } from "../../data/index-table.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -168,7 +168,9 @@ export class IndexSweeper {
   async #staleOf(sweep: Sweep, entries: readonly StoredRow[]): Promise<StoredRow[]> {
     const { table, index } = sweep
     const form = table.keyForms.clustering
-    const clusterings = entries.map(({ row }) => (form === null ? row.clustering : formedEntry(row.clustering, form)))
+    const clusterings = entries.map(({ row }) =>
+      form === null ? row.clustering : normalizeEntry(row.clustering, form),
+    )
     const isMade = new Uint8Array(entries.length)
     let at = -1
     for (const stored of await this.#rowsOf(table, entries[0] as StoredRow)) {

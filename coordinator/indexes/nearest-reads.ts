@@ -28,11 +28,11 @@ import { searchReplicas } from "./nearest-search.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 
 /** The extra candidates requested in the first round, since some may be out of date. */
-const SPARE = 16
+const EXTRA_CANDIDATES = 16
 /** Each further round requests this many times as many candidates. */
-const FACTOR = 8
+const GROWTH_FACTOR = 8
 /** The maximum number of candidates to read individually. Beyond it, the table is scanned. */
-const MOST_ROWS = 4000
+const MAX_CANDIDATES = 4000
 
 export class NearestReads {
   readonly #parts: EntrySearchDeps
@@ -71,7 +71,7 @@ export class NearestReads {
   async #find(command: ReadCommand, nearest: Nearest, consistency: Consistency): Promise<NearRows[] | null> {
     const { tracing } = this.#parts.deps.router
     const { trace } = tracing
-    for (let count = nearest.count + SPARE; count <= MOST_ROWS; count *= FACTOR) {
+    for (let count = nearest.count + EXTRA_CANDIDATES; count <= MAX_CANDIDATES; count *= GROWTH_FACTOR) {
       const found = await tracing
         .run(trace, () => searchReplicas(this.#parts, command, { ...nearest, count }, consistency))
         .catch(unlessExpected)
@@ -113,7 +113,7 @@ export class NearestReads {
 
   #newBudget(): TurnBudget {
     const { clock, sizes } = this.#parts.deps
-    return new TurnBudget(clock, sizes.rowsPerShare)
+    return new TurnBudget(clock, sizes.rowsPerChunk)
   }
 }
 
@@ -175,7 +175,8 @@ class NearRows extends ResponseWriter {
         ({ column }) => column === this.#nearest.column,
       )
       const value = cell !== undefined && isLiveCell(cell, this.command.nowSeconds) ? cell.value : null
-      if (value !== null && (this.#nearest.wanted.to(value as Buffer) ?? this.#bound) > this.#bound) this.near++
+      if (value !== null && (this.#nearest.wanted.similarityTo(value as Buffer) ?? this.#bound) > this.#bound)
+        this.near++
     }
     this.bytes += to - from
     this.#room.bytes -= to - from

@@ -32,11 +32,13 @@ export async function searchReplicas(
     if (replicas instanceof UnavailableError) return null
     for (const node of replicas.contacts) nodes.add(node)
   }
-  const answers = await Promise.all([...nodes].map((node) => ask(parts, node, command, nearest, consistency)))
-  return answers.length > 0 && answers.every((answer) => answer !== null) ? unite(answers, nearest.count) : null
+  const answers = await Promise.all([...nodes].map((node) => searchReplica(parts, node, command, nearest, consistency)))
+  return answers.length > 0 && answers.every((answer) => answer !== null)
+    ? mergeResponses(answers, nearest.count)
+    : null
 }
 
-async function ask(
+async function searchReplica(
   { deps, exchanges }: EntrySearchDeps,
   node: NodeId,
   command: ReadCommand,
@@ -46,7 +48,7 @@ async function ask(
   if (node === deps.self) return (await deps.store.nearest?.(command.table.id, nearest)) ?? null
   const response = await new Promise<Buffer | undefined>((resolve) => {
     exchanges.start(
-      { ...command, namesOf: nearest },
+      { ...command, nearestKeys: nearest },
       consistency,
       { required: 1, contacts: [node], spares: [] },
       false,
@@ -59,7 +61,7 @@ async function ask(
 }
 
 /** Merges the responses into the nearest `count` rows, and a bound on the similarity of all other rows. */
-function unite(answers: readonly NearestRows[], count: number): NearestRows {
+function mergeResponses(answers: readonly NearestRows[], count: number): NearestRows {
   const rows = new Map<string, NearPlace>()
   for (const place of answers.flatMap(({ places }) => places).toSorted((a, b) => b.similarity - a.similarity)) {
     const name = `${place.key.toString("hex")} ${place.clustering.toString("hex")}`

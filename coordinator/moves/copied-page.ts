@@ -57,7 +57,7 @@ export class CopiedPage implements RowSink {
     return true
   }
   partitionEnd(): void {
-    this.#take(this.#rows.rest())
+    this.#take(this.#rows.flush())
   }
 
   #take(made: Iterable<{ readonly mutation: Buffer }>): void {

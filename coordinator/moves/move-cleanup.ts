@@ -22,7 +22,7 @@ export interface CleanupOptions {
  */
 export async function cleanUpAfterMove(
   { self, metadata, cleanUp, autoSnapshot }: CleanupOptions,
-  goesOn: () => boolean,
+  shouldContinue: () => boolean,
 ): Promise<void> {
   const snapshot = metadata.current()
   let failure: unknown = null
@@ -31,7 +31,7 @@ export async function cleanUpAfterMove(
     // Evaluated only when the files are chosen, since an assassination in the meantime may give this node more ranges.
     const owned = (): TokenRange[] => ownedRanges(metadata.current(), name, self)
     for (const table of tables.values()) {
-      if ((table.kind !== "table" && table.kind !== "view") || !goesOn()) continue
+      if ((table.kind !== "table" && table.kind !== "view") || !shouldContinue()) continue
       try {
         // Every attempt uses the same name, so that a retry does not take a second snapshot of a half-cleaned table.
         if (isSnapshotDue(snapshot, name, self)) {

@@ -12,7 +12,7 @@ import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
-import { awaited, droppedReplicas, isKnownByQuorums } from "./move-ranges.ts"
+import { awaitedNodes, droppedReplicas, isKnownByQuorums } from "./move-ranges.ts"
 
 export interface MoveLeaderOptions {
   readonly self: NodeId
@@ -49,9 +49,9 @@ export class MoveLeader {
     const { metadata, needsLeaver, log } = this.#options
     const isLegacy = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
-    const waitingFor = awaited(snapshot, isLegacy)
+    const waitingFor = awaitedNodes(snapshot, isLegacy)
     if (waitingFor === null) {
-      if (!this.#isKnown(snapshot, move) || needsLeaver()) return null
+      if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
       return move.kind === "replication" && !isLegacy ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
     if (!waitingFor.every((node) => move.done.includes(node))) return null
@@ -69,7 +69,7 @@ export class MoveLeader {
    * Whether the switch step can end: every live node has applied it, and so has a quorum of each range's old and new
    * owners. No coordinator can then complete a quorum read under the old ownership.
    */
-  #isKnown(snapshot: Snapshot, { since }: Move): boolean {
+  #isSwitchApplied(snapshot: Snapshot, { since }: Move): boolean {
     const { self, liveness, metadata } = this.#options
     const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
     // Lost nodes serve no reads, so they count as having applied the step.

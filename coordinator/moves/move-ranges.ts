@@ -67,7 +67,7 @@ export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId):
  * The nodes that must finish the current step before the move advances. Null if there is no move, or in the switch
  * step, which nodes do not report. For `isLegacy`, see `missingRanges`.
  */
-export function awaited(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
+export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
   if (move === null || move.step === "switch") return null
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))

@@ -13,18 +13,18 @@ import { isLost } from "../cluster/moves.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
-import { awaited, isKnownByQuorums, missingRanges } from "./move-ranges.ts"
+import { awaitedNodes, isKnownByQuorums, missingRanges } from "./move-ranges.ts"
 import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
 import { StepFailure } from "./step-failure.ts"
 import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
-import type { CopierDeps, CopyFigures } from "./table-copy.ts"
+import type { CopierDeps, CopyStats } from "./table-copy.ts"
 
-const LOOK_EVERY_MS = 400
+const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000
 const PAUSE_MS = 50
-const VIEWS_PATIENCE_MS = 30_000
+const VIEW_UPDATES_TIMEOUT_MS = 30_000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
 const SENDERS_TIMEOUT_MS = 10_000
 
@@ -32,9 +32,9 @@ export interface MoverOptions extends CopierDeps, MoveLeaderOptions, CleanupOpti
   /** Whether this node leads the metadata log. */
   isLeader(): boolean
   /** Whether this node still has hints for live nodes, or unfinished logged batches. */
-  owes(): Promise<boolean>
+  hasPendingHintsOrBatches(): Promise<boolean>
   /** Whether this node has view updates that it has not delivered yet. */
-  owesViews(): boolean
+  hasPendingViewUpdates(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   readonly checkpoint: CheckpointFile
@@ -65,9 +65,9 @@ export class Mover {
   }
 
   start(): void {
-    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#look())
-    this.#timer = this.#options.clock.every(LOOK_EVERY_MS, () => this.#look())
-    this.#look()
+    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#checkMove())
+    this.#timer = this.#options.clock.every(CHECK_INTERVAL_MS, () => this.#checkMove())
+    this.#checkMove()
   }
   stop(): void {
     this.#isStopped = true
@@ -77,15 +77,15 @@ export class Mover {
   }
 
   /** Per-table progress of this node's current or most recent streaming, for operators. */
-  get copies(): readonly Readonly<CopyFigures>[] {
-    return this.#copying?.figures ?? []
+  get copies(): readonly Readonly<CopyStats>[] {
+    return this.#copying?.stats ?? []
   }
 
   /** The down nodes that the move is waiting for, as far as this node knows, for operators. */
   get blockers(): readonly NodeId[] {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
-    const unfinished = (awaited(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter(
+    const unfinished = (awaitedNodes(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter(
       (node) => snapshot.move?.done.includes(node) === false,
     )
     return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter(
@@ -110,7 +110,7 @@ export class Mover {
   /**
    * Starts this node's work for the current step unless it has started already. Runs on a timer and at every new epoch.
    */
-  #look(): void {
+  #checkMove(): void {
     const snapshot = this.#options.metadata.current()
     const { move } = snapshot
     if (this.#options.isLeader()) this.#leader.lead(snapshot)
@@ -120,7 +120,7 @@ export class Mover {
     if (
       this.#step === step ||
       move.done.includes(this.#options.self) ||
-      awaited(snapshot)?.includes(this.#options.self) !== true
+      awaitedNodes(snapshot)?.includes(this.#options.self) !== true
     )
       return
     this.#step = step
@@ -130,33 +130,33 @@ export class Mover {
       this.#options.clock.after(RETRY_MS, () => {
         // A later step may be running by now, and must not be started twice.
         if (this.#step === step) this.#step = ""
-        this.#look()
+        this.#checkMove()
       })
     })
   }
 
   async #work(move: Move): Promise<void> {
     const { self, clock } = this.#options
-    const goesOn = (): boolean => {
+    const shouldContinue = (): boolean => {
       const now = this.#options.metadata.current().move
       return !this.#isStopped && now?.epoch === move.epoch && now.step === move.step
     }
-    if (move.step === "copy") await this.#copy(move, goesOn)
-    if (move.step === "clean") await this.#clean(move, goesOn)
-    if (move.step === "copy" && move.kind === "leave" && move.node === self) await this.handOver(goesOn)
-    while (goesOn() && !this.#options.metadata.current().move?.done.includes(self)) {
+    if (move.step === "copy") await this.#copy(move, shouldContinue)
+    if (move.step === "clean") await this.#clean(move, shouldContinue)
+    if (move.step === "copy" && move.kind === "leave" && move.node === self) await this.handOver(shouldContinue)
+    while (shouldContinue() && !this.#options.metadata.current().move?.done.includes(self)) {
       await tryToPropose(this.#options.metadata, { kind: "stepDone", move: move.epoch, step: move.step, node: self })
       await clock.sleep(PAUSE_MS)
     }
   }
 
   /** Waits until this node has delivered its hints and logged batches, and, up to a timeout, its view updates. */
-  async handOver(goesOn = (): boolean => !this.#isStopped): Promise<void> {
-    const { clock, owes, owesViews } = this.#options
+  async handOver(shouldContinue = (): boolean => !this.#isStopped): Promise<void> {
+    const { clock, hasPendingHintsOrBatches, hasPendingViewUpdates } = this.#options
     // Under load some view updates are always pending. The view scrub that follows every move repairs what is left.
-    const untilMs = clock.monotonicMs() + VIEWS_PATIENCE_MS
-    while (goesOn() && owesViews() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
-    while (goesOn() && (await owes())) await clock.sleep(PAUSE_MS)
+    const untilMs = clock.monotonicMs() + VIEW_UPDATES_TIMEOUT_MS
+    while (shouldContinue() && hasPendingViewUpdates() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
+    while (shouldContinue() && (await hasPendingHintsOrBatches())) await clock.sleep(PAUSE_MS)
   }
 
   /** See Rebuild.run. */
@@ -168,17 +168,17 @@ export class Mover {
     return this.#rebuild.abort()
   }
 
-  async #copy(move: Move, goesOn: () => boolean): Promise<void> {
+  async #copy(move: Move, shouldContinue: () => boolean): Promise<void> {
     const { self, metadata, liveness, checkpoint } = this.#options
     // Wait for an abandoned earlier copy, which may still be writing its checkpoint.
     await this.#copied
-    if (!goesOn()) return
+    if (!shouldContinue()) return
     const snapshot = metadata.current()
     const write = (value: unknown): Promise<void> => checkpoint.write(value).then(() => this.#failure.recovered(move))
     const copying = this.#copyAll({
       title: nameOf(move),
       snapshot,
-      goesOn,
+      shouldContinue,
       checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch),
       rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
       sourcesOf: (keyspace, placement, isView) =>
@@ -197,11 +197,11 @@ export class Mover {
       await copying.run()
     } finally {
       // An abandoned copy will never complete, so its tables must not be shown as active streams.
-      if (this.#copying === copying && !plan.goesOn()) this.#copying = null
+      if (this.#copying === copying && !plan.shouldContinue()) this.#copying = null
     }
   }
 
-  async #clean({ since }: Move, goesOn: () => boolean): Promise<void> {
+  async #clean({ since }: Move, shouldContinue: () => boolean): Promise<void> {
     const { metadata, liveness, clock } = this.#options
     // No data for a lost range may arrive after the cleanup. Wait for abandoned streams, for nodes that still treat
     // this one as an owner and could send it hints, and for writes in progress.
@@ -209,11 +209,15 @@ export class Mover {
     await this.#rebuild.settledBefore(since)
     const deadlineMs = clock.monotonicMs() + SENDERS_TIMEOUT_MS
     const isBehind = (node: NodeId): boolean => liveness.isAlive(node) && metadata.appliedEpoch(node) < since
-    while (goesOn() && [...metadata.current().nodes.keys()].some(isBehind) && clock.monotonicMs() < deadlineMs) {
+    while (
+      shouldContinue() &&
+      [...metadata.current().nodes.keys()].some(isBehind) &&
+      clock.monotonicMs() < deadlineMs
+    ) {
       await clock.sleep(PAUSE_MS)
     }
     await this.#options.writesSettled()
-    await cleanUpAfterMove(this.#options, goesOn)
+    await cleanUpAfterMove(this.#options, shouldContinue)
   }
 }
 

@@ -11,7 +11,7 @@ import type { Checkpoint } from "./checkpoint.ts"
 import type { Sources } from "./copy-sources.ts"
 import { PageRetries } from "./page-retries.ts"
 import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
-import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
+import { type CopierDeps, type CopyStats, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
@@ -26,7 +26,7 @@ export interface OwnershipCopyPlan {
   rangesOf(keyspace: string, kind: TableSchema["kind"]): readonly TokenRange[]
   sourcesOf(keyspace: string, placement: Placement, isView: boolean): Sources
   /** Returns false once the copy is no longer needed. */
-  goesOn(): boolean
+  shouldContinue(): boolean
 }
 
 export interface OwnershipCopyDeps extends CopierDeps {
@@ -36,7 +36,7 @@ export interface OwnershipCopyDeps extends CopierDeps {
 
 export class OwnershipCopy {
   /** The progress of each table that has been started. */
-  readonly figures: CopyFigures[] = []
+  readonly stats: CopyStats[] = []
   /** The down owners that the copy has had to wait for. Cleared when the copy ends. */
   readonly awaited = new Set<NodeId>()
   readonly #deps: OwnershipCopyDeps
@@ -49,7 +49,7 @@ export class OwnershipCopy {
 
   async run(): Promise<void> {
     const { clock, log } = this.#deps
-    const { title, snapshot, rangesOf, goesOn } = this.#plan
+    const { title, snapshot, rangesOf, shouldContinue } = this.#plan
     const startedMs = clock.monotonicMs()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
       const { length } = rangesOf(name, "table")
@@ -61,12 +61,12 @@ export class OwnershipCopy {
         .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
       if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name))
         await this.#copyProposals(name)
-      for (const table of stored) if (goesOn()) await this.#copyTable(table, rangesOf(name, table.kind))
+      for (const table of stored) if (shouldContinue()) await this.#copyTable(table, rangesOf(name, table.kind))
     }
     this.awaited.clear()
     const [rows, bytes] = [
-      this.figures.reduce((sum, one) => sum + one.rows, 0),
-      this.figures.reduce((sum, one) => sum + one.bytes, 0),
+      this.stats.reduce((sum, one) => sum + one.rows, 0),
+      this.stats.reduce((sum, one) => sum + one.bytes, 0),
     ]
     log(
       `${title}: copied ${rows} rows, ${(bytes / 1e6).toFixed(1)} MB, in ${((clock.monotonicMs() - startedMs) / 1000).toFixed(1)} s`,
@@ -74,10 +74,10 @@ export class OwnershipCopy {
   }
 
   async #copyProposals(keyspace: string): Promise<void> {
-    const { rangesOf, goesOn } = this.#plan
+    const { rangesOf, shouldContinue } = this.#plan
     const ranges = rangesOf(keyspace, "table").flatMap(unwrap)
     let failure: unknown = null
-    const isWanted = (): boolean => failure === null && goesOn()
+    const isWanted = (): boolean => failure === null && shouldContinue()
     // Wait for all workers before throwing, so that none of them overlaps with the next attempt.
     await Promise.all(
       Array.from({ length: RANGES_AT_ONCE }, async () => {
@@ -117,8 +117,8 @@ export class OwnershipCopy {
 
   /** Waits until enough sources of the range are up, and returns them. Returns null if the copy is no longer needed. */
   async #sources(keyspace: string, { end }: TokenRange, isView: boolean): Promise<readonly NodeId[] | null> {
-    const { title, snapshot, sourcesOf, goesOn } = this.#plan
-    for (let waitedMs = 0; goesOn(); waitedMs += WAIT_MS) {
+    const { title, snapshot, sourcesOf, shouldContinue } = this.#plan
+    for (let waitedMs = 0; shouldContinue(); waitedMs += WAIT_MS) {
       const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low), isView)
       if (awaited.length === 0) return nodes
       for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
@@ -134,7 +134,7 @@ export class OwnershipCopy {
 
   async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
     const { metadata } = this.#deps
-    const { snapshot, checkpoint, goesOn } = this.#plan
+    const { snapshot, checkpoint, shouldContinue } = this.#plan
     if (wanted.length === 0) return
     const { since } = snapshot.placement(table.keyspace, 0, 0)
     const ranges = checkpoint.rangesOf(table.id, since, wanted)
@@ -145,10 +145,10 @@ export class OwnershipCopy {
       now,
       sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
       // Stop if the table is dropped.
-      goesOn: () => goesOn() && now() !== null,
-      reached: () => checkpoint.save(table.id, since, ranges),
+      shouldContinue: () => shouldContinue() && now() !== null,
+      saveProgress: () => checkpoint.save(table.id, since, ranges),
     })
-    this.figures.push(copy.figures)
+    this.stats.push(copy.stats)
     await copy.run()
   }
 }

@@ -3,7 +3,7 @@ import { PageSize } from "./page-size.ts"
 
 /** Feeds a hundred pages of 1 KiB rows to `size`, and returns the page size that it settles on, in rows. */
 function settled(size: PageSize, tookMs: (rows: number) => number): number {
-  for (let left = 100; left > 0; left--) size.came(size.rows, size.rows << 10, tookMs(size.rows))
+  for (let left = 100; left > 0; left--) size.received(size.rows, size.rows << 10, tookMs(size.rows))
   return size.rows
 }
 
@@ -16,7 +16,7 @@ test.each([0, 300])("pages shrink only while the source is slow, with a latency 
 
 test("a row larger than the page limit is fetched alone", () => {
   const size = new PageSize()
-  size.came(1, 10 << 20, 1)
+  size.received(1, 10 << 20, 1)
   size.failed()
   expect(size.rows).toBe(1)
 })

@@ -1,22 +1,22 @@
 // Adapts the page size of a stream to the load on its sources. A source cannot serve clients while it reads a page, and
-// a busy source delays streaming reads (reads/bulk-turns.ts). Pages therefore shrink while responses are slow, and grow
-// while they are fast. The fastest response time seen is taken as network latency and is subtracted.
+// a busy source delays streaming reads (reads/streaming-read-throttle.ts). Pages therefore shrink while responses are
+// slow, and grow while they are fast. The fastest response time seen is taken as network latency and is subtracted.
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
-const LEAST_BYTES = 32 << 10
-const MOST_BYTES = 512 << 10
+const MIN_BYTES = 32 << 10
+const MAX_BYTES = 512 << 10
 const FIRST_ROWS = 50
 /**
  * A response that is delayed by more than this is slow. An idle source reads the largest pages of all concurrent ranges
  * in less time.
  */
-const LONG_MS = 100
+const SLOW_RESPONSE_MS = 100
 const STEP = 1.1
 
 export class PageSize {
   rows: number
   readonly #maxRows: number
-  #bytes = LEAST_BYTES
+  #bytes = MIN_BYTES
   #quickestMs = Infinity
 
   constructor(maxRows: number = DEFAULT_SIZES.streamPageRows) {
@@ -33,18 +33,18 @@ export class PageSize {
   }
 
   /** Adjusts the size after a page has been received. */
-  came(rows: number, bytes: number, tookMs: number): void {
+  received(rows: number, bytes: number, tookMs: number): void {
     this.#quickestMs = Math.min(this.#quickestMs, tookMs)
     this.#bytes =
-      tookMs - this.#quickestMs > LONG_MS
-        ? Math.max(LEAST_BYTES, this.#bytes / STEP)
-        : Math.min(MOST_BYTES, this.#bytes * STEP)
+      tookMs - this.#quickestMs > SLOW_RESPONSE_MS
+        ? Math.max(MIN_BYTES, this.#bytes / STEP)
+        : Math.min(MAX_BYTES, this.#bytes * STEP)
     if (rows === 0) return
     this.rows = Math.max(1, Math.min(this.#maxRows, 4 * this.rows, Math.floor((this.#bytes * rows) / bytes)))
   }
 
   failed(): void {
     this.rows = Math.max(1, this.rows >> 1)
-    this.#bytes = Math.max(LEAST_BYTES, this.#bytes / 2)
+    this.#bytes = Math.max(MIN_BYTES, this.#bytes / 2)
   }
 }

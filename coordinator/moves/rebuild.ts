@@ -46,7 +46,7 @@ export class Rebuild {
   async run(
     keyspace: string | null,
     dataCenter: string | null,
-    untilStable?: (goesOn: () => boolean) => Promise<void>,
+    untilStable?: (shouldContinue: () => boolean) => Promise<void>,
   ): Promise<RebuildOutcome> {
     if (this.#isRunning) return "busy"
     this.#isRunning = true
@@ -85,7 +85,7 @@ export class Rebuild {
     const { self, rebuilding, metadata } = this.#options
     const snapshot = metadata.current()
     const names = [...snapshot.schema.keyspaces.keys()]
-    const goesOn = (): boolean =>
+    const shouldContinue = (): boolean =>
       !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     this.#downSinceMs.clear()
     // Only an identical command resumes from the checkpoint, because other sources may have rows that these lacked.
@@ -94,11 +94,11 @@ export class Rebuild {
       title: "Rebuild",
       snapshot,
       checkpoint,
-      goesOn,
+      shouldContinue,
       rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
       sourcesOf: (name, placement) => this.#sources(name, placement, dataCenter),
     })
-    if (!goesOn()) return false
+    if (!shouldContinue()) return false
     // Clear the checkpoint, so that the next rebuild starts from the beginning.
     await rebuilding.write(null)
     return true

@@ -43,7 +43,7 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
     beginCopy: () => {
       const time = deps.beginCopy()
       return {
-        isVoid: (table) => time.isVoid(table),
+        isTruncatedOrDropped: (table) => time.isTruncatedOrDropped(table),
         apply: (mutation) => {
           // The mutation is written twice: to the commit log, and to an SSTable when it is flushed.
           claim(2 * mutation.length)

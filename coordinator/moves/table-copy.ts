@@ -2,7 +2,7 @@
 // sent.
 //
 // 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). This is the only flow
-//    control that the sources need (reads/bulk-turns.ts).
+//    control that the sources need (reads/streaming-read-throttle.ts).
 // 2. Pages are collected into a chunk of about `streamChunkBytes`, which a worker thread writes as an SSTable while the
 //    next chunk is read. If the table has views or indexes, its rows go through the commit log one by one instead. That
 //    is slower, but it updates the views and indexes like any other write.
@@ -24,7 +24,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import type { CopyTime } from "../node-coordinator.ts"
+import type { CopySession } from "../node-coordinator.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
 import { CopiedPage, mutationsIn } from "./copied-page.ts"
@@ -45,7 +45,7 @@ export interface RowFiles {
   beginCopy(table: TableId): () => void
   ingest(
     table: TableId,
-    rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean }[],
+    rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean }[],
   ): Promise<void>
 }
 
@@ -56,7 +56,7 @@ export interface CopierDeps {
   readonly sizes: InternalSizes
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
-  beginCopy(): CopyTime
+  beginCopy(): CopySession
   /** Null if the store cannot ingest rows as SSTables. */
   readonly files: RowFiles | null
   /** Resolves when all mutations applied so far are synced to disk. */
@@ -82,13 +82,13 @@ export interface CopyPlan {
    */
   sources(range: TokenRange): Promise<readonly NodeId[] | null>
   /** Returns false once the copy is no longer needed. */
-  goesOn(): boolean
+  shouldContinue(): boolean
   /** Saves the `upTo` of all ranges, and resolves when that is durable. */
-  reached(): Promise<void>
+  saveProgress(): Promise<void>
 }
 
 /** The streaming progress of one table. Serialized as JSON for nodetool; property names are part of the format. */
-export interface CopyFigures {
+export interface CopyStats {
   readonly keyspace: string
   readonly table: string
   rows: number
@@ -99,19 +99,19 @@ export interface CopyFigures {
 
 interface ReadPage {
   readonly page: CopiedPage
-  readonly time: CopyTime
+  readonly time: CopySession
   /** The position at which the next page starts, or null if this is the last page of its range. */
   readonly end: ReadPosition | null
 }
 
 interface ChunkPage {
   readonly memory: Uint8Array<SharedArrayBuffer>
-  readonly time: CopyTime
-  isVoid(): boolean
+  readonly time: CopySession
+  isTruncatedOrDropped(): boolean
 }
 
 export class TableCopy {
-  readonly figures: CopyFigures
+  readonly stats: CopyStats
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
   readonly #left: CopiedRange[]
@@ -136,7 +136,7 @@ export class TableCopy {
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
     this.#left = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
-    this.figures = {
+    this.stats = {
       keyspace: table.keyspace,
       table: table.name,
       rows: 0,
@@ -173,14 +173,14 @@ export class TableCopy {
     return table?.views.length === 0 && table.indexes.length === 0 ? this.#deps.files : null
   }
 
-  get #goesOn(): boolean {
-    return this.#failure === null && this.#stall === null && this.#plan.goesOn()
+  get #shouldContinue(): boolean {
+    return this.#failure === null && this.#stall === null && this.#plan.shouldContinue()
   }
 
   async #work(): Promise<void> {
     const out = new ByteWriter(1024)
     try {
-      for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift())
+      for (let next = this.#left.shift(); next !== undefined && this.#shouldContinue; next = this.#left.shift())
         await this.#copy(next, out)
     } catch (error) {
       if (error instanceof StreamStalledError) this.#stall ??= error
@@ -191,7 +191,7 @@ export class TableCopy {
   async #copy(part: CopiedRange, out: ByteWriter): Promise<void> {
     const range = { start: part.upTo, end: part.range.end }
     let from: ReadPosition | null = null
-    while (this.#goesOn) {
+    while (this.#shouldContinue) {
       const found = await this.#read(range, from, out)
       if (found === null) return
       await this.#take(found.page, found.time)
@@ -202,18 +202,22 @@ export class TableCopy {
         await (this.#saving ?? this.#saveMeanwhile())
       }
       if (from !== null) continue
-      this.figures.rangesDone++
+      this.stats.rangesDone++
       return
     }
   }
 
-  async #take(page: CopiedPage, time: CopyTime): Promise<void> {
+  async #take(page: CopiedPage, time: CopySession): Promise<void> {
     const { id } = this.#plan.table
-    this.figures.rows += page.rows
-    this.figures.bytes += page.bytes
+    this.stats.rows += page.rows
+    this.stats.bytes += page.bytes
     if (page.bytes === 0) return
     if (this.#files !== null)
-      this.#chunk.push({ memory: page.shared(this.#spare.pop()), time, isVoid: () => time.isVoid(id) })
+      this.#chunk.push({
+        memory: page.shared(this.#spare.pop()),
+        time,
+        isTruncatedOrDropped: () => time.isTruncatedOrDropped(id),
+      })
     else for (const mutation of page.mutations()) await time.apply(mutation)
     this.#chunkBytes += page.bytes
   }
@@ -242,7 +246,7 @@ export class TableCopy {
     for (const { memory } of chunk) this.#spare.push(memory.buffer)
     await this.#deps.durable()
     for (const [part, token] of reached) part.upTo = token
-    await this.#plan.reached()
+    await this.#plan.saveProgress()
   }
 
   /**
@@ -253,7 +257,7 @@ export class TableCopy {
     const { clock, log, maxMutationBytes } = this.#deps
     const { table } = this.#plan
     const retries = new PageRetries(table, range)
-    while (this.#goesOn) {
+    while (this.#shouldContinue) {
       const page = new CopiedPage(table, maxMutationBytes, out)
       const waitedSinceMs = clock.monotonicMs()
       const sources = await this.#plan.sources(range)
@@ -268,7 +272,7 @@ export class TableCopy {
       }
       try {
         const end = await this.#readOnce(range, from, sources, page)
-        this.#pageSize.came(page.rows, page.rowBytes, clock.monotonicMs() - askedMs)
+        this.#pageSize.received(page.rows, page.rowBytes, clock.monotonicMs() - askedMs)
         return { page, time, end }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error

@@ -22,7 +22,7 @@ export interface Proposal {
 }
 
 /** A combined prepare and propose, which the proposer computed from its own replica's state and rows alone. */
-export interface Offer {
+export interface FastPathRequest {
   readonly proposal: Proposal
   /** The ballot of the last commit on the proposer's replica, which has no unfinished proposal. */
   readonly committed: Ballot | null
@@ -41,7 +41,7 @@ export interface AcceptorState {
   readonly settled: Ballot | null
 }
 
-export interface PrepareAnswer {
+export interface PrepareResponse {
   readonly promised: boolean
   /** The latest ballot promised. It is the requester's own if `promised` is true. */
   readonly ballot: Ballot | null
@@ -49,7 +49,7 @@ export interface PrepareAnswer {
   readonly committed: Proposal | null
 }
 
-export interface ProposeAnswer {
+export interface ProposeResponse {
   readonly accepted: boolean
   /**
    * The proposal is rejected now but may have been accepted earlier: one with an equal or later ballot has replaced it.
@@ -80,7 +80,7 @@ export function isUnfinished({ accepted, committed }: Pick<AcceptorState, "accep
 export function prepare(
   state: AcceptorState,
   ballot: Ballot,
-): { readonly state: AcceptorState; readonly answer: PrepareAnswer } {
+): { readonly state: AcceptorState; readonly answer: PrepareResponse } {
   const { promised, accepted, committed } = state
   if (isAfter(ballot, promised))
     return { state: { ...state, promised: ballot }, answer: { promised: true, ballot, accepted, committed } }
@@ -91,7 +91,7 @@ export function prepare(
 export function propose(
   state: AcceptorState,
   proposal: Proposal,
-): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
+): { readonly state: AcceptorState; readonly answer: ProposeResponse } {
   const { promised, settled } = state
   const { ballot } = proposal
   // This is a retransmission whose first response was lost or is late.
@@ -112,22 +112,22 @@ export function propose(
  * commit and rows as the proposer and nothing unfinished. `digest` is that of this replica's rows, which must be read
  * after `state`. A null digest declines the proposal.
  */
-export function consider(
+export function prepareAndPropose(
   state: AcceptorState,
-  offer: Offer,
+  request: FastPathRequest,
   digest: Buffer | null,
-): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
+): { readonly state: AcceptorState; readonly answer: ProposeResponse } {
   const { promised, settled, committed } = state
-  const { ballot } = offer.proposal
+  const { ballot } = request.proposal
   if (!isAfter(ballot, promised)) {
     const accepted = settled !== null && equalBallots(settled, ballot)
     return { state, answer: { accepted, superseded: settled !== null && isAfter(settled, ballot), ballot: promised } }
   }
   const knowsTheSame =
     !isUnfinished(state) &&
-    committed?.ballot.micros === offer.committed?.micros &&
-    digest?.equals(offer.digest) === true
+    committed?.ballot.micros === request.committed?.micros &&
+    digest?.equals(request.digest) === true
   return knowsTheSame
-    ? propose(state, offer.proposal)
+    ? propose(state, request.proposal)
     : { state: { ...state, promised: ballot }, answer: { accepted: false, superseded: false, ballot } }
 }

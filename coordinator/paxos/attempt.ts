@@ -7,7 +7,7 @@ import type { OwnProposals } from "./own-proposals.ts"
 import type { Voting } from "./voters.ts"
 
 /** The client's operation. Each round calls `read` and then `decide`. */
-export interface Wish {
+export interface SerialOperation {
   /** Returns the read to run and its sink, discarding the result of any earlier read. */
   read(): PriorRead
   /**
@@ -19,7 +19,7 @@ export interface Wish {
 
 export interface Attempt extends Voting {
   readonly key: Buffer
-  readonly wish: Wish
+  readonly operation: SerialOperation
   /** This attempt's proposals whose outcome is unknown. They must be resolved before the update is tried again. */
   readonly own: OwnProposals
   newest: Ballot | null

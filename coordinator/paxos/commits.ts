@@ -1,6 +1,6 @@
 // The Paxos commit phase: writes a decided proposal to all replicas, or to those that missed the last commit.
 import { CONSISTENCY, type Consistency, RequestError, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
-import type { Buffer, Maybe } from "../../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -31,7 +31,7 @@ export class Commits {
     this.#reconciler = reconciler
   }
 
-  commit(attempt: Attempt, proposal: Proposal, consistency: Consistency): Maybe<void> {
+  commit(attempt: Attempt, proposal: Proposal, consistency: Consistency): MaybePromise<void> {
     const { table, trace } = attempt
     // The table was dropped. The proposal preceded the DROP and is discarded with the rest of the table.
     if (this.#view.snapshot().schema.tableById(table.id) === null) return

@@ -13,30 +13,30 @@ import { highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 /** Update ids, newest first. INVARIANT: they are in descending order. */
 export type Lineage = readonly number[]
 
-export const NAME_BYTES = 8
+export const UPDATE_ID_BYTES = 8
 const NOTHING = 0
-const MOST_NAMES = 32
+const MAX_IDS = 32
 /** How far back a lineage reaches. No proposer spends longer looking for its proposal. */
 const KEPT_MICROS = 4_000_000
 
 /** Builds the lineage of an update first proposed at `micros`. `before` is that of the last decided update, if any. */
 export function lineageAfter(micros: number, before: Lineage | null): Lineage {
-  const names = [micros]
-  for (const name of before ?? [NOTHING]) {
-    names.push(name)
+  const ids = [micros]
+  for (const id of before ?? [NOTHING]) {
+    ids.push(id)
     // Keep one id beyond the time window: it proves that no update was decided between it and the next newer one.
-    if (names.length === MOST_NAMES || name < micros - KEPT_MICROS) break
+    if (ids.length === MAX_IDS || id < micros - KEPT_MICROS) break
   }
-  return names
+  return ids
 }
 
 export function writeLineage(lineage: Lineage, out: ByteWriter): void {
-  for (const name of lineage) out.timestamp(highOf(name), lowOf(name))
+  for (const id of lineage) out.timestamp(highOf(id), lowOf(id))
 }
 
 /** Throws CorruptionError. */
 export function readLineage(reader: ByteReader, count: number): Lineage {
-  const names: number[] = []
-  while (names.length < count) names.push(toNumber(reader.int32("lineage"), reader.uint32("lineage")))
-  return names
+  const ids: number[] = []
+  while (ids.length < count) ids.push(toNumber(reader.int32("lineage"), reader.uint32("lineage")))
+  return ids
 }

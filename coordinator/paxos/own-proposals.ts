@@ -40,7 +40,7 @@ export class OwnProposals {
   }
 
   /** Adds a fast-path proposal. REQUIRES: it is the attempt's first proposal. */
-  addOffer(proposal: Proposal, accepted: number): void {
+  addFastPath(proposal: Proposal, accepted: number): void {
     this.add(proposal, accepted)
     if (accepted === 0) this.#unconfirmed = proposal
   }
@@ -59,9 +59,9 @@ export class OwnProposals {
   fate(committed: Proposal | null, unfinished: Proposal | null = null): Fate {
     const [first] = this.#open
     if (first === this.#unconfirmed) {
-      const told = [committed, unfinished].filter((proposal) => proposal !== null)
-      if (told.some(({ ballot }) => equalBallots(ballot, first.ballot))) this.#unconfirmed = null
-      else if (told.some(({ lineage }) => lineage.includes(first.ballot.micros))) return "overtaken"
+      const reported = [committed, unfinished].filter((proposal) => proposal !== null)
+      if (reported.some(({ ballot }) => equalBallots(ballot, first.ballot))) this.#unconfirmed = null
+      else if (reported.some(({ lineage }) => lineage.includes(first.ballot.micros))) return "overtaken"
     }
     if (first === undefined || committed === null) return "not decided"
     if (this.has(committed)) return committed
@@ -76,7 +76,7 @@ export class OwnProposals {
   }
 
   /** Forgets all open proposals. Called when a round found them undecided and then decided another proposal. */
-  areVoid(): void {
+  discardAll(): void {
     this.#open = []
   }
 }

@@ -6,12 +6,12 @@ import {
   readAccept,
   readContent,
   readHead,
-  readOffer,
+  readFastPathRequest,
   readPromise,
   writeAccept,
   writeContent,
   writeHead,
-  writeOffer,
+  writeFastPathRequest,
   writePromise,
 } from "./paxos-codec.ts"
 
@@ -53,17 +53,17 @@ test("every message survives a round trip, and a truncated one is rejected", () 
           (reader) => readContent(given.ballot, reader),
         ),
       ).toEqual(given)
-      const offer = {
+      const fastPathRequest = {
         proposal: given,
         committed: table % 2 === 0 ? null : { micros: table, node: 1 },
         digest: Buffer.alloc(16, table),
       }
       expect(
         roundTrip(
-          (out) => writeOffer(offer, out),
-          (reader) => readOffer(given.ballot, reader),
+          (out) => writeFastPathRequest(fastPathRequest, out),
+          (reader) => readFastPathRequest(given.ballot, reader),
         ),
-      ).toEqual(offer)
+      ).toEqual(fastPathRequest)
     }),
     { numRuns: 30 },
   )

@@ -19,7 +19,7 @@
 // Drawback: a promise carries the last commit's whole mutation even when the proposer does not need it.
 import { type ByteReader, type ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import type { Offer, PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
+import type { FastPathRequest, PrepareResponse, Proposal, ProposeResponse } from "./acceptor.ts"
 import { type Ballot, readBallot, writeBallot } from "./ballot.ts"
 import { readLineage, writeLineage } from "./lineage.ts"
 
@@ -62,13 +62,13 @@ export function readContent(ballot: Ballot, reader: ByteReader): Proposal {
   return { ballot, epoch, update, lineage: readLineage(reader, reader.uint8("names")) }
 }
 
-export function writeOffer({ proposal, committed, digest }: Offer, out: ByteWriter): void {
+export function writeFastPathRequest({ proposal, committed, digest }: FastPathRequest, out: ByteWriter): void {
   writeContent(proposal, out)
   writeOptional(committed, writeBallot, out)
   out.bytes(digest)
 }
 
-export function readOffer(ballot: Ballot, reader: ByteReader): Offer {
+export function readFastPathRequest(ballot: Ballot, reader: ByteReader): FastPathRequest {
   return {
     proposal: readContent(ballot, reader),
     committed: readOptional(reader, readBallot),
@@ -99,26 +99,26 @@ function readProposal(reader: ByteReader): Proposal {
   return readContent(readBallot(reader), reader)
 }
 
-export function writePromise(answer: PrepareAnswer, out: ByteWriter): void {
+export function writePromise(answer: PrepareResponse, out: ByteWriter): void {
   out.uint8(answer.promised ? 1 : 0)
   writeOptional(answer.ballot, writeBallot, out)
   writeOptional(answer.accepted, writeProposal, out)
   writeOptional(answer.committed, writeProposal, out)
 }
 
-export function readPromise(reader: ByteReader): PrepareAnswer {
+export function readPromise(reader: ByteReader): PrepareResponse {
   const promised = reader.uint8("promised") === 1
   const ballot = readOptional(reader, readBallot)
   const accepted = readOptional(reader, readProposal)
   return { promised, ballot, accepted, committed: readOptional(reader, readProposal) }
 }
 
-export function writeAccept(answer: ProposeAnswer, out: ByteWriter): void {
+export function writeAccept(answer: ProposeResponse, out: ByteWriter): void {
   out.uint8(answer.accepted ? 1 : answer.superseded ? 2 : 0)
   writeOptional(answer.ballot, writeBallot, out)
 }
 
-export function readAccept(reader: ByteReader): ProposeAnswer {
+export function readAccept(reader: ByteReader): ProposeResponse {
   const outcome = reader.uint8("outcome")
   return { accepted: outcome === 1, superseded: outcome === 2, ballot: readOptional(reader, readBallot) }
 }

@@ -7,55 +7,55 @@
 import type { Message } from "../requests/messages.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
-const ASK_AGAIN_MS = 250
+const RESEND_MS = 250
 
-export interface AskedRound<Effect> {
+export interface PendingRound<Effect> {
   readonly waiting: readonly number[]
   /** If true, the round expires at the next resend interval instead of resending. */
   readonly isDeclined?: boolean
   expire(): Effect
 }
 
-export interface PaxosQuestion<Effect> {
+export interface PaxosRequest<Effect> {
   /**
    * Sends the request to one node, with a timeout of `timeoutMs`. It is not resent to this node, whose response cannot
    * be lost.
    */
-  ask(node: number, requestId: number, patienceMs: number): void
+  send(node: number, requestId: number, timeoutMs: number): void
   take(answer: Message): Effect | null
 }
 
 export class PaxosExchange<Effect> implements InFlight {
   requestId = 0
-  readonly round: AskedRound<Effect>
-  readonly question: PaxosQuestion<Effect>
+  readonly round: PendingRound<Effect>
+  readonly request: PaxosRequest<Effect>
   readonly #self: number
   readonly #requests: RequestTable
   readonly #resolve: (effect: Effect) => void
-  readonly #reminder: InFlight
-  #patienceMs = 0
+  readonly #resendTimer: InFlight
+  #timeoutMs = 0
 
   constructor(
-    round: AskedRound<Effect>,
-    question: PaxosQuestion<Effect>,
+    round: PendingRound<Effect>,
+    request: PaxosRequest<Effect>,
     self: number,
     requests: RequestTable,
     resolve: (effect: Effect) => void,
   ) {
     this.round = round
-    this.question = question
+    this.request = request
     this.#self = self
     this.#requests = requests
     this.#resolve = resolve
-    this.#reminder = { requestId: 0, expire: () => this.#askAgain() }
+    this.#resendTimer = { requestId: 0, expire: () => this.#resend() }
   }
 
   start(timeoutMs: number): void {
-    this.#patienceMs = timeoutMs
+    this.#timeoutMs = timeoutMs
     this.#requests.add(this, timeoutMs)
-    this.#requests.add(this.#reminder, ASK_AGAIN_MS)
+    this.#requests.add(this.#resendTimer, RESEND_MS)
     const { requestId } = this
-    for (const node of this.round.waiting) this.question.ask(node, requestId, timeoutMs)
+    for (const node of this.round.waiting) this.request.send(node, requestId, timeoutMs)
   }
 
   /**
@@ -72,19 +72,19 @@ export class PaxosExchange<Effect> implements InFlight {
     this.#end(this.round.expire())
   }
 
-  #askAgain(): void {
+  #resend(): void {
     if (this.round.isDeclined === true) {
       this.finish(this.round.expire())
       return
     }
-    this.#patienceMs = Math.max(this.#patienceMs - ASK_AGAIN_MS, 1)
-    this.#requests.add(this.#reminder, ASK_AGAIN_MS)
+    this.#timeoutMs = Math.max(this.#timeoutMs - RESEND_MS, 1)
+    this.#requests.add(this.#resendTimer, RESEND_MS)
     for (const node of this.round.waiting)
-      if (node !== this.#self) this.question.ask(node, this.requestId, this.#patienceMs)
+      if (node !== this.#self) this.request.send(node, this.requestId, this.#timeoutMs)
   }
 
   #end(effect: Effect): void {
-    if (this.#reminder.requestId !== 0) this.#requests.remove(this.#reminder)
+    if (this.#resendTimer.requestId !== 0) this.#requests.remove(this.#resendTimer)
     this.#resolve(effect)
   }
 }

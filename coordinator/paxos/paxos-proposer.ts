@@ -41,7 +41,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -52,20 +52,20 @@ import { ResponseWriter, digestResponse, replayResponse } from "../reads/read-re
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { checkDerivedKeys, checkLongClusterings } from "../views/entries/key-limits.ts"
-import { isVoid } from "../writes/local-writes.ts"
+import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
-import type { Attempt, Wish } from "./attempt.ts"
+import type { Attempt, SerialOperation } from "./attempt.ts"
 import { type Ballot, ballotText, equalBallots, laterBallot } from "./ballot.ts"
 import { Ballots } from "./ballots.ts"
 import { Commits } from "./commits.ts"
-import { readOfferedRows } from "./offered-rows.ts"
+import { readFastPathRows } from "./fast-path-rows.ts"
 import { OwnProposals } from "./own-proposals.ts"
-import { PaxosQuestions } from "./paxos-questions.ts"
+import { PaxosMessenger } from "./paxos-messenger.ts"
 import type { PaxosReplica } from "./paxos-replica.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 import type { Reconciler } from "./stale-commit.ts"
-import { isAlone, mayOffer, ownedSince, participantsOf, placementOf, quorumOf } from "./voters.ts"
+import { isAlone, canUseFastPath, ownedSince, participantsOf, placementOf, quorumOf } from "./voters.ts"
 import { andThen, completed, untilDurable, within } from "./waits.ts"
 
 const MAX_BACKOFF_MS = 100
@@ -80,18 +80,20 @@ const OWN_DISK_MS = 250
 const NO_UPDATE = Buffer.alloc(0)
 
 /** The effects that end a round. */
-type LastEffect = Extract<Effect, { readonly kind: "finished" | "decided" | "contended" | "uncertain" }> | Outrun
+type FinalEffect =
+  | Extract<Effect, { readonly kind: "finished" | "decided" | "contended" | "uncertain" }>
+  | BallotTooEarly
 
 /**
  * The ballot is too early: this node has promised a later one, or the data to overwrite has a later timestamp because
  * it was written through a node whose clock is ahead. The proposer retries at once with a ballot after `newest`.
  */
-interface Outrun {
+interface BallotTooEarly {
   readonly kind: "outrun"
   readonly newest: Ballot
 }
 
-const NOT_OFFERED: LastEffect = { kind: "contended", newest: null }
+const FAST_PATH_SKIPPED: FinalEffect = { kind: "contended", newest: null }
 
 interface Decided {
   readonly proposal: Proposal
@@ -109,7 +111,7 @@ export class PaxosProposer {
   readonly #coordinator: Coordinator
   readonly #replica: PaxosReplica
   readonly #timestamps: WriteTimestamps
-  readonly #questions: PaxosQuestions
+  readonly #messenger: PaxosMessenger
   readonly #queue = new PartitionQueue()
   readonly #ballots: Ballots
 
@@ -130,7 +132,7 @@ export class PaxosProposer {
     this.#coordinator = coordinator
     this.#replica = replica
     this.#ballots = new Ballots(timestamps, view.self, deps.random.child("ballots"))
-    this.#questions = new PaxosQuestions(deps, view, requests, replica)
+    this.#messenger = new PaxosMessenger(deps, view, requests, replica)
   }
 
   /** Runs a conditional update. Resolves with whether its conditions held, or rejects with a RequestError. */
@@ -186,7 +188,7 @@ export class PaxosProposer {
     assert(target.kind === "partition", "a serial read covers one partition")
     const key = Buffer.from(target.key)
     const response = new ResponseWriter(1024)
-    const read: Wish["read"] = () => {
+    const read: SerialOperation["read"] = () => {
       response.reset()
       return { command, sink: response }
     }
@@ -199,7 +201,13 @@ export class PaxosProposer {
     replayResponse(response.out.take(), sink)
   }
 
-  #attempt(table: TableSchema, key: Buffer, serial: Consistency, commit: Consistency | null, wish: Wish): Attempt {
+  #attempt(
+    table: TableSchema,
+    key: Buffer,
+    serial: Consistency,
+    commit: Consistency | null,
+    operation: SerialOperation,
+  ): Attempt {
     const {
       clock,
       timeouts,
@@ -214,7 +222,7 @@ export class PaxosProposer {
       token: tokenOf(key),
       serial,
       commit,
-      wish,
+      operation,
       own: new OwnProposals(),
       newest: null,
       contentions: 0,
@@ -254,7 +262,7 @@ export class PaxosProposer {
    * The single-replica path: reads, decides and commits in one step. Returns null if full rounds are needed, for
    * example because a proposal is unfinished or the partition has gained replicas. REQUIRES: isAlone.
    */
-  #decideAlone(attempt: Attempt): Maybe<Decided | null> {
+  #decideAlone(attempt: Attempt): MaybePromise<Decided | null> {
     const { table, key } = attempt
     const heldBack = this.#replica.heldBack(table, key)
     if (heldBack !== null) {
@@ -270,7 +278,7 @@ export class PaxosProposer {
       // From here on, plain writes through this node get later timestamps than the ballot, as after a promise.
       const ballot = this.#ballots.next(state.promised)
       return andThen(this.#read(attempt), () => {
-        const update = attempt.wish.decide(ballot)
+        const update = attempt.operation.decide(ballot)
         if (this.#hasChanged(attempt, epoch, since) || !isAlone(this.#view, attempt)) return null
         if (!Buffer.isBuffer(update)) {
           attempt.newest = update
@@ -305,8 +313,8 @@ export class PaxosProposer {
   #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
     const { id } = attempt.table
     return (
-      this.#deps.voided.isEmptied(id) ||
-      isVoid(id, epoch, this.#view.snapshot()) ||
+      this.#deps.truncationBarrier.isEmptied(id) ||
+      isTruncatedOrDropped(id, epoch, this.#view.snapshot()) ||
       ownedSince(this.#view, attempt) !== since
     )
   }
@@ -314,14 +322,14 @@ export class PaxosProposer {
   /** Runs Paxos rounds until a proposal of this attempt is decided, or the deadline passes. */
   async #rounds(attempt: Attempt): Promise<Decided> {
     const { clock, random, timeouts } = this.#deps
-    let hasDoubted = false
-    let witnesses: readonly number[] = []
+    let wasUncertain = false
+    let knownOwners: readonly number[] = []
     let previous: Ballot | null = null
     for (let isFirst = true; ; isFirst = false) {
       const { read, next, write } = placementOf(this.#view, attempt)
-      if (!attempt.own.areOpen) witnesses = write
+      if (!attempt.own.areOpen) knownOwners = write
       // Owners that joined since then know the latest proposal, but not the outcome of this attempt's proposals.
-      else if (![read, next].some((owners) => owners.every((node) => witnesses.includes(node)))) {
+      else if (![read, next].some((owners) => owners.every((node) => knownOwners.includes(node)))) {
         throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
       }
       const participants = participantsOf(this.#view, attempt)
@@ -330,14 +338,14 @@ export class PaxosProposer {
       if (begunMs >= attempt.untilMs) throw casTimeout(attempt.serial, 0, participants.required, attempt.contentions)
       const ballot = this.#ballots.next(laterBallot(attempt.newest, previous))
       previous = ballot
-      const isOffer = isFirst && mayOffer(this.#view, attempt, participants)
-      const effect = await (isOffer
-        ? this.#offer(attempt, ballot, participants.contacts)
+      const isFastPath = isFirst && canUseFastPath(this.#view, attempt, participants)
+      const effect = await (isFastPath
+        ? this.#fastPath(attempt, ballot, participants.contacts)
         : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
       if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
       // Extend the deadline. On slow links a declined fast path would use up the time for the full round that follows.
       const tookMs = clock.monotonicMs() - begunMs
-      if (isOffer && tookMs < timeouts.writeMs) attempt.untilMs += tookMs
+      if (isFastPath && tookMs < timeouts.writeMs) attempt.untilMs += tookMs
       if (effect.kind === "finished") continue
       if (effect.kind === "outrun") {
         attempt.newest = effect.newest
@@ -345,14 +353,14 @@ export class PaxosProposer {
       }
       if (effect.kind === "uncertain") {
         // The first uncertain proposal starts a new timeout for resolving its outcome.
-        if (!hasDoubted) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
-        hasDoubted = true
-        if (isOffer) attempt.own.addOffer(effect.proposal, effect.accepted)
+        if (!wasUncertain) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
+        wasUncertain = true
+        if (isFastPath) attempt.own.addFastPath(effect.proposal, effect.accepted)
         else attempt.own.add(effect.proposal, effect.accepted)
       }
       attempt.newest = effect.newest
       // The replicas differ but no other proposer is contending, so there is no need to back off.
-      if (isOffer && (effect.newest === null || equalBallots(effect.newest, ballot))) continue
+      if (isFastPath && (effect.newest === null || equalBallots(effect.newest, ballot))) continue
       attempt.contentions++
       attempt.trace?.event("Some replicas have already promised a higher ballot than ours; retrying")
       await clock.sleep(random.float() * MAX_BACKOFF_MS)
@@ -372,8 +380,8 @@ export class PaxosProposer {
    * Tries to decide in one round trip. "contended" without a competing ballot means that a full round is needed.
    * REQUIRES: canUseFastPath.
    */
-  async #offer(attempt: Attempt, ballot: Ballot, participants: readonly number[]): Promise<LastEffect> {
-    const { table, key, wish, trace } = attempt
+  async #fastPath(attempt: Attempt, ballot: Ballot, participants: readonly number[]): Promise<FinalEffect> {
+    const { table, key, operation, trace } = attempt
     const {
       store,
       router: { tracing },
@@ -387,34 +395,35 @@ export class PaxosProposer {
         OWN_DISK_MS,
         tracing.run(trace, () => this.#replica.prepare(table, key, ballot)),
       )
-      if (promise === null) return NOT_OFFERED
-      if (!promise.promised) return promise.ballot === null ? NOT_OFFERED : { kind: "outrun", newest: promise.ballot }
-      if (isUnfinished(promise)) return NOT_OFFERED
-      const { command, sink } = wish.read()
-      const reading = tracing.run(trace, () => readOfferedRows(store, command))
+      if (promise === null) return FAST_PATH_SKIPPED
+      if (!promise.promised)
+        return promise.ballot === null ? FAST_PATH_SKIPPED : { kind: "outrun", newest: promise.ballot }
+      if (isUnfinished(promise)) return FAST_PATH_SKIPPED
+      const { command, sink } = operation.read()
+      const reading = tracing.run(trace, () => readFastPathRows(store, command))
       const rows = isPromise(reading) ? await within(this.#requests, OWN_DISK_MS, reading) : reading
-      if (rows === null || this.#hasChanged(attempt, epoch, since)) return NOT_OFFERED
+      if (rows === null || this.#hasChanged(attempt, epoch, since)) return FAST_PATH_SKIPPED
       replayResponse(rows, sink)
-      const update = wish.decide(ballot)
+      const update = operation.decide(ballot)
       if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
       const { committed } = promise
-      const offer = {
+      const request = {
         proposal: proposalAfter(committed, ballot, epoch, update),
         committed: committed?.ballot ?? null,
         digest: digestResponse(rows, table),
       }
       // Deliberately not awaited: the catch block must see only errors that occurred before anything was sent.
-      return this.#questions.offer(attempt, participants, offer, command)
+      return this.#messenger.fastPath(attempt, participants, request, command)
     } catch (error) {
       // This replica's disk may have failed, or its rows may be stale and lack a list element that the update refers
       // to. Only a quorum read may reject the update, so fall back to a full round.
       if (kindOfError(error) !== "expected") throw error
-      return NOT_OFFERED
+      return FAST_PATH_SKIPPED
     }
   }
 
   /** Drives one full round until an effect ends it. */
-  async #round(attempt: Attempt, round: ProposerRound): Promise<LastEffect> {
+  async #round(attempt: Attempt, round: ProposerRound): Promise<FinalEffect> {
     const since = ownedSince(this.#view, attempt)
     let effect = await this.#prepare(attempt, round)
     for (let repairs = 0; ;) {
@@ -429,7 +438,7 @@ export class PaxosProposer {
           // The update depends on this read, so it carries the epoch from before the read and never gets a later one.
           const { epoch } = this.#view.snapshot()
           if (!(await this.#readInRound(attempt))) return { kind: "contended", newest: round.ballot }
-          const update = attempt.wish.decide(round.ballot)
+          const update = attempt.operation.decide(round.ballot)
           if (this.#hasChanged(attempt, epoch, since)) return { kind: "contended", newest: round.ballot }
           if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
           effect = round.propose(update, epoch)
@@ -437,7 +446,7 @@ export class PaxosProposer {
         }
         case "propose":
           if (ownedSince(this.#view, attempt) !== since) return { kind: "contended", newest: round.ballot }
-          effect = await this.#questions.propose(attempt, round, effect.proposal)
+          effect = await this.#messenger.propose(attempt, round, effect.proposal)
           break
         case "finished":
           return this.#finished(attempt, round, effect)
@@ -452,7 +461,7 @@ export class PaxosProposer {
   /** Runs the prepare phase. The promises may reveal that an earlier proposal of this attempt was decided. */
   async #prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {
     attempt.trace?.event(`Preparing ${ballotText(round.ballot)}`)
-    const effect = await this.#questions.prepare(attempt, round)
+    const effect = await this.#messenger.prepare(attempt, round)
     const fate = attempt.own.fate(round.committed, round.unfinished)
     if (fate === "overtaken") throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
     return fate === "not decided" ? effect : { kind: "decided", proposal: fate }
@@ -462,11 +471,11 @@ export class PaxosProposer {
   async #finished(
     attempt: Attempt,
     round: ProposerRound,
-    effect: LastEffect & { readonly kind: "finished" },
-  ): Promise<LastEffect> {
+    effect: FinalEffect & { readonly kind: "finished" },
+  ): Promise<FinalEffect> {
     const { serial, own, trace } = attempt
     if (own.has(effect.proposal)) return { kind: "decided", proposal: effect.proposal }
-    own.areVoid()
+    own.discardAll()
     trace?.event(`Finishing incomplete paxos round ${ballotText(effect.proposal.ballot)}`)
     try {
       await this.#commits.commit(attempt, effect.proposal, quorumOf(serial))
@@ -479,8 +488,8 @@ export class PaxosProposer {
     }
   }
 
-  #read({ wish, serial, trace }: Attempt): Maybe<void> {
-    const { command, sink } = wish.read()
+  #read({ operation, serial, trace }: Attempt): MaybePromise<void> {
+    const { command, sink } = operation.read()
     return this.#deps.router.tracing.run(trace, () =>
       completed((completion) =>
         this.#coordinator.read({ ...command, isSerial: true }, quorumOf(serial), sink, completion),

@@ -12,29 +12,29 @@ import type { LogPosition } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { decodeReadCommand, decodeReadHead } from "../reads/read-command-codec.ts"
 import { digestResponse } from "../reads/read-response.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
-import { PartitionQueue, nameOf } from "../requests/partition-queue.ts"
-import { isVoid } from "../writes/local-writes.ts"
+import { PartitionQueue, partitionLockKey } from "../requests/partition-queue.ts"
+import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import {
   type AcceptorState,
-  type Offer,
-  type PrepareAnswer,
+  type FastPathRequest,
+  type PrepareResponse,
   type Proposal,
-  type ProposeAnswer,
-  consider,
+  type ProposeResponse,
+  prepareAndPropose,
   prepare,
   propose,
 } from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
 import { isTooOld } from "./lifetimes.ts"
-import { readOfferedRows } from "./offered-rows.ts"
-import { type PaxosHead, readContent, readHead, readOffer, writeAccept, writePromise } from "./paxos-codec.ts"
+import { readFastPathRows } from "./fast-path-rows.ts"
+import { type PaxosHead, readContent, readHead, readFastPathRequest, writeAccept, writePromise } from "./paxos-codec.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import { RecentBallots } from "./recent-ballots.ts"
@@ -43,9 +43,9 @@ import { andThen } from "./waits.ts"
 
 const never = (): boolean => false
 
-interface Step<Answer> {
+interface Step<Response> {
   readonly state: AcceptorState
-  readonly answer: Answer
+  readonly answer: Response
 }
 
 export class PaxosReplica {
@@ -71,9 +71,9 @@ export class PaxosReplica {
   /**
    * Handles a prepare. If `isLate` returns true, the requester has timed out: the step is skipped and the call rejects.
    */
-  prepare(table: TableSchema, key: Buffer, ballot: Ballot, isLate = never): Promise<PrepareAnswer> {
+  prepare(table: TableSchema, key: Buffer, ballot: Ballot, isLate = never): Promise<PrepareResponse> {
     const { trace } = this.#deps.router.tracing
-    const step = (state: AcceptorState): Step<PrepareAnswer> => {
+    const step = (state: AcceptorState): Step<PrepareResponse> => {
       if (this.#isTooOld(table, ballot)) {
         trace?.event(`Promise rejected; ballot ${ballotText(ballot)} is too old for this node's clock`)
         const { promised, accepted, committed } = state
@@ -94,10 +94,10 @@ export class PaxosReplica {
     return this.#step(table, key, step, isLate)
   }
 
-  propose(table: TableSchema, key: Buffer, proposal: Proposal, isLate = never): Promise<ProposeAnswer> {
+  propose(table: TableSchema, key: Buffer, proposal: Proposal, isLate = never): Promise<ProposeResponse> {
     const { ballot } = proposal
     const { trace } = this.#deps.router.tracing
-    const step = (state: AcceptorState): Step<ProposeAnswer> => {
+    const step = (state: AcceptorState): Step<ProposeResponse> => {
       const stepped = propose(state, proposal)
       const { answer } = stepped
       trace?.event(`${answer.accepted ? "Accepting" : "Rejecting"} proposal ${ballotText(ballot)}`)
@@ -109,25 +109,35 @@ export class PaxosReplica {
     return this.#step(table, key, step, isLate)
   }
 
-  #consider(key: Buffer, offer: Offer, command: ReadCommand, isLate: () => boolean): Promise<ProposeAnswer> {
+  #prepareAndPropose(
+    key: Buffer,
+    request: FastPathRequest,
+    command: ReadCommand,
+    isLate: () => boolean,
+  ): Promise<ProposeResponse> {
     const {
       store,
-      voided,
+      truncationBarrier,
       metadata,
       router: { tracing },
     } = this.#deps
     const { trace } = tracing
     const { table } = command
-    const { ballot, epoch } = offer.proposal
+    const { ballot, epoch } = request.proposal
     // Read the rows after the state, so that they include every commit that the state reports.
-    const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> =>
+    const step = (state: AcceptorState): MaybePromise<Step<ProposeResponse>> =>
       andThen(
-        tracing.run(trace, () => readOfferedRows(store, command)),
+        tracing.run(trace, () => readFastPathRows(store, command)),
         (rows) => {
           // A TRUNCATE may have begun while the request was queued or waiting for the disk.
-          const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
+          const isEmptied =
+            truncationBarrier.isEmptied(table.id) || isTruncatedOrDropped(table.id, epoch, metadata.current())
           const isDeclined = isEmptied || this.#isTooOld(table, ballot)
-          const stepped = consider(state, offer, rows === null || isDeclined ? null : digestResponse(rows, table))
+          const stepped = prepareAndPropose(
+            state,
+            request,
+            rows === null || isDeclined ? null : digestResponse(rows, table),
+          )
           if (stepped.state !== state) {
             trace?.event(`Promising ballot ${ballotText(ballot)}`)
             this.#timestamps.follow(ballot.micros)
@@ -143,7 +153,7 @@ export class PaxosReplica {
    * Runs `work` on the acceptor's state while the partition's messages wait, for a proposer that is the only replica.
    * `work` is responsible for recording its ballot, by writing a commit.
    */
-  alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => Maybe<T>): Maybe<T> {
+  alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => MaybePromise<T>): MaybePromise<T> {
     return this.#withState(table, key, work)
   }
 
@@ -153,7 +163,7 @@ export class PaxosReplica {
    * definitely dropped. REQUIRES: that call of `alone` still holds the partition.
    */
   holdBack(table: TableSchema, key: Buffer): void {
-    const name = nameOf(table.id, key)
+    const name = partitionLockKey(table.id, key)
     const settled = this.#deps.writesSettled?.()
     if (settled !== undefined)
       this.#heldBack.set(
@@ -164,7 +174,7 @@ export class PaxosReplica {
 
   /** Returns a promise that resolves when the partition is unblocked, or null if it is not blocked. */
   heldBack(table: TableSchema, key: Buffer): Promise<void> | null {
-    return this.#heldBack.size === 0 ? null : (this.#heldBack.get(nameOf(table.id, key)) ?? null)
+    return this.#heldBack.size === 0 ? null : (this.#heldBack.get(partitionLockKey(table.id, key)) ?? null)
   }
 
   /**
@@ -173,9 +183,9 @@ export class PaxosReplica {
   #withState<T>(
     table: TableSchema,
     key: Buffer,
-    work: (state: AcceptorState, nowSeconds: number) => Maybe<T>,
+    work: (state: AcceptorState, nowSeconds: number) => MaybePromise<T>,
     isLate = never,
-  ): Maybe<T> {
+  ): MaybePromise<T> {
     const {
       store,
       clock,
@@ -183,7 +193,7 @@ export class PaxosReplica {
       router: { tracing },
     } = this.#deps
     const { trace } = tracing
-    return this.#queue.run(table.id, key, (): Maybe<T> => {
+    return this.#queue.run(table.id, key, (): MaybePromise<T> => {
       if (isLate() || this.heldBack(table, key) !== null) throw new Refusal(FAILURE.timeout)
       const nowSeconds = Math.floor(clock.nowMicros() / 1_000_000)
       const state = tracing.run(trace, () =>
@@ -211,19 +221,19 @@ export class PaxosReplica {
     return paxosTable(this.#deps.metadata.current().schema)
   }
 
-  #step<Answer>(
+  #step<Response>(
     table: TableSchema,
     key: Buffer,
-    step: (state: AcceptorState) => Maybe<Step<Answer>>,
+    step: (state: AcceptorState) => MaybePromise<Step<Response>>,
     isLate: () => boolean,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     const {
       store,
       router: { tracing },
     } = this.#deps
     const { trace } = tracing
     return new Promise((resolve, reject) => {
-      const take = (before: AcceptorState, nowSeconds: number): Maybe<void> =>
+      const take = (before: AcceptorState, nowSeconds: number): MaybePromise<void> =>
         andThen(step(before), ({ state, answer }) => {
           if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer), "urgent")
           const mutation =
@@ -256,13 +266,13 @@ export class PaxosReplica {
       )
       return
     }
-    const offer = readOffer(head.ballot, reader)
+    const request = readFastPathRequest(head.ballot, reader)
     decodeReadHead(reader)
     const command = new ByteReader(copyOf(reader.buffer, reader.at, reader.end))
     void this.#serve(
       message,
       head,
-      (table, isLate) => this.#consider(head.key, offer, decodeReadCommand(table, command), isLate),
+      (table, isLate) => this.#prepareAndPropose(head.key, request, decodeReadCommand(table, command), isLate),
       VERB.paxosAccept,
       writeAccept,
     )
@@ -285,15 +295,15 @@ export class PaxosReplica {
    * Runs `work` for a remote request, and responds with `verb` or a failure. Rejects only on errors fatal to the
    * process.
    */
-  async #serve<Answer>(
+  async #serve<Response>(
     message: Message,
     { requiredEpoch, table, key }: PaxosHead,
-    work: (table: TableSchema, isLate: () => boolean) => Promise<Answer>,
+    work: (table: TableSchema, isLate: () => boolean) => Promise<Response>,
     verb: number,
-    write: (answer: Answer, out: ByteWriter) => void,
+    write: (answer: Response, out: ByteWriter) => void,
   ): Promise<void> {
     const { router, timeouts, reportBug, waiting: all } = this.#deps
-    const { from, requestId, patienceMs, trace } = message
+    const { from, requestId, timeoutMs, trace } = message
     let waiting: WaitingRequest | null = null
     try {
       all.admit(message)
@@ -310,13 +320,13 @@ export class PaxosReplica {
       waiting = null
       trace?.end()
       if (!begun.end()) return
-      write(answer, router.begin(verb, 0, requestId, patienceMs))
+      write(answer, router.begin(verb, 0, requestId, timeoutMs))
       router.send(from)
     } catch (error) {
       const code = failureCodeOf(error, reportBug, `a Paxos request from node ${from}`)
       trace?.end()
       if (waiting?.end() === false) return
-      router.begin(VERB.paxosFailed, 0, requestId, patienceMs).uint16(code)
+      router.begin(VERB.paxosFailed, 0, requestId, timeoutMs).uint16(code)
       router.send(from)
     }
   }
@@ -331,7 +341,7 @@ export class PaxosReplica {
     if (table === null) throw new Refusal(FAILURE.unknownTable)
     // The rows are removed before the TRUNCATE's epoch takes effect. An update based on their absence would be reported
     // as applied and then discarded.
-    if (this.#deps.voided.isEmptied(id)) throw new Refusal(FAILURE.voided)
+    if (this.#deps.truncationBarrier.isEmptied(id)) throw new Refusal(FAILURE.truncated)
     if (senderEpoch < snapshot.epoch) {
       const token = tokenOf(key)
       const { since } = snapshot.placement(table.keyspace, token.high, token.low)

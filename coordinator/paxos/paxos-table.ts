@@ -22,11 +22,11 @@ import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { parseUuid } from "../../data/types/uuids.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
 import { type AcceptorState, NO_STATE, type Proposal } from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, laterBallot, writeBallotUuid } from "./ballot.ts"
 import { replayExpirySeconds, stateTtlSeconds, updateExpirySeconds } from "./lifetimes.ts"
-import { NAME_BYTES, readLineage, writeLineage } from "./lineage.ts"
+import { UPDATE_ID_BYTES, readLineage, writeLineage } from "./lineage.ts"
 
 const NO_UPDATE = Buffer.alloc(0)
 /** Expiry times are unsigned 32-bit numbers. */
@@ -81,7 +81,7 @@ export function loadState(
   key: Buffer,
   nowSeconds: number,
   validFrom: number,
-): Maybe<AcceptorState> {
+): MaybePromise<AcceptorState> {
   const clustering = clusteringOf(table)
   const slice = { start: clustering, startInclusive: true, end: clustering, endInclusive: true }
   const command: ReadCommand = {
@@ -147,7 +147,12 @@ class StateSink implements RowSink {
     const reader = new ByteReader(bytes, from, flat.ends[blob])
     reader.skip(reader.remaining === 0 ? 0 : readUint32(bytes, from), "update")
     const update = copyOf(bytes, from, reader.at)
-    const proposal = { ballot, epoch: empty.epoch, update, lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
+    const proposal = {
+      ballot,
+      epoch: empty.epoch,
+      update,
+      lineage: readLineage(reader, reader.remaining / UPDATE_ID_BYTES),
+    }
     // The cell may outlive the update if an older release wrote it, or if gc_grace_seconds has since been lowered.
     return this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty
   }
@@ -259,7 +264,7 @@ class PaxosRow {
     flat.clear(clustering, 0, clustering.length)
     this.#values = new ByteWriter(
       UUID_BYTES +
-        (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + NAME_BYTES * proposal.lineage.length),
+        (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + UPDATE_ID_BYTES * proposal.lineage.length),
     )
     writeBallotUuid(ballot, this.#values)
     if (proposal === null) return

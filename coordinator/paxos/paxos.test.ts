@@ -10,18 +10,18 @@ import { Buffer } from "../../runtime/pure.ts"
 import {
   type AcceptorState,
   NO_STATE,
-  type Offer,
-  type PrepareAnswer,
+  type FastPathRequest,
+  type PrepareResponse,
   type Proposal,
-  type ProposeAnswer,
-  consider,
+  type ProposeResponse,
+  prepareAndPropose,
   isUnfinished,
   prepare,
   proposalAfter,
   propose,
 } from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, ballotUuid, isAfter, laterBallot } from "./ballot.ts"
-import { OfferRound } from "./offer-round.ts"
+import { FastPathRound } from "./fast-path-round.ts"
 import { OwnProposals } from "./own-proposals.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 
@@ -89,19 +89,19 @@ describe("an acceptor", () => {
 
   test("accepts a fast-path request if its state matches the proposer's, and otherwise rejects it permanently", () => {
     const last = proposal(3, 2, "last")
-    const offer: Offer = { proposal: proposal(5, 1, "a"), committed: last.ballot, digest: value("rows") }
-    const answerOf = (state: AcceptorState, digest: Buffer | null = offer.digest): ProposeAnswer =>
-      consider(state, offer, digest).answer
+    const request: FastPathRequest = { proposal: proposal(5, 1, "a"), committed: last.ballot, digest: value("rows") }
+    const answerOf = (state: AcceptorState, digest: Buffer | null = request.digest): ProposeResponse =>
+      prepareAndPropose(state, request, digest).answer
     const never = { accepted: false, superseded: false }
     const same = commit(NO_STATE, last)
-    const taken = consider(same, offer, offer.digest).state
-    expect(taken.accepted).toBe(offer.proposal)
+    const taken = prepareAndPropose(same, request, request.digest).state
+    expect(taken.accepted).toBe(request.proposal)
     expect(answerOf(taken, null), "asked again").toMatchObject({ accepted: true })
     expect(answerOf(commit(taken, proposal(6, 2, "later")))).toMatchObject({ accepted: false, superseded: true })
     for (const digest of [null, value("other rows")]) expect(answerOf(same, digest)).toMatchObject(never)
     expect(answerOf(NO_STATE), "it lacks the commit").toMatchObject(never)
     expect(
-      answerOf(commit(consider(NO_STATE, offer, offer.digest).state, last)),
+      answerOf(commit(prepareAndPropose(NO_STATE, request, request.digest).state, last)),
       "and gets it before it is asked again",
     ).toMatchObject(never)
     expect(answerOf(commit(same, proposal(4, 2, "of another row")))).toMatchObject(never)
@@ -126,8 +126,8 @@ describe("an acceptor", () => {
 })
 
 describe("a proposer", () => {
-  const free: PrepareAnswer = { promised: true, ballot: { micros: 10, node: 1 }, accepted: null, committed: null }
-  const yes: ProposeAnswer = { accepted: true, superseded: false, ballot: null }
+  const free: PrepareResponse = { promised: true, ballot: { micros: 10, node: 1 }, accepted: null, committed: null }
+  const yes: ProposeResponse = { accepted: true, superseded: false, ballot: null }
   const round = (): ProposerRound => new ProposerRound({ micros: 10, node: 1 }, [1, 2, 3], 2)
 
   test("is ready with a quorum of promises", () => {
@@ -165,7 +165,7 @@ describe("a proposer", () => {
   })
 
   test("rejection by all is contention, rejection by some is uncertain, and an empty proposal is never uncertain", () => {
-    const refused: ProposeAnswer = { accepted: false, superseded: false, ballot: { micros: 20, node: 3 } }
+    const refused: ProposeResponse = { accepted: false, superseded: false, ballot: { micros: 20, node: 3 } }
     const ready = (): ProposerRound => {
       const at = round()
       at.prepared(1, free)
@@ -218,30 +218,30 @@ const QUORUM = 2
 type Packet =
   | { readonly kind: "prepare"; readonly to: number; readonly proposer: number; readonly ballot: Ballot }
   | { readonly kind: "propose"; readonly to: number; readonly proposer: number; readonly proposal: Proposal }
-  | { readonly kind: "offer"; readonly to: number; readonly proposer: number; readonly offer: Offer }
+  | { readonly kind: "fastPath"; readonly to: number; readonly proposer: number; readonly fastPath: FastPathRequest }
   | { readonly kind: "commit"; readonly to: number; readonly proposal: Proposal }
   | {
       readonly kind: "promise"
       readonly from: number
       readonly to: number
       readonly ballot: Ballot
-      readonly answer: PrepareAnswer
+      readonly answer: PrepareResponse
     }
   | {
       readonly kind: "accepted"
       readonly from: number
       readonly to: number
       readonly ballot: Ballot
-      readonly answer: ProposeAnswer
+      readonly answer: ProposeResponse
     }
 
 /** One proposer's attempt to add a name. It is retried under the same name until its outcome is reported. */
-interface Wish {
+interface Attempt {
   readonly name: string
   readonly own: OwnProposals
   round: ProposerRound | null
   proposed: Proposal | null
-  offered: OfferRound | null
+  fastPathRound: FastPathRound | null
   /** The ballot of a fast-path proposal that no acceptor is known to have accepted. */
   unconfirmed: Ballot | null
 }
@@ -262,57 +262,61 @@ class World {
   readonly durable: Contents[] = [...this.contents]
   /** For each value, the names that its proposer had read when it first proposed it. */
   readonly read = new Map<string, ReadonlySet<string>>()
-  readonly wishes: Wish[] = NODES.map(() => this.#wish())
+  readonly attempts: Attempt[] = NODES.map(() => this.#newAttempt())
   packets: Packet[] = []
   readonly decided = new Map<number, string>()
   readonly applied = new Set<string>()
   readonly notApplied = new Set<string>()
   unknown = 0
 
-  #wish(): Wish {
+  #newAttempt(): Attempt {
     return {
       name: `n${this.#name++}`,
       own: new OwnProposals(),
       round: null,
       proposed: null,
-      offered: null,
+      fastPathRound: null,
       unconfirmed: null,
     }
   }
 
   /** Retries the proposer's current attempt, or gives it up and begins a new one. */
-  begin(proposer: number, givesUp: boolean, offers: boolean, ties: boolean): void {
-    const old = this.wishes[proposer] as Wish
-    const open = old.offered ?? old.round
+  begin(proposer: number, givesUp: boolean, usesFastPath: boolean, ties: boolean): void {
+    const old = this.attempts[proposer] as Attempt
+    const open = old.fastPathRound ?? old.round
     if (open !== null) this.#run(proposer, open.expire())
-    if (givesUp) this.#tell(proposer, old.own.areOpen ? null : this.notApplied)
-    const wish = this.wishes[proposer] as Wish
+    if (givesUp) this.#report(proposer, old.own.areOpen ? null : this.notApplied)
+    const attempt = this.attempts[proposer] as Attempt
     if (!ties || this.#lastMicros[proposer] === this.#micros) this.#micros += 1 + (proposer % 2)
     this.#lastMicros[proposer] = this.#micros
     const ballot = { micros: this.#micros, node: proposer }
-    if (offers && !wish.own.areOpen) return this.#offer(proposer, wish, ballot)
-    wish.round = new ProposerRound(ballot, NODES, QUORUM)
-    wish.proposed = null
-    this.#prepare(proposer, wish.round)
+    if (usesFastPath && !attempt.own.areOpen) return this.#beginFastPath(proposer, attempt, ballot)
+    attempt.round = new ProposerRound(ballot, NODES, QUORUM)
+    attempt.proposed = null
+    this.#prepare(proposer, attempt.round)
   }
 
-  #offer(proposer: number, wish: Wish, ballot: Ballot): void {
+  #beginFastPath(proposer: number, attempt: Attempt, ballot: Ballot): void {
     const contents = this.contents[proposer] as Contents
     const { state, answer } = prepare(contents.state, ballot)
     this.#sync(proposer, state)
     if (!answer.promised || isUnfinished(answer)) return
-    const update = `${wish.name}@${ballot.micros}`
+    const update = `${attempt.name}@${ballot.micros}`
     this.read.set(update, contents.names)
-    wish.proposed = proposalAfter(answer.committed, ballot, 1, value(update))
-    wish.offered = new OfferRound(wish.proposed, proposer, NODES)
-    const offer = { proposal: wish.proposed, committed: answer.committed?.ballot ?? null, digest: digestOf(contents) }
-    for (const to of wish.offered.waiting) this.packets.push({ kind: "offer", to, proposer, offer })
+    attempt.proposed = proposalAfter(answer.committed, ballot, 1, value(update))
+    attempt.fastPathRound = new FastPathRound(attempt.proposed, proposer, NODES)
+    const fastPath = {
+      proposal: attempt.proposed,
+      committed: answer.committed?.ballot ?? null,
+      digest: digestOf(contents),
+    }
+    for (const to of attempt.fastPathRound.waiting) this.packets.push({ kind: "fastPath", to, proposer, fastPath })
   }
 
-  #offerAnswered({ from, to, ballot, answer }: Packet & { readonly kind: "accepted" }): void {
-    const { offered, proposed } = this.wishes[to] as Wish
-    if (offered === null || proposed?.ballot !== ballot) return
-    const effect = offered.answered(from, answer)
+  #onFastPathResponse({ from, to, ballot, answer }: Packet & { readonly kind: "accepted" }): void {
+    const { fastPathRound, proposed } = this.attempts[to] as Attempt
+    if (fastPathRound === null || proposed?.ballot !== ballot) return
+    const effect = fastPathRound.onResponse(from, answer)
     if (effect === "confirmed") this.packets.push({ kind: "propose", to, proposer: to, proposal: proposed })
     else if (effect !== null) this.#run(to, effect)
   }
@@ -323,16 +327,16 @@ class World {
 
   /** Resends the current proposal to the acceptors that have not responded. */
   askAgain(proposer: number): void {
-    const { round, proposed } = this.wishes[proposer] as Wish
+    const { round, proposed } = this.attempts[proposer] as Attempt
     if (round !== null && proposed !== null)
       for (const to of round.waiting) this.packets.push({ kind: "propose", to, proposer, proposal: proposed })
   }
 
   /** Records the outcome of the proposer's attempt, where null means unknown, and begins a new attempt. */
-  #tell(proposer: number, outcome: Set<string> | null): void {
+  #report(proposer: number, outcome: Set<string> | null): void {
     if (outcome === null) this.unknown++
-    else outcome.add((this.wishes[proposer] as Wish).name)
-    this.wishes[proposer] = this.#wish()
+    else outcome.add((this.attempts[proposer] as Attempt).name)
+    this.attempts[proposer] = this.#newAttempt()
   }
 
   powerLoss(node: number): void {
@@ -366,15 +370,15 @@ class World {
         })
         break
       }
-      case "offer": {
+      case "fastPath": {
         const contents = this.contents[packet.to] as Contents
-        const { state, answer } = consider(contents.state, packet.offer, digestOf(contents))
+        const { state, answer } = prepareAndPropose(contents.state, packet.fastPath, digestOf(contents))
         this.#sync(packet.to, state)
         this.packets.push({
           kind: "accepted",
           from: packet.to,
           to: packet.proposer,
-          ballot: packet.offer.proposal.ballot,
+          ballot: packet.fastPath.proposal.ballot,
           answer,
         })
         break
@@ -384,8 +388,8 @@ class World {
         break
       case "promise":
       case "accepted": {
-        if (packet.kind === "accepted") this.#offerAnswered(packet)
-        const { round, own, unconfirmed } = this.wishes[packet.to] as Wish
+        if (packet.kind === "accepted") this.#onFastPathResponse(packet)
+        const { round, own, unconfirmed } = this.attempts[packet.to] as Attempt
         if (round === null || round.ballot.micros !== packet.ballot.micros) return
         const effect =
           packet.kind === "promise"
@@ -395,11 +399,11 @@ class World {
         const fate = packet.kind === "promise" ? own.fate(round.committed, round.unfinished) : "not decided"
         const isNamed =
           unconfirmed !== null &&
-          [round.committed, round.unfinished].some((told) => told?.lineage.includes(unconfirmed.micros))
-        if (fate === "overtaken" && isNamed) return this.#tell(packet.to, null)
+          [round.committed, round.unfinished].some((seen) => seen?.lineage.includes(unconfirmed.micros))
+        if (fate === "overtaken" && isNamed) return this.#report(packet.to, null)
         // Lineages are longer than these histories, so in every other case the proposer can determine its outcome.
         expect(fate).not.toBe("overtaken")
-        if (fate !== "not decided") this.#tell(packet.to, this.applied)
+        if (fate !== "not decided") this.#report(packet.to, this.applied)
         else this.#run(packet.to, effect)
       }
     }
@@ -412,42 +416,42 @@ class World {
   }
 
   #run(proposer: number, effect: Effect): void {
-    const wish = this.wishes[proposer] as Wish
-    const round = wish.round as ProposerRound
-    const isOffer = wish.offered !== null
-    wish.offered = null
+    const attempt = this.attempts[proposer] as Attempt
+    const round = attempt.round as ProposerRound
+    const isFastPath = attempt.fastPathRound !== null
+    attempt.fastPathRound = null
     switch (effect.kind) {
       case "repair":
         for (const node of effect.nodes) this.#commit(node, effect.commit)
         this.#prepare(proposer, round)
         break
       case "ready": {
-        const update = `${wish.name}@${round.ballot.micros}`
+        const update = `${attempt.name}@${round.ballot.micros}`
         const quorum = [proposer, (proposer + 1) % 3].map((node) => (this.contents[node] as Contents).names)
         this.read.set(update, new Set(quorum.flatMap((names) => [...names])))
         this.#run(proposer, round.propose(value(update), 1))
         break
       }
       case "propose":
-        wish.proposed = effect.proposal
+        attempt.proposed = effect.proposal
         for (const to of NODES) this.packets.push({ kind: "propose", to, proposer, proposal: effect.proposal })
         break
       case "finished":
       case "decided":
         this.#decide(effect.proposal)
         for (const to of NODES) this.packets.push({ kind: "commit", to, proposal: effect.proposal })
-        if (effect.kind === "decided" || wish.own.has(effect.proposal)) this.#tell(proposer, this.applied)
-        else wish.own.areVoid()
-        wish.round = null
+        if (effect.kind === "decided" || attempt.own.has(effect.proposal)) this.#report(proposer, this.applied)
+        else attempt.own.discardAll()
+        attempt.round = null
         break
       case "uncertain":
-        if (isOffer && effect.accepted === 0) wish.unconfirmed = effect.proposal.ballot
-        if (isOffer) wish.own.addOffer(effect.proposal, effect.accepted)
-        else wish.own.add(effect.proposal, effect.accepted)
-        wish.round = null
+        if (isFastPath && effect.accepted === 0) attempt.unconfirmed = effect.proposal.ballot
+        if (isFastPath) attempt.own.addFastPath(effect.proposal, effect.accepted)
+        else attempt.own.add(effect.proposal, effect.accepted)
+        attempt.round = null
         break
       case "contended":
-        wish.round = null
+        attempt.round = null
     }
   }
 
@@ -487,8 +491,8 @@ function nameOf({ update }: Proposal): string {
 
 test.each([false, true])(
   "laws 1 and 2 hold with lost, repeated and reordered messages (fast path and tied ballots: %s)",
-  (offers) => {
-    const told = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
+  (usesFastPath) => {
+    const seen = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 1000 })), { minLength: 50, maxLength: 600, size: "max" }),
@@ -496,7 +500,7 @@ test.each([false, true])(
           const world = new World()
           for (const [choice, index] of steps) {
             if (choice < 4 || world.packets.length === 0)
-              world.begin(index % 3, choice < 1, offers && index % 4 > 0, offers && index % 5 < 2)
+              world.begin(index % 3, choice < 1, usesFastPath && index % 4 > 0, usesFastPath && index % 5 < 2)
             else if (choice < 7) world.askAgain(index % 3)
             else if (choice < 8) world.powerLoss(index % 3)
             else {
@@ -508,15 +512,15 @@ test.each([false, true])(
             }
           }
           world.check()
-          told.decisions += world.decided.size
-          told.applied += world.applied.size
-          told.notApplied += world.notApplied.size
-          told.unknown += world.unknown
+          seen.decisions += world.decided.size
+          seen.applied += world.applied.size
+          seen.notApplied += world.notApplied.size
+          seen.unknown += world.unknown
         },
       ),
       { numRuns: Number(process.env["PAXOS_RUNS"] ?? 800), seed: 7, endOnFailure: true },
     )
-    expect(Math.min(...Object.values(told)), JSON.stringify(told)).toBeGreaterThan(30)
-    expect(told.decisions).toBeGreaterThan(300)
+    expect(Math.min(...Object.values(seen)), JSON.stringify(seen)).toBeGreaterThan(30)
+    expect(seen.decisions).toBeGreaterThan(300)
   },
 )

@@ -12,7 +12,7 @@
 // 3. A proposal of our own that some acceptors may have accepted, but no known quorum, is uncertain: another proposer
 //    may finish it. A proposal that no acceptor accepted can never be decided.
 import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
-import { type PrepareAnswer, type Proposal, type ProposeAnswer, isUnfinished, proposalAfter } from "./acceptor.ts"
+import { type PrepareResponse, type Proposal, type ProposeResponse, isUnfinished, proposalAfter } from "./acceptor.ts"
 
 export type Effect =
   /** Send the commit to `nodes`, then prepare again. `holders` are the replicas that already have it. */
@@ -43,7 +43,7 @@ export class ProposerRound {
   readonly ballot: Ballot
   readonly #participants: readonly number[]
   readonly #required: number
-  readonly #promises = new Map<number, PrepareAnswer>()
+  readonly #promises = new Map<number, PrepareResponse>()
   #phase: "preparing" | "finishing" | "ready" | "proposing" | "over" = "preparing"
   #proposal: Proposal | null = null
   #committed: Proposal | null = null
@@ -74,8 +74,8 @@ export class ProposerRound {
     return this.#unfinished
   }
 
-  prepared(from: number, answer: PrepareAnswer): Effect | null {
-    if (this.#phase !== "preparing" || !this.#takes(from, answer.ballot)) return null
+  prepared(from: number, answer: PrepareResponse): Effect | null {
+    if (this.#phase !== "preparing" || !this.#recordResponse(from, answer.ballot)) return null
     if (answer.promised) this.#promises.set(from, answer)
     if (this.#promises.size >= this.#required) return this.#evaluate()
     return this.#promises.size + this.waiting.length < this.#required ? this.#contended() : null
@@ -86,9 +86,9 @@ export class ProposerRound {
     return this.#propose(proposalAfter(this.#committed, this.ballot, epoch, update), "proposing")
   }
 
-  proposed(from: number, answer: ProposeAnswer): Effect | null {
+  proposed(from: number, answer: ProposeResponse): Effect | null {
     const isOwn = this.#phase === "proposing"
-    if ((!isOwn && this.#phase !== "finishing") || !this.#takes(from, answer.ballot)) return null
+    if ((!isOwn && this.#phase !== "finishing") || !this.#recordResponse(from, answer.ballot)) return null
     const proposal = this.#proposal as Proposal
     if (answer.accepted) this.#accepted++
     if (answer.superseded) this.#superseded++
@@ -111,7 +111,7 @@ export class ProposerRound {
       : this.#contended()
   }
 
-  #takes(from: number, newest: Ballot | null): boolean {
+  #recordResponse(from: number, newest: Ballot | null): boolean {
     if (this.#answered.has(from) || !this.#participants.includes(from)) return false
     this.#answered.add(from)
     this.#newest = laterBallot(this.#newest, newest)

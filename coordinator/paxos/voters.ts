@@ -4,7 +4,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Placement, Token } from "../../data/topology.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
-import { OFFER_MAJORITY } from "./offer-round.ts"
+import { FAST_PATH_MAJORITY } from "./fast-path-round.ts"
 
 export interface Participants {
   readonly contacts: readonly number[]
@@ -60,8 +60,8 @@ export function isAlone(view: ClusterView, attempt: Voting): boolean {
  * Whether the fast path applies: this node and any one other participant form a majority and a read quorum, and the
  * range is not moving.
  */
-export function mayOffer(view: ClusterView, attempt: Voting, { contacts, required }: Participants): boolean {
-  if (required !== OFFER_MAJORITY || !contacts.includes(view.self)) return false
+export function canUseFastPath(view: ClusterView, attempt: Voting, { contacts, required }: Participants): boolean {
+  if (required !== FAST_PATH_MAJORITY || !contacts.includes(view.self)) return false
   const { read, next, write } = placementOf(view, attempt)
   return (
     write.every((node) => read.includes(node) && next.includes(node)) &&

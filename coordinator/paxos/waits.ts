@@ -1,6 +1,6 @@
 // Helpers for conditional updates: waits with a timeout, and chaining that stays synchronous when there is no wait.
 import type { RequestError } from "../../cql/errors.ts"
-import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
@@ -26,10 +26,10 @@ export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: Req
 }
 
 /** Settles as `work` does, or resolves with null after `timeoutMs`. */
-export function within<T>(requests: RequestTable, patienceMs: number, work: Promise<T>): Promise<T | null> {
+export function within<T>(requests: RequestTable, timeoutMs: number, work: Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(null) }
-    requests.add(waiting, patienceMs)
+    requests.add(waiting, timeoutMs)
     const ending =
       <V>(settle: (value: V) => void) =>
       (value: V): void => {
@@ -40,14 +40,14 @@ export function within<T>(requests: RequestTable, patienceMs: number, work: Prom
   })
 }
 
-export function andThen<T, U>(value: Maybe<T>, goOn: (value: T) => Maybe<U>): Maybe<U> {
-  return isPromise(value) ? value.then(goOn) : goOn(value)
+export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) => MaybePromise<U>): MaybePromise<U> {
+  return isPromise(value) ? value.then(continuation) : continuation(value)
 }
 
 /**
  * Runs a Completion-style operation. Returns nothing if it succeeds before `start` returns, and otherwise a promise.
  */
-export function completed(start: (completion: Completion) => void): Maybe<void> {
+export function completed(start: (completion: Completion) => void): MaybePromise<void> {
   let outcome: RequestError | null | undefined
   let done = (error: RequestError | null): void => {
     outcome = error

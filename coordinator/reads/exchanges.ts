@@ -5,17 +5,17 @@ import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, clientFailureCode, refusalHere } from "../requests/failure.ts"
+import { FAILURE, clientFailureCode, localRejection } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import { READ_FLAG, encodeReadCommand } from "./read-command-codec.ts"
-import { flagsOfPageBytes, roundedPageBytes } from "./answer-size.ts"
-import { HeldAnswers, overloadedByReads } from "./held-answers.ts"
-import { LocalAnswer } from "./local-answer.ts"
+import { flagsOfPageBytes, roundedPageBytes } from "./response-size.ts"
+import { ReadAdmission, overloadedByReads } from "./read-admission.ts"
+import { LocalResponse } from "./local-response.ts"
 import { type ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
@@ -23,7 +23,7 @@ import type { RequestTable } from "../requests/request-table.ts"
 import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.ts"
 
 export class Exchanges {
-  readonly held: HeldAnswers
+  readonly admission: ReadAdmission
   /** The byte limit of responses, unless a command has a lower one. */
   readonly pageBytes: number
   readonly #deps: CoordinatorDeps
@@ -52,10 +52,10 @@ export class Exchanges {
     this.#speculations = speculations
     this.#latency = latency
     // A read waits for admission for at most half its timeout, so that a rejected client can still try another node.
-    this.held = new HeldAnswers(deps.clock, deps.timeouts.readMs / 2, deps.maxHeldAnswerBytes)
-    this.pageBytes = roundedPageBytes(this.held.pageBytes)
-    deps.router.handle(VERB.readData, (message) => this.#answered(message, false))
-    deps.router.handle(VERB.readDigest, (message) => this.#answered(message, true))
+    this.admission = new ReadAdmission(deps.clock, deps.timeouts.readMs / 2, deps.maxHeldAnswerBytes)
+    this.pageBytes = roundedPageBytes(this.admission.pageBytes)
+    deps.router.handle(VERB.readData, (message) => this.#onResponse(message, false))
+    deps.router.handle(VERB.readDigest, (message) => this.#onResponse(message, true))
     deps.router.handle(VERB.readFailed, (message) => this.#failed(message))
   }
 
@@ -74,7 +74,7 @@ export class Exchanges {
       [...replicas.spares],
       listener,
       this.#deps.router.tracing.trace,
-      this.held,
+      this.admission,
     )
     exchange.startedMs = this.#deps.clock.monotonicMs()
     this.#requests.add(exchange, this.#timeoutMs(command))
@@ -90,14 +90,14 @@ export class Exchanges {
     // Send to remote replicas first, so that they work while this node reads.
     const { self } = this.#view
     const { contacts } = replicas
-    const patienceMs = this.#timeoutMs(exchange.command)
+    const timeoutMs = this.#timeoutMs(exchange.command)
     // Mark all contacts as waiting before sending, or an immediate failure would make the exchange look hopeless.
     for (let index = contacts.length - 1; index >= 0; index--) exchange.waiting.push(contacts[index] as NodeId)
     for (let index = contacts.length - 1; index >= 0 && !exchange.isDone; index--) {
       const node = contacts[index] as NodeId
-      if (node !== self) this.#send(exchange, node, digests && index > 0, patienceMs)
+      if (node !== self) this.#send(exchange, node, digests && index > 0, timeoutMs)
     }
-    if (contacts.includes(self) && !exchange.isDone) this.#readHere(exchange)
+    if (contacts.includes(self) && !exchange.isDone) this.#readLocalReplica(exchange)
   }
 
   #timeoutMs({ target }: ReadCommand): number {
@@ -134,7 +134,7 @@ export class Exchanges {
   }
 
   #askNow(exchange: ReadExchange, node: NodeId, digest: boolean): void {
-    if (node === this.#view.self) this.#readHere(exchange)
+    if (node === this.#view.self) this.#readLocalReplica(exchange)
     else
       this.#send(
         exchange,
@@ -147,7 +147,7 @@ export class Exchanges {
   /**
    * Sends the read to one replica. If the network rejects the message, that replica fails at once and a spare is tried.
    */
-  #send(exchange: ReadExchange, node: NodeId, digest: boolean, patienceMs: number): void {
+  #send(exchange: ReadExchange, node: NodeId, digest: boolean, timeoutMs: number): void {
     const { command } = exchange
     const { router } = this.#deps
     const flags =
@@ -155,7 +155,7 @@ export class Exchanges {
       (command.isBulk === true ? READ_FLAG.bulk : 0) |
       (command.isSerial === true ? READ_FLAG.serial : 0)
     const limit = flagsOfPageBytes(this.#maxBytes(exchange))
-    const out = router.begin(VERB.read, flags | limit, exchange.requestId, patienceMs)
+    const out = router.begin(VERB.read, flags | limit, exchange.requestId, timeoutMs)
     encodeReadCommand(command, this.#requiredEpoch(command), out)
     if (!router.send(node)) this.#settleFailure(exchange, node, FAILURE.timeout)
   }
@@ -167,23 +167,23 @@ export class Exchanges {
     // The source of a stream must know of the range movement, even for system.paxos, which has no placement of its own.
     if (command.isBulk === true) return snapshot.epoch
     // A vector search covers all ranges, and the replica must know of the index, or its writes would not index vectors.
-    if (command.namesOf !== undefined) return snapshot.epoch
+    if (command.nearestKeys !== undefined) return snapshot.epoch
     return Math.max(snapshot.placement(table.keyspace, token.high, token.low).since, tableEpoch(snapshot, table.id))
   }
 
-  #readHere(exchange: ReadExchange): void {
+  #readLocalReplica(exchange: ReadExchange): void {
     const { self } = this.#view
-    const writer = new LocalAnswer(exchange, this.#maxBytes(exchange))
+    const writer = new LocalResponse(exchange, this.#maxBytes(exchange))
     const finished = (): void => {
       if (writer.isWhole()) this.#settle(exchange, self, writer.out.view(), false)
       else this.#finish(exchange, overloadedByReads())
     }
     const failed = (error: unknown): void => {
-      const refused = refusalHere(error, this.#deps.reportBug, "a read that this node coordinates")
+      const refused = localRejection(error, this.#deps.reportBug, "a read that this node coordinates")
       if (refused !== null) this.#finish(exchange, refused)
       else this.#settleFailure(exchange, self, FAILURE.unknown)
     }
-    let reading: Maybe<void>
+    let reading: MaybePromise<void>
     try {
       reading = this.#readLocally(exchange.command, writer)
     } catch (error) {
@@ -194,7 +194,7 @@ export class Exchanges {
     else finished()
   }
 
-  #answered(message: Message, isDigest: boolean): void {
+  #onResponse(message: Message, isDigest: boolean): void {
     const exchange = this.#requests.get(message.requestId)
     if (!(exchange instanceof ReadExchange)) return
     if (exchange.command.isBulk !== true)
@@ -214,7 +214,7 @@ export class Exchanges {
   }
 
   #settle(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
-    if (exchange.isDone || !exchange.answer(node, bytes, isDigest)) return
+    if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest)) return
     if (exchange.isSatisfied()) this.#finish(exchange, null)
     // Every contacted replica has responded, but none with data, so ask a spare.
     else if (exchange.waiting.length === 0) this.#replace(exchange)

@@ -32,12 +32,12 @@ import { readClusteringSize, writeClusteringSize } from "../../data/clustering-s
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
-import { type Nearest, SIMILARITIES, WantedVector } from "../../data/vector-similarity.ts"
+import { type Nearest, SIMILARITIES, QueryVector } from "../../data/vector-similarity.ts"
 
 export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 
 const MAX_SHORT = 0xffff
-const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, figures: 32, nearest: 128 } as const
+const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, aggregates: 32, nearest: 128 } as const
 
 export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, out: ByteWriter): void {
   const { table, target, slices, after } = command
@@ -52,8 +52,8 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       (slices !== null ? FLAG.slices : 0) |
       (after !== null ? FLAG.after : 0) |
       (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
-      (command.figures !== undefined ? FLAG.figures : 0) |
-      (command.namesOf !== undefined ? FLAG.nearest : 0),
+      (command.aggregateLevel !== undefined ? FLAG.aggregates : 0) |
+      (command.nearestKeys !== undefined ? FLAG.nearest : 0),
   )
   if (target.kind === "partition") {
     out.timestamp(target.token.high, target.token.low)
@@ -62,7 +62,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
     out.timestamp(target.range.start.high, target.range.start.low)
     out.timestamp(target.range.end.high, target.range.end.low)
   }
-  if (command.namesOf !== undefined) encodeNearest(command.namesOf, out)
+  if (command.nearestKeys !== undefined) encodeNearest(command.nearestKeys, out)
   if (after !== null) {
     out.timestamp(after.token.high, after.token.low)
     sized(after.key, out)
@@ -82,7 +82,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       out.bytes(limit)
     }
   }
-  if (command.figures !== undefined) out.uint8(command.figures)
+  if (command.aggregateLevel !== undefined) out.uint8(command.aggregateLevel)
 }
 
 /** Decodes the first two fields, which determine whether this node has the metadata to decode the rest. */
@@ -103,7 +103,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     (flags & FLAG.range) === 0
       ? { kind: "partition", token: decodeToken(reader), key: bytes(reader) }
       : { kind: "range", range: { start: decodeToken(reader), end: decodeToken(reader) } }
-  const namesOf = (flags & FLAG.nearest) === 0 ? undefined : decodeNearest(reader)
+  const nearestKeys = (flags & FLAG.nearest) === 0 ? undefined : decodeNearest(reader)
   const after =
     (flags & FLAG.after) === 0
       ? null
@@ -113,7 +113,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
           clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader),
         }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
-  const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("aggregate level")
+  const aggregateLevel = (flags & FLAG.aggregates) === 0 ? undefined : reader.uint8("aggregate level")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
   return {
     table,
@@ -124,8 +124,8 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     limit,
     perPartitionLimit,
     after,
-    namesOf,
-    figures,
+    nearestKeys,
+    aggregateLevel,
   }
 }
 
@@ -142,7 +142,7 @@ function decodeNearest(reader: ByteReader): Nearest {
   const count = reader.uint32("number of nearest rows")
   const similarity = SIMILARITIES[reader.uint8("similarity")] ?? reader.fail("a similarity")
   const dimension = reader.uint32("dimension")
-  return { column, count, wanted: new WantedVector(reader.bytes(4 * dimension, "vector"), dimension, similarity) }
+  return { column, count, wanted: new QueryVector(reader.bytes(4 * dimension, "vector"), dimension, similarity) }
 }
 
 function decodeSlices(reader: ByteReader): ClusteringSlice[] {

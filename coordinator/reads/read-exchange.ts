@@ -9,8 +9,8 @@ import type { NodeId } from "../../runtime/network.ts"
 import { areTimeouts } from "../requests/failure.ts"
 import type { InFlight } from "../requests/request-table.ts"
 import type { Trace } from "../requests/trace.ts"
-import { AnswerTooLargeError, READ_SIZE } from "./answer-size.ts"
-import type { HeldAnswers } from "./held-answers.ts"
+import { AnswerTooLargeError, READ_SIZE } from "./response-size.ts"
+import type { ReadAdmission } from "./read-admission.ts"
 
 export interface ExchangeListener {
   /** Called once, when the exchange ends. If `error` is set, the exchange's responses must not be used. */
@@ -19,7 +19,7 @@ export interface ExchangeListener {
   readonly keepsAnswers?: boolean
 }
 
-export interface ReadAnswer {
+export interface ReplicaResponse {
   readonly node: NodeId
   /** An encoded response (read-response.ts), or a 16-byte digest. */
   readonly bytes: Buffer
@@ -33,7 +33,7 @@ export class ReadExchange implements InFlight {
   readonly required: number
   readonly listener: ExchangeListener
   readonly trace: Trace | null
-  readonly answers: ReadAnswer[] = []
+  readonly answers: ReplicaResponse[] = []
   readonly failures: { readonly address: string; readonly code: number }[] = []
   /** The replicas that were contacted and have not responded. */
   readonly waiting: NodeId[] = []
@@ -42,7 +42,7 @@ export class ReadExchange implements InFlight {
   /** The newer metadata epoch reported by a replica, or 0. A failed read is retried once this node has that epoch. */
   staleEpoch = 0
   startedMs = 0
-  readonly #held: HeldAnswers
+  readonly #admission: ReadAdmission
   /** The bytes charged to admission control. This starts as an estimate; `#weight` is the responses' actual size. */
   #counted: number
   #weight = 0
@@ -55,10 +55,10 @@ export class ReadExchange implements InFlight {
     spares: NodeId[],
     listener: ExchangeListener,
     trace: Trace | null,
-    held: HeldAnswers,
+    admission: ReadAdmission,
   ) {
-    this.#held = held
-    this.#counted = held.expect(command.table.id)
+    this.#admission = admission
+    this.#counted = admission.expect(command.table.id)
     this.command = command
     this.consistency = consistency
     this.required = required
@@ -75,7 +75,7 @@ export class ReadExchange implements InFlight {
   hold(bytes: number): boolean {
     const more = this.#weight + bytes - this.#counted
     if (more > 0) {
-      if (!this.#held.add(this.command.table.id, more, this.#counted)) return false
+      if (!this.#admission.add(this.command.table.id, more, this.#counted)) return false
       this.#counted += more
     }
     this.#weight += bytes
@@ -88,11 +88,11 @@ export class ReadExchange implements InFlight {
     const weight = this.#weight
     this.#counted = 0
     this.#weight = 0
-    this.#held.release(this.command.table.id, counted, weight)
+    this.#admission.release(this.command.table.id, counted, weight)
   }
 
   /** Records a response. Returns false if none was expected from this node. */
-  answer(node: NodeId, bytes: Buffer, isDigest: boolean): boolean {
+  addResponse(node: NodeId, bytes: Buffer, isDigest: boolean): boolean {
     if (!this.#stopWaiting(node)) return false
     this.answers.push({ node, bytes, isDigest })
     return true

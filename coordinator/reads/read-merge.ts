@@ -35,12 +35,12 @@ import { type PartitionRepair, repairsOf } from "./read-repair.ts"
 import { type ResponsePartition, type ResponseRow, rowClustering } from "./response-reader.ts"
 import { isRowLive } from "./row-liveness.ts"
 
-export interface ReplicaAnswer {
+export interface DecodedResponse {
   readonly node: NodeId
   readonly partitions: readonly ResponsePartition[]
 }
 
-export interface MergedAnswer {
+export interface MergeResult {
   readonly partitions: MergedPartition[]
   readonly repairs: PartitionRepair[]
   /**
@@ -53,7 +53,7 @@ export interface MergedAnswer {
   readonly isFull: boolean
 }
 
-export function mergeAnswers(command: ReadCommand, answers: readonly ReplicaAnswer[]): MergedAnswer {
+export function mergeResponses(command: ReadCommand, answers: readonly DecodedResponse[]): MergeResult {
   const merger = new Merger(command)
   return merger.merge(answers)
 }
@@ -65,7 +65,7 @@ class Merger {
     this.#command = command
   }
 
-  merge(answers: readonly ReplicaAnswer[]): MergedAnswer {
+  merge(answers: readonly DecodedResponse[]): MergeResult {
     const frontier = this.#frontier(answers)
     const partitions: MergedPartition[] = []
     const repairs: PartitionRepair[] = []
@@ -82,7 +82,7 @@ class Merger {
   }
 
   /** The lowest end position among the responses that reached a limit, or null if all are complete. */
-  #frontier(answers: readonly ReplicaAnswer[]): ReadPosition | null {
+  #frontier(answers: readonly DecodedResponse[]): ReadPosition | null {
     let lowest: ReadPosition | null = null
     for (const { partitions } of answers) {
       let live = 0
@@ -143,7 +143,7 @@ class Merger {
   }
 
   #mergePartition(
-    answers: readonly ReplicaAnswer[],
+    answers: readonly DecodedResponse[],
     versions: readonly (ResponsePartition | null)[],
     first: ResponsePartition,
     end: Bound | null,
@@ -172,7 +172,7 @@ class Merger {
     this.#mergeRows(versions, merged, end, ours)
     if (table.kind === "view" || table.options.readRepair === "NONE") return merged
     ours.forEach(({ version, rows }, index) => {
-      const { node } = answers[index] as ReplicaAnswer
+      const { node } = answers[index] as DecodedResponse
       for (const mutation of repairsOf(this.#command, merged, version, rows)) repairs.push({ node, mutation })
     })
     return merged
@@ -232,7 +232,7 @@ class Merger {
 }
 
 /** Groups the responses by partition, in order. Each group has every response's version of the partition, or null. */
-function groupPartitions(answers: readonly ReplicaAnswer[]): (ResponsePartition | null)[][] {
+function groupPartitions(answers: readonly DecodedResponse[]): (ResponsePartition | null)[][] {
   const groups: (ResponsePartition | null)[][] = []
   const at = answers.map(() => 0)
   for (;;) {

@@ -20,13 +20,13 @@ import {
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
-import { type ReadCommand, ownReadCommand } from "../../data/read-command.ts"
+import { type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import { rangeContains } from "../../data/token.ts"
 import type { Placement } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import { type Maybe, assert, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { validateForRead } from "../cluster/consistency.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
@@ -36,11 +36,11 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
-import { overloadedByReads } from "./held-answers.ts"
+import { overloadedByReads } from "./read-admission.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { PagedRead } from "./paged-read.ts"
-import type { ReadAnswer, ReadExchange } from "./read-exchange.ts"
+import type { ReplicaResponse, ReadExchange } from "./read-exchange.ts"
 import type { ReadReconciler } from "./read-reconciler.ts"
 import { type ReadReplicas, chooseReplicas } from "./read-replicas.ts"
 import { digestResponse, isCutResponse, replayResponse } from "./read-response.ts"
@@ -131,7 +131,7 @@ export class ReadPath {
   }
 
   #readHere(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
-    let reading: Maybe<void>
+    let reading: MaybePromise<void>
     try {
       reading = this.#deps.store.read(command, sink)
     } catch (error) {
@@ -146,8 +146,8 @@ export class ReadPath {
     } else completion.done(null)
   }
 
-  #run(read: () => Maybe<void>, consistency: Consistency, completion: Completion): void {
-    let reading: Maybe<void>
+  #run(read: () => MaybePromise<void>, consistency: Consistency, completion: Completion): void {
+    let reading: MaybePromise<void>
     try {
       reading = read()
     } catch (error) {
@@ -174,7 +174,7 @@ export class ReadPath {
     sink: RowSink,
     completion: Completion,
   ): void {
-    if (this.#exchanges.held.isFullFor(command.table.id)) {
+    if (this.#exchanges.admission.isFullFor(command.table.id)) {
       this.#readLater(command, consistency, sink, completion)
       return
     }
@@ -195,8 +195,8 @@ export class ReadPath {
     const { tracing } = this.#deps.router
     const { trace } = tracing
     trace?.event("Waiting for other large reads")
-    const own = ownReadCommand(command)
-    this.#exchanges.held.wait({
+    const own = copyReadCommand(command)
+    this.#exchanges.admission.wait({
       get isUnwanted() {
         return completion.isUnwanted === true
       },
@@ -251,10 +251,15 @@ export class ReadPath {
   }
 
   /** Completes a read after a digest mismatch, or after the responses reached the byte limit. */
-  async #finishSlowly(read: DigestRead, exchange: ReadExchange, data: ReadAnswer, isEqual: boolean): Promise<void> {
+  async #finishSlowly(
+    read: DigestRead,
+    exchange: ReadExchange,
+    data: ReplicaResponse,
+    isEqual: boolean,
+  ): Promise<void> {
     const { command, consistency } = read
     const { trace } = exchange
-    const pages = command.pageBytes === undefined ? new PagedRead(ownReadCommand(command), read.sink) : null
+    const pages = command.pageBytes === undefined ? new PagedRead(copyReadCommand(command), read.sink) : null
     const sink = pages ?? read.sink
     // Release this exchange's bytes, or admission control could block the follow-up reads.
     exchange.release()
@@ -279,7 +284,7 @@ export class ReadPath {
    * response, which never matches a page, and may be unable to send it for a merge. The local response needs no
    * message, so it can exceed the limit.
    */
-  #mustReadWhole(command: ReadCommand, data: ReadAnswer): boolean {
+  #mustReadWhole(command: ReadCommand, data: ReplicaResponse): boolean {
     if (command.pageBytes !== undefined || data.node !== this.#view.self || !isCutResponse(data.bytes)) return false
     return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
   }
@@ -353,12 +358,12 @@ export class ReadPath {
       const left = command.limit - counting.live
       if (left <= 0 || counting.isStopped) return
       const { after } = command
-      const goesOn = after !== null && rangeContains(range, after.token.high, after.token.low)
+      const isResuming = after !== null && rangeContains(range, after.token.high, after.token.low)
       const part: ReadCommand = {
         ...command,
         target: { kind: "range", range },
         limit: left,
-        after: goesOn ? after : null,
+        after: isResuming ? after : null,
       }
       const { promise, resolve, reject } = Promise.withResolvers<void>()
       const completion: Completion = {
@@ -383,7 +388,7 @@ export class ReadPath {
 }
 
 /** Whether every response has the same digest as the data response. */
-function areEqual({ answers }: ReadExchange, data: ReadAnswer, table: TableSchema): boolean {
+function areEqual({ answers }: ReadExchange, data: ReplicaResponse, table: TableSchema): boolean {
   if (answers.length === 1) return true
   const digest = digestResponse(data.bytes, table)
   return answers.every(

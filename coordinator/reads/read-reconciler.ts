@@ -21,7 +21,7 @@ import { VERB } from "../requests/messages.ts"
 import type { Trace } from "../requests/trace.ts"
 import type { ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import { type MergedPartition, comparePartitions, emitPartition, liveRows } from "./merged-partition.ts"
-import { type MergedAnswer, mergeAnswers } from "./read-merge.ts"
+import { type MergeResult, mergeResponses } from "./read-merge.ts"
 import { laterPartitions, restOfPartition } from "./read-position.ts"
 import type { PartitionRepair } from "./read-repair.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
@@ -66,7 +66,7 @@ export class ReadReconciler {
       return emitPartition(partition, live, sink) && left > 0
     }
     while (next !== null) {
-      const merged: MergedAnswer = await this.#round(next, replicas, consistency, trace)
+      const merged: MergeResult = await this.#round(next, replicas, consistency, trace)
       repaired?.(merged.repairs.length)
       for (const partition of merged.partitions) {
         if (open !== null && comparePartitions(open.token, open.key, partition.token, partition.key) === 0) {
@@ -91,10 +91,10 @@ export class ReadReconciler {
     replicas: ReadReplicas,
     consistency: Consistency,
     trace: Trace | null,
-  ): Promise<MergedAnswer> {
+  ): Promise<MergeResult> {
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
-      const merged = mergeAnswers(
+      const merged = mergeResponses(
         command,
         exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })),
       )
@@ -212,7 +212,7 @@ function continuation(
   whole: ReadCommand,
   round: ReadCommand,
   open: MergedPartition,
-  merged: MergedAnswer,
+  merged: MergeResult,
   left: number,
 ): ReadCommand | null {
   // A live static row counts only if no other row is live, so it uses none of the limit until the partition is

@@ -65,7 +65,7 @@ export function repairsOf(
   if (deletion !== null) take(parts.partitionDeletion(deletion))
   for (const tombstone of tombstones) take(parts.rangeTombstone(tombstone))
   for (const row of [...statics, ...missing.filter(({ isStatic }) => !isStatic)]) take(parts.item(rowBytes(row), 0))
-  take(parts.rest())
+  take(parts.flush())
   return mutations
 }
 

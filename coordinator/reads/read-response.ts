@@ -19,7 +19,7 @@
 //
 // Drawback: a row is never split, so a row that is larger than a message cannot be sent.
 import { type Buffer, md5 } from "../../runtime/pure.ts"
-import { ByteReader, ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { writeClusteringSize } from "../../data/clustering-size.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { Bound } from "../../data/range-tombstones.ts"
@@ -43,7 +43,7 @@ export class ResponseWriter implements RowSink {
   #isStopped = false
 
   constructor(capacity = 4096) {
-    this.out = new ByteWriter(capacity, MOST_ANSWER_BYTES)
+    this.out = new ByteWriter(capacity, MAX_RESPONSE_BYTES)
   }
 
   reset(): void {

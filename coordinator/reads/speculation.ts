@@ -6,7 +6,7 @@
 import type { InFlight } from "../requests/request-table.ts"
 import type { ReadExchange } from "./read-exchange.ts"
 
-const LEAST_MS = 4
+const MIN_DELAY_MS = 4
 const MULTIPLE_AT_50 = 1
 const MULTIPLE_AT_99 = 4
 
@@ -23,7 +23,7 @@ export function speculativeDelayMs(option: string, averageMs: number): number {
   const percentile = /^([\d.]+)P(ERCENTILE)?$/.exec(text)
   if (percentile !== null) {
     const above = Math.max(0, Math.min(100, Number(percentile[1])) - 50) / 49
-    return Math.max(LEAST_MS, averageMs * (MULTIPLE_AT_50 + above * (MULTIPLE_AT_99 - MULTIPLE_AT_50)))
+    return Math.max(MIN_DELAY_MS, averageMs * (MULTIPLE_AT_50 + above * (MULTIPLE_AT_99 - MULTIPLE_AT_50)))
   }
   const fixed = /^([\d.]+)MS$/.exec(text)
   return fixed === null ? Infinity : Number(fixed[1])

@@ -20,7 +20,7 @@
 // includes one fails.
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
-import { type DigestOrder, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
@@ -34,22 +34,22 @@ import { afterCatchUp, epochNeeded } from "../requests/catch-up.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
-import { splitRange } from "./token-tree.ts"
+import { splitRange } from "./merkle-tree.ts"
 
 /** The allowance for clock skew between nodes plus the time that a replica takes to compute its digests. */
 export const CLOCK_ERROR_SECONDS = 120
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 /** The timeout of requests for the write count alone, which need no scan. */
-const SHORT_PATIENCE_MS = 5000
-const LOOK_EVERY_MS = 500
+const SHORT_TIMEOUT_MS = 5000
+const CHECK_INTERVAL_MS = 500
 const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
 const SLOW = 1
-const ASKER_AHEAD = 1
+const REQUESTER_AHEAD = 1
 /** A throttled scan pauses this many times as long as it works. */
-const REST = 9
-const MOST_BYTES = 0xffffffff
+const PAUSE_FACTOR = 9
+const MAX_BYTES = 0xffffffff
 
-export interface DigestQuestion {
+export interface DigestRequest {
   readonly table: TableSchema
   readonly range: TokenRange
   readonly leaves: number
@@ -61,12 +61,12 @@ export interface DigestQuestion {
  * Of the failures, `late` means that the replica's clock is too far ahead, `tooLarge` that the range takes too long to
  * read, and `silent` that no response came, perhaps because the node is down.
  */
-export type DigestAnswer =
+export type DigestResponse =
   | {
       readonly kind: "digests"
       readonly digests: readonly LeafDigest[]
       readonly writes: string
-      readonly isAskerAhead?: boolean
+      readonly isRequesterAhead?: boolean
     }
   | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
 
@@ -92,11 +92,11 @@ interface Times {
   readonly cut: number
 }
 
-const REFUSALS = ["late", "tooLarge", "unknownTable"] as const
+const REJECTIONS = ["late", "tooLarge", "unknownTable"] as const
 
 export class DigestExchange {
   readonly #options: DigestExchangeOptions
-  readonly #asked = new Map<number, (answer: DigestAnswer) => void>()
+  readonly #pendingRequests = new Map<number, (answer: DigestResponse) => void>()
   /** A random id of this process, so that write counts from before and after a restart never compare equal. */
   readonly #process: number
   #lastRequest: number
@@ -109,14 +109,14 @@ export class DigestExchange {
     this.#lastRequest = options.random.uint32()
     this.#process = options.random.uint32()
     const { router } = options
-    const answer = (message: Message): void => this.#question(message)
+    const answer = (message: Message): void => this.#onRequest(message)
     router.handle(
       VERB.repairDigest,
-      afterCatchUp(options, epochNeeded, PATIENCE_MS / 2, answer, ({ from, requestId }) =>
-        this.#answer(from, requestId, { kind: "failed" }),
+      afterCatchUp(options, epochNeeded, TIMEOUT_MS / 2, answer, ({ from, requestId }) =>
+        this.#respond(from, requestId, { kind: "failed" }),
       ),
     )
-    router.handle(VERB.repairDigestAnswer, (message) => this.#answered(message))
+    router.handle(VERB.repairDigestAnswer, (message) => this.#onResponse(message))
   }
 
   stop(): void {
@@ -124,35 +124,35 @@ export class DigestExchange {
   }
 
   /** Requests digests from all replicas with the same cut, and returns the responses in the order of `replicas`. */
-  askAll(replicas: readonly NodeId[], question: DigestQuestion): Promise<DigestAnswer[]> {
+  askAll(replicas: readonly NodeId[], question: DigestRequest): Promise<DigestResponse[]> {
     const now = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const times = { now, cut: Math.max(0, now + CLOCK_ERROR_SECONDS - question.table.options.gcGraceSeconds) }
     return Promise.all(
       replicas.map((node) =>
-        node === this.#options.self ? this.#digest(question, times, PATIENCE_MS) : this.#ask(node, question, times),
+        node === this.#options.self ? this.#digest(question, times, TIMEOUT_MS) : this.#ask(node, question, times),
       ),
     )
   }
 
-  #ask(node: NodeId, { table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times): Promise<DigestAnswer> {
+  #ask(node: NodeId, { table, range, leaves, isSlow }: DigestRequest, { now, cut }: Times): Promise<DigestResponse> {
     const { router, metadata, clock, liveness } = this.#options
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0)
-    const patienceMs = leaves === 0 ? SHORT_PATIENCE_MS : PATIENCE_MS
-    const deadlineMs = clock.monotonicMs() + patienceMs
+    const timeoutMs = leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS
+    const deadlineMs = clock.monotonicMs() + timeoutMs
     return new Promise((resolve) => {
       let timer: Timer | null = null
-      const settle = (answer: DigestAnswer): void => {
-        this.#asked.delete(requestId)
+      const settle = (answer: DigestResponse): void => {
+        this.#pendingRequests.delete(requestId)
         if (timer !== null) clock.cancel(timer)
         resolve(answer)
       }
-      const look = (): void => {
+      const check = (): void => {
         if (this.#isStopped || !liveness.isAlive(node) || clock.monotonicMs() >= deadlineMs) settle({ kind: "silent" })
-        else timer = clock.after(LOOK_EVERY_MS, look)
+        else timer = clock.after(CHECK_INTERVAL_MS, check)
       }
-      this.#asked.set(requestId, settle)
+      this.#pendingRequests.set(requestId, settle)
       const snapshot = metadata.current()
-      const out = router.begin(VERB.repairDigest, isSlow ? SLOW : 0, requestId, patienceMs)
+      const out = router.begin(VERB.repairDigest, isSlow ? SLOW : 0, requestId, timeoutMs)
       out.uint32(
         Math.max(
           snapshot.placement(table.keyspace, range.end.high, range.end.low).since,
@@ -165,13 +165,13 @@ export class DigestExchange {
       out.uint16(leaves)
       out.uint32(now)
       out.uint32(cut)
-      if (router.send(node, LANE.bulk)) look()
+      if (router.send(node, LANE.bulk)) check()
       else settle({ kind: "silent" })
     })
   }
 
-  #question(message: Message): void {
-    const { from, requestId, flags, patienceMs } = message
+  #onRequest(message: Message): void {
+    const { from, requestId, flags, timeoutMs } = message
     const reader = new ByteReader(message.bytes, message.at + 4)
     const id: TableId = reader.uint32("table")
     const start = { high: reader.int32("start"), low: reader.uint32("start") }
@@ -180,29 +180,29 @@ export class DigestExchange {
     const times = { now: reader.uint32("now"), cut: reader.uint32("cut") }
     const table = this.#options.metadata.current().schema.tableById(id)
     if (table === null) {
-      this.#answer(from, requestId, { kind: "unknownTable" })
+      this.#respond(from, requestId, { kind: "unknownTable" })
       return
     }
-    void this.#digest({ table, range, leaves, isSlow: (flags & SLOW) !== 0 }, times, patienceMs).then((answer) => {
-      if (!this.#isStopped) this.#answer(from, requestId, answer)
+    void this.#digest({ table, range, leaves, isSlow: (flags & SLOW) !== 0 }, times, timeoutMs).then((answer) => {
+      if (!this.#isStopped) this.#respond(from, requestId, answer)
     })
   }
 
   /** Computes the response from this node's data. */
   async #digest(
-    { table, range, leaves, isSlow }: DigestQuestion,
+    { table, range, leaves, isSlow }: DigestRequest,
     { now, cut }: Times,
-    patienceMs: number,
-  ): Promise<DigestAnswer> {
+    timeoutMs: number,
+  ): Promise<DigestResponse> {
     const { clock, reportBug, writesOf } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
-    const isAskerAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
-    if (leaves === 0) return { kind: "digests", digests: [], writes, isAskerAhead }
+    const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
+    if (leaves === 0) return { kind: "digests", digests: [], writes, isRequesterAhead }
     // The scan must see every write that the count includes.
     await this.#options.writesSettled()
     try {
       // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
-      const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, patienceMs / 2)
+      const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // Check the clock after the scan, since compaction may have purged data at any time during it.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS
@@ -219,28 +219,28 @@ export class DigestExchange {
   /** Scans the range, in a worker thread if it is large enough. Returns null if the scan times out. */
   async #walk(
     table: TableSchema,
-    order: DigestOrder,
+    order: RangeDigestSpec,
     isSlow: boolean,
-    patienceMs: number,
+    timeoutMs: number,
   ): Promise<LeafDigest[] | null> {
     const { store, files, clock } = this.#options
     let sinceMs = clock.monotonicMs()
-    const deadlineMs = sinceMs + patienceMs
+    const deadlineMs = sinceMs + timeoutMs
     const pause = async (): Promise<boolean> => {
       const nowMs = clock.monotonicMs()
-      await clock.sleep(isSlow ? Math.max(0, Math.min(REST * (nowMs - sinceMs), deadlineMs - nowMs)) : 0)
+      await clock.sleep(isSlow ? Math.max(0, Math.min(PAUSE_FACTOR * (nowMs - sinceMs), deadlineMs - nowMs)) : 0)
       sinceMs = clock.monotonicMs()
       return !this.#isStopped && sinceMs < deadlineMs
     }
-    const digests = files === null ? "declined" : await files.digestFiles(table.id, order, patienceMs)
+    const digests = files === null ? "declined" : await files.digestFiles(table.id, order, timeoutMs)
     if (digests === "declined") return digestRange(store.cursor(table.id, order.range, null), table, order, pause)
     await pause()
     return digests
   }
 
-  #answer(to: NodeId, requestId: number, answer: DigestAnswer): void {
+  #respond(to: NodeId, requestId: number, answer: DigestResponse): void {
     const { router } = this.#options
-    const flags = answer.kind === "digests" && answer.isAskerAhead === true ? ASKER_AHEAD : 0
+    const flags = answer.kind === "digests" && answer.isRequesterAhead === true ? REQUESTER_AHEAD : 0
     const out = router.begin(VERB.repairDigestAnswer, flags, requestId)
     out.uint8(answer.kind === "silent" ? STATUS.failed : STATUS[answer.kind])
     if (answer.kind === "digests") {
@@ -249,19 +249,19 @@ export class DigestExchange {
         out.uint16(leaf)
         out.bytes(digest)
         out.uint32(rows)
-        out.uint32(Math.min(bytes, MOST_BYTES))
+        out.uint32(Math.min(bytes, MAX_BYTES))
       }
     }
     router.send(to, LANE.bulk)
   }
 
-  #answered({ requestId, flags, bytes, at }: Message): void {
-    const settle = this.#asked.get(requestId)
+  #onResponse({ requestId, flags, bytes, at }: Message): void {
+    const settle = this.#pendingRequests.get(requestId)
     if (settle === undefined) return
     const reader = new ByteReader(bytes, at)
     const status = reader.uint8("status")
     if (status !== STATUS.digests) {
-      settle({ kind: REFUSALS.find((kind) => STATUS[kind] === status) ?? "failed" })
+      settle({ kind: REJECTIONS.find((kind) => STATUS[kind] === status) ?? "failed" })
       return
     }
     const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
@@ -274,6 +274,6 @@ export class DigestExchange {
         bytes: reader.uint32("bytes"),
       })
     }
-    settle({ kind: "digests", digests, writes, isAskerAhead: (flags & ASKER_AHEAD) !== 0 })
+    settle({ kind: "digests", digests, writes, isRequesterAhead: (flags & REQUESTER_AHEAD) !== 0 })
   }
 }

@@ -19,18 +19,18 @@ import type { RepairRecords } from "./repair-records.ts"
 import { isScheduled, scheduledTables } from "./repair-schedule.ts"
 
 /** The default of gc_grace_seconds. */
-const LONGEST_HOLD_SECONDS = 864_000
+const MAX_HOLD_SECONDS = 864_000
 /**
  * The fraction of the grace period for which a node may be absent. The remainder is for the repair after its return.
  */
-const SHARE_FOR_ABSENCE = 0.9
+const ABSENCE_FRACTION = 0.9
 const CATCH_UP_MS = 86_400_000
 
 export interface PurgeGuardOptions {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
-  readonly records: Pick<RepairRecords, "knownBefore">
+  readonly records: Pick<RepairRecords, "repairedBefore">
   /** Whether the node has been absent for longer than `maxAbsenceSeconds`. */
   isAway(node: NodeId): boolean
 }
@@ -39,7 +39,7 @@ export interface PurgeGuardOptions {
  * When a node came back up, by both the wall clock and the monotonic clock, since the wall clock may have been behind
  * at that time or may be behind at the time of the check.
  */
-interface Return {
+interface NodeReturn {
   readonly atSeconds: number
   readonly atMs: number
   readonly epoch: Epoch
@@ -47,7 +47,7 @@ interface Return {
 
 export class PurgeGuard {
   readonly #options: PurgeGuardOptions
-  readonly #returns = new Map<NodeId, Return>()
+  readonly #returns = new Map<NodeId, NodeReturn>()
 
   constructor(options: PurgeGuardOptions) {
     this.#options = options
@@ -68,22 +68,22 @@ export class PurgeGuard {
     const { metadata, liveness, clock, records, isAway } = this.#options
     const snapshot = metadata.current()
     const table = snapshot.schema.tableById(id)
-    if (table === null || !isScheduled(table) || !hasCopies(snapshot, table)) return Infinity
-    const knownBefore = records.knownBefore(id)
+    if (table === null || !isScheduled(table) || !isReplicated(snapshot, table)) return Infinity
+    const repairedBefore = records.repairedBefore(id)
     const mayLack = (node: NodeId): boolean => {
       if (!liveness.isAlive(node)) return true
       const back = this.#returns.get(node)
       // A table created or truncated after the node's return has no deletions that the node could have missed.
       if (back === undefined || snapshot.truncationEpoch(id) > back.epoch) return false
       const atSeconds = Math.max(back.atSeconds, clock.nowMicros() / 1e6 - (clock.monotonicMs() - back.atMs) / 1000)
-      return knownBefore + CLOCK_ERROR_SECONDS < atSeconds
+      return repairedBefore + CLOCK_ERROR_SECONDS < atSeconds
     }
     const owners = ownersOf(snapshot, table.keyspace)
     if (!owners.some(mayLack)) return Infinity
     const mayBeUnrepaired = (node: NodeId): boolean =>
       !liveness.isAlive(node) || clock.monotonicMs() - (this.#returns.get(node)?.atMs ?? -Infinity) < CATCH_UP_MS
-    if (!owners.some(isAway) || owners.some((node) => !isAway(node) && mayBeUnrepaired(node))) return knownBefore
-    return Math.max(knownBefore, Math.floor(clock.nowMicros() / 1e6) - LONGEST_HOLD_SECONDS)
+    if (!owners.some(isAway) || owners.some((node) => !isAway(node) && mayBeUnrepaired(node))) return repairedBefore
+    return Math.max(repairedBefore, Math.floor(clock.nowMicros() / 1e6) - MAX_HOLD_SECONDS)
   }
 }
 
@@ -91,13 +91,13 @@ export class PurgeGuard {
  * The longest that a node may be absent and still return. After that, other replicas may have purged tombstones that it
  * missed. Infinity if no table has more than one replica.
  */
-export function longestAbsenceSeconds(snapshot: Snapshot): number {
+export function maxAbsenceSeconds(snapshot: Snapshot): number {
   const graces = scheduledTables(snapshot)
-    .filter((table) => hasCopies(snapshot, table))
+    .filter((table) => isReplicated(snapshot, table))
     .map(({ options }) => options.gcGraceSeconds)
-  return SHARE_FOR_ABSENCE * Math.max(LONGEST_HOLD_SECONDS, minOf(graces))
+  return ABSENCE_FRACTION * Math.max(MAX_HOLD_SECONDS, minOf(graces))
 }
 
-function hasCopies(snapshot: Snapshot, { keyspace }: TableSchema): boolean {
+function isReplicated(snapshot: Snapshot, { keyspace }: TableSchema): boolean {
   return snapshot.replication(keyspace).factor > 1
 }

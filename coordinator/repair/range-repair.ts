@@ -21,8 +21,8 @@ import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-met
 import { failedReplicaOf } from "../reads/failed-replica.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
-import type { DigestAnswer, DigestExchange } from "./digest-exchange.ts"
-import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./token-tree.ts"
+import type { DigestResponse, DigestExchange } from "./digest-exchange.ts"
+import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./merkle-tree.ts"
 
 const ATTEMPTS = 5
 const RETRY_MS = 1000
@@ -65,7 +65,7 @@ export interface RangeTask extends RepairSession {
   /** Whether replicas throttle their scans, to leave most of their time to client requests. */
   readonly isSlow: boolean
   /** Returns false once the repair should stop. */
-  goesOn(): boolean
+  shouldContinue(): boolean
 }
 
 /**
@@ -128,11 +128,11 @@ class RangeRepair {
     }
   }
 
-  #failure(answers: readonly DigestAnswer[]): RepairError {
+  #failure(answers: readonly DigestResponse[]): RepairError {
     const index = answers.findIndex(({ kind }) => kind !== "digests")
     const node = this.#task.replicas[index] as NodeId
     const address = addressOf(this.#options.metadata.current(), node)
-    const { kind } = answers[index] as DigestAnswer
+    const { kind } = answers[index] as DigestResponse
     if (kind === "late") return new RepairError(`The clock of ${address} is minutes ahead of this node's`, node)
     if (kind === "silent") return new RepairError(`Did not get replies from all endpoints: ${address}`, node)
     return new RepairError(`Validation failed in ${address}`, node)
@@ -140,9 +140,9 @@ class RangeRepair {
 
   /** Throws RepairError if the repair was stopped, the table was dropped, ownership changed or a replica is down. */
   #check(): void {
-    const { table, range, replicas, goesOn } = this.#task
+    const { table, range, replicas, shouldContinue } = this.#task
     const { self, metadata, liveness } = this.#options
-    if (!goesOn()) throw new RepairError("Repair was stopped")
+    if (!shouldContinue()) throw new RepairError("Repair was stopped")
     const snapshot = metadata.current()
     if (snapshot.schema.tableById(table.id) === null)
       throw new RepairError(`Table ${table.keyspace}.${table.name} was dropped`)

@@ -10,7 +10,7 @@ import { RepairError, type RepairSession } from "./range-repair.ts"
 import type { RepairScope, Repairs } from "./repairs.ts"
 
 /** The number of finished commands whose progress is kept. */
-const MOST_ENDED = 20
+const MAX_ENDED = 20
 
 export interface RepairLine {
   readonly atMs: number
@@ -68,12 +68,12 @@ export class RepairCommands {
    */
   start(request: RepairRequest): number | null {
     const { repairs, history, clock } = this.#options
-    if (!repairs.hasCopies(request.keyspace.name)) return null
+    if (!repairs.isReplicated(request.keyspace.name)) return null
     const sessions = repairs.sessions(request)
     const command = new Command(++this.#last, history.nextId())
     this.#commands.set(command.number, command)
     for (const [number, { state }] of this.#commands)
-      if (state !== "running" && this.#last - number > MOST_ENDED) this.#commands.delete(number)
+      if (state !== "running" && this.#last - number > MAX_ENDED) this.#commands.delete(number)
     const startedMs = clock.monotonicMs()
     this.#run(command, request, sessions).then(
       (failure) => this.#end(command, startedMs, failure),
@@ -103,7 +103,7 @@ export class RepairCommands {
         ? `Nothing to repair for ${rangeText(range ?? FULL_RANGE)} in ${keyspace.name} - aborting`
         : repairs.downReplica(sessions)
     const ranges = [...new Map(sessions.map((session) => [rangeText(session.range), session.range])).values()]
-    this.#tell(
+    this.#report(
       command,
       `Starting repair command #${command.number} (${command.id}), repairing keyspace ${keyspace.name} with repair options (primary range: ${isPrimary}, ColumnFamilies: [${names.join(", ")}], # of ranges: ${ranges.length})`,
     )
@@ -122,11 +122,11 @@ export class RepairCommands {
       try {
         mutations += await repairs.repair(session, { isFull, isSlow: false })
         history.sessionEnded(noted, null)
-        this.#tell(command, `${name} finished ${progress}`)
+        this.#report(command, `${name} finished ${progress}`)
       } catch (error) {
         if (!(error instanceof RepairError)) throw error
         history.sessionEnded(noted, error.message)
-        this.#tell(command, `${name} failed with error ${error.message} ${progress}`)
+        this.#report(command, `${name} failed with error ${error.message} ${progress}`)
         failure ??= error.message
         failed.push(session.range)
       }
@@ -137,19 +137,19 @@ export class RepairCommands {
       failure,
     )
     if (failure === null)
-      this.#tell(command, `Repair completed successfully: ${mutations} mutations sent to replicas that lacked them`)
+      this.#report(command, `Repair completed successfully: ${mutations} mutations sent to replicas that lacked them`)
     return failure
   }
 
   #end(command: Command, startedMs: number, failure: string | null): void {
     const seconds = Math.floor((this.#options.clock.monotonicMs() - startedMs) / 1000)
     const name = `Repair command #${command.number}`
-    if (failure !== null) this.#tell(command, `${name} failed with error ${failure}`)
-    this.#tell(command, `${name} finished ${failure === null ? `in ${seconds} seconds` : "with error"}`)
+    if (failure !== null) this.#report(command, `${name} failed with error ${failure}`)
+    this.#report(command, `${name} finished ${failure === null ? `in ${seconds} seconds` : "with error"}`)
     command.state = failure === null ? "completed" : "failed"
   }
 
-  #tell(command: Command, text: string): void {
+  #report(command: Command, text: string): void {
     command.lines.push({ atMs: Math.floor(this.#options.clock.nowMicros() / 1000), text })
     this.#options.log(text)
   }

@@ -50,7 +50,7 @@ export class RepairRecords {
   constructor(options: RepairRecordsOptions) {
     this.#options = options
     for (const { id, parts } of options.saved?.tables ?? []) this.#tables.set(id, new RepairedRanges(parts))
-    options.router.handle(VERB.repaired, (message) => this.#told(message))
+    options.router.handle(VERB.repaired, (message) => this.#onRepairedMessage(message))
   }
 
   stop(): void {
@@ -60,7 +60,7 @@ export class RepairRecords {
   /** Records a completed repair that started at `at` (seconds since 1970), and notifies the other replicas. */
   repaired({ table, range, replicas }: RepairSession, at: number): void {
     const { self, router } = this.#options
-    this.#note(table.id, range, at)
+    this.#record(table.id, range, at)
     for (const node of replicas) {
       if (node === self) continue
       const out = router.begin(VERB.repaired, 0, 0)
@@ -83,7 +83,7 @@ export class RepairRecords {
    * The time, in seconds, before which all deletions are known to have reached every replica, for all ranges of the
    * table that this node owns. Returns 0 if there is no such time.
    */
-  knownBefore(id: TableId): number {
+  repairedBefore(id: TableId): number {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
     const table = snapshot.schema.tableById(id)
@@ -96,15 +96,15 @@ export class RepairRecords {
       : Math.max(0, minOf(pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
   }
 
-  #told({ bytes, at: from }: Message): void {
+  #onRepairedMessage({ bytes, at: from }: Message): void {
     const reader = new ByteReader(bytes, from)
     const table = reader.uint32("table")
     const start = { high: reader.int32("start"), low: reader.uint32("start") }
     const range = { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
-    this.#note(table, range, reader.uint32("at"))
+    this.#record(table, range, reader.uint32("at"))
   }
 
-  #note(table: TableId, range: TokenRange, at: number): void {
+  #record(table: TableId, range: TokenRange, at: number): void {
     if (at > this.#latestSeconds()) return
     let ranges = this.#tables.get(table)
     if (ranges === undefined) this.#tables.set(table, (ranges = new RepairedRanges()))

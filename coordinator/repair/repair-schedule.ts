@@ -23,7 +23,7 @@ import { RepairedRanges } from "./repaired-ranges.ts"
 import type { Repairs } from "./repairs.ts"
 import { ReplicaChanges, type ReplicaChangesOptions } from "./replica-changes.ts"
 
-const LOOK_EVERY_MS = 60_000
+const CHECK_INTERVAL_MS = 60_000
 const FIRST_AFTER_SECONDS = 3600
 /** The key in `#unrecorded` for attempts to take over from the first replica. */
 const TAKEOVER = "takeover"
@@ -52,7 +52,7 @@ export class RepairSchedule {
    */
   readonly #unrecorded = new Map<TableId, Map<string, RepairedRanges>>()
   /** The messages logged for each table since its last complete repair, so that they are not repeated. */
-  readonly #told = new Map<number, Set<string>>()
+  readonly #logged = new Map<number, Set<string>>()
   #timer: Timer | null = null
   #isStopped = false
 
@@ -64,7 +64,7 @@ export class RepairSchedule {
 
   start(): void {
     const { clock, everySeconds, log } = this.#options
-    this.#timer = clock.after(everySeconds === undefined ? LOOK_EVERY_MS : everySeconds * 1000, () => {
+    this.#timer = clock.after(everySeconds === undefined ? CHECK_INTERVAL_MS : everySeconds * 1000, () => {
       this.#round().then(
         () => this.#next(),
         (error: unknown) => {
@@ -109,7 +109,7 @@ export class RepairSchedule {
     const { table, replicas: all } = session
     let replicas = all.filter((node) => this.#changes.isUp(node))
     const down = all.find((node) => !replicas.includes(node))
-    if (down !== undefined) this.#tellOnce(table, `postponed: ${notAlive(this.#options.metadata.current(), down)}`)
+    if (down !== undefined) this.#logOnce(table, `postponed: ${notAlive(this.#options.metadata.current(), down)}`)
     // The first replica retries a failing repair in every round. Replicas that take over try once per interval.
     if (!isFirst && !this.#hasReturned(session)) {
       if (this.#wasTried(session, TAKEOVER)) return
@@ -121,7 +121,7 @@ export class RepairSchedule {
         return
       } catch (error) {
         if (!(error instanceof RepairError)) throw error
-        this.#tellOnce(table, `postponed: ${error.message}`)
+        this.#logOnce(table, `postponed: ${error.message}`)
         const { replica } = error
         if (replica === null || !replicas.includes(replica)) return
         replicas = replicas.filter((node) => node !== replica)
@@ -138,7 +138,7 @@ export class RepairSchedule {
     const what = `Scheduled repair of ${table.keyspace}.${table.name}`
     const among = isPartial ? ` among ${replicas.length} of ${session.replicas.length} replicas` : ""
     if (mutations > 0) log(`${what}${among}: ${mutations} mutations sent to replicas that lacked them`)
-    if (!isPartial && records.repairedAt(table.id, range) >= begunSeconds) this.#told.delete(table.id)
+    if (!isPartial && records.repairedAt(table.id, range) >= begunSeconds) this.#logged.delete(table.id)
     else this.#noteUnrecorded(session, replicas.join(), begunMs)
   }
 
@@ -155,7 +155,7 @@ export class RepairSchedule {
     }
     const age = this.#nowSeconds() - at
     if (age > table.options.gcGraceSeconds / 2) {
-      this.#tellOnce(table, "has not completed within half of gc_grace_seconds: run nodetool repair, or raise it")
+      this.#logOnce(table, "has not completed within half of gc_grace_seconds: run nodetool repair, or raise it")
     }
     return age >= interval + delay
   }
@@ -199,10 +199,10 @@ export class RepairSchedule {
     return Math.floor(clock.nowMicros() / 1e6 - (clock.monotonicMs() - monotonicMs) / 1000)
   }
 
-  #tellOnce({ id, keyspace, name }: TableSchema, text: string): void {
-    const told = this.#told.get(id) ?? new Set<string>()
-    if (told.has(text)) return
-    this.#told.set(id, told.add(text))
+  #logOnce({ id, keyspace, name }: TableSchema, text: string): void {
+    const logged = this.#logged.get(id) ?? new Set<string>()
+    if (logged.has(text)) return
+    this.#logged.set(id, logged.add(text))
     this.#options.log(`Scheduled repair of ${keyspace}.${name} ${text}`)
   }
 

@@ -7,7 +7,7 @@ import { int64Text, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 
-const MOST_PARTS = 256
+const MAX_PARTS = 256
 
 /** The range (start, end], with tokens in decimal. Serialized as JSON; property names are part of the format. */
 export interface RepairedPart {
@@ -57,7 +57,7 @@ export class RepairedRanges {
       append(parts, part.start > end ? part.start : end, part.end, part.at)
     }
     append(parts, from, end, at)
-    while (parts.length > MOST_PARTS && joinClosest(parts));
+    while (parts.length > MAX_PARTS && joinClosest(parts));
     this.#parts = parts
   }
 

@@ -14,19 +14,19 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
-import type { DigestAnswer } from "./digest-exchange.ts"
+import type { DigestResponse } from "./digest-exchange.ts"
 import { rangeText } from "./repair-history.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import { type RangeRepairOptions, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
-import { splitRange } from "./token-tree.ts"
+import { splitRange } from "./merkle-tree.ts"
 
 /** The target amount of table data per session. Larger ranges are split. */
 const BYTES_PER_SESSION = 64 << 20
-const MOST_SESSIONS = 4096
+const MAX_SESSIONS = 4096
 /**
  * Bounds the remembered write counts. Session boundaries shift as a table grows, which leaves useless entries behind.
  */
-const MOST_REMEMBERED = 100_000
+const MAX_REMEMBERED = 100_000
 
 export interface RepairsOptions extends RangeRepairOptions {
   readonly store: LocalStore
@@ -58,7 +58,7 @@ export class Repairs {
   }
 
   /** Whether the keyspace's replication factor is above 1. */
-  hasCopies(keyspace: string): boolean {
+  isReplicated(keyspace: string): boolean {
     return this.#options.metadata.current().replication(keyspace).factor > 1
   }
 
@@ -78,7 +78,7 @@ export class Repairs {
         if (replicas.length < 2) continue
         const isPartial = replicas.length < piece.placement.read.length
         const bytes = ((memtableBytes + diskBytes) * widthOf(piece.range)) / width
-        const parts = Math.min(MOST_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION)))
+        const parts = Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION)))
         for (const part of splitRange(piece.range, parts)) sessions.push({ table, range: part, replicas, isPartial })
       }
     }
@@ -116,7 +116,7 @@ export class Repairs {
       return 0
     }
     const mutations = await this.run(session, isSlow)
-    if (this.#writes.size >= MOST_REMEMBERED) this.#writes.clear()
+    if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
     return mutations
   }
@@ -124,14 +124,14 @@ export class Repairs {
   /** Like `repair`, but always compares the data, regardless of the write counts. */
   async run(session: RepairSession, isSlow: boolean): Promise<number> {
     const at = Math.floor(this.#options.clock.nowMicros() / 1e6)
-    const mutations = await repairRange(this.#options, { ...session, isSlow, goesOn: () => !this.#isStopped })
+    const mutations = await repairRange(this.#options, { ...session, isSlow, shouldContinue: () => !this.#isStopped })
     if (session.isPartial !== true) this.#options.records.repaired(session, at)
     return mutations
   }
 }
 
-function isAhead(answer: DigestAnswer): boolean {
-  return answer.kind === "digests" && answer.isAskerAhead === true
+function isAhead(answer: DigestResponse): boolean {
+  return answer.kind === "digests" && answer.isRequesterAhead === true
 }
 
 function ownPieces(

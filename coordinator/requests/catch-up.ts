@@ -1,6 +1,6 @@
 // Helpers for a node whose metadata is behind: they wait until it has applied a given epoch, and then continue.
 import type { RequestError } from "../../cql/errors.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import type { CoordinatorDeps } from "./coordinator-deps.ts"
@@ -13,8 +13,8 @@ export type CatchUpDeps = Pick<CoordinatorDeps, "metadata" | "clock">
  * Returns nothing if this node has the epoch. Otherwise returns a promise that resolves when it does, or rejects with
  * MetadataUnavailableError after `timeoutMs`.
  */
-export function caughtUp({ metadata, clock }: CatchUpDeps, epoch: Epoch, patienceMs: number): Maybe<void> {
-  return metadata.current().epoch >= epoch ? undefined : metadata.waitFor(epoch, clock.monotonicMs() + patienceMs)
+export function caughtUp({ metadata, clock }: CatchUpDeps, epoch: Epoch, timeoutMs: number): MaybePromise<void> {
+  return metadata.current().epoch >= epoch ? undefined : metadata.waitFor(epoch, clock.monotonicMs() + timeoutMs)
 }
 
 /**
@@ -37,11 +37,11 @@ export async function caughtUpOr(
 export function onceCaughtUp(
   deps: CatchUpDeps,
   epoch: Epoch,
-  patienceMs: number,
+  timeoutMs: number,
   then: () => void,
   late: (error: unknown) => void,
 ): void {
-  const waiting = caughtUp(deps, epoch, patienceMs)
+  const waiting = caughtUp(deps, epoch, timeoutMs)
   if (isPromise(waiting)) waiting.then(then, late)
   else then()
 }
@@ -54,7 +54,7 @@ export function onceCaughtUp(
 export function afterCatchUp(
   deps: CatchUpDeps & Pick<CoordinatorDeps, "waiting">,
   epochOf: (message: Message) => Epoch,
-  patienceMs: number,
+  timeoutMs: number,
   handle: MessageHandler,
   late: (message: Message, error: unknown) => void,
 ): MessageHandler {
@@ -73,12 +73,12 @@ export function afterCatchUp(
       return
     }
     const own: Message = { ...message, bytes: Buffer.from(message.bytes) }
-    const goOn = (): void => {
+    const resume = (): void => {
       const { leftMs } = waiting
       // Pass on the remaining timeout, for any further waits.
-      if (waiting.end()) handle(leftMs === Infinity ? own : { ...own, patienceMs: Math.ceil(leftMs) })
+      if (waiting.end()) handle(leftMs === Infinity ? own : { ...own, timeoutMs: Math.ceil(leftMs) })
     }
-    onceCaughtUp(deps, epoch, patienceMs, goOn, (error) => {
+    onceCaughtUp(deps, epoch, timeoutMs, resume, (error) => {
       if (waiting.end()) late(own, error)
     })
   }

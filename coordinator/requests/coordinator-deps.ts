@@ -4,14 +4,14 @@ import type { VirtualTable } from "../../cql/virtual-table.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { Derive, LocalStore } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
-import type { FigureSizes } from "../../data/view-groups.ts"
+import type { AggregateSizes } from "../../data/view-groups.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
-import type { VoidedTables } from "../cluster/voided-tables.ts"
+import type { TruncationBarrier } from "../cluster/truncation-barrier.ts"
 import type { MessageRouter } from "./messages.ts"
 import type { WaitingRequests } from "./waiting-requests.ts"
 
@@ -45,7 +45,7 @@ export interface HintSink {
    * Writes the added hints to the operating system, and syncs them if the commit log mode syncs before acknowledging.
    * An acknowledgement at level ANY depends on this. Returns false if any hint could not be stored.
    */
-  store(): Maybe<boolean>
+  store(): MaybePromise<boolean>
 }
 
 /** Change data capture. */
@@ -56,7 +56,7 @@ export interface ChangeSink {
    * Records the mutation's updates of CDC tables. If it returns a promise, the acknowledgement waits for it. Throws or
    * rejects with DiskError.
    */
-  record(mutation: Buffer): Maybe<void>
+  record(mutation: Buffer): MaybePromise<void>
 }
 
 /** Delays a base replica's acknowledgement until the synchronous views have the write. */
@@ -67,7 +67,12 @@ export interface ViewWaits {
    * Calls `apply` immediately, and returns its result once the views have the mutation at consistency `level`. Rejects
    * with ViewTimeoutError.
    */
-  around(mutation: Buffer, level: Consistency, timeoutMs: number, apply: () => Maybe<boolean>): Maybe<boolean>
+  around(
+    mutation: Buffer,
+    level: Consistency,
+    timeoutMs: number,
+    apply: () => MaybePromise<boolean>,
+  ): MaybePromise<boolean>
 }
 
 export interface CoordinatorDeps {
@@ -80,7 +85,7 @@ export interface CoordinatorDeps {
   readonly clock: Clock
   readonly random: Random
   readonly hints: HintSink
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
   /** Derives view obligations from a write, or is null if views are not maintained. */
   readonly derive: Derive | null
@@ -100,7 +105,7 @@ export interface CoordinatorDeps {
   /** Overrides the memory limit for read responses (reads/read-admission.ts). */
   readonly maxHeldAnswerBytes?: number
   /** Overrides the size settings for partial aggregates (aggregates/spans.ts). */
-  readonly figureSizes?: FigureSizes | undefined
+  readonly aggregateSizes?: AggregateSizes | undefined
   /** The largest mutation that a client may write (mutation-size.ts). */
   readonly maxMutationBytes: number
 }

@@ -15,7 +15,7 @@ export const FAILURE = {
   /** The table does not exist. */
   unknownTable: 0x101,
   /** A TRUNCATE or DROP invalidated the request. For a mutation, the updates of unaffected tables were applied. */
-  voided: 0x102,
+  truncated: 0x102,
   /** The bytes are not a valid mutation, so retrying can never succeed. */
   corrupt: 0x103,
   /** Too much work is waiting on the replica. Nothing was done, and the request may be retried later. */
@@ -26,7 +26,7 @@ export const FAILURE = {
 
 /** Maps a failure code to one that the CQL protocol defines. */
 export function clientFailureCode(code: number): number {
-  if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.voided)
+  if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.truncated)
     return FAILURE.incompatibleSchema
   if (code === FAILURE.overloaded || code === FAILURE.viewTimeout) return FAILURE.timeout
   return code < 0x100 ? code : FAILURE.unknown
@@ -70,7 +70,7 @@ export function isOverload(error: unknown): boolean {
  * Classifies an error from the local replica on the coordinator. Returns an error to send to the client at once, or
  * null if it counts as one replica's failure and the others may still succeed. A bug is reported and returns null.
  */
-export function refusalHere(error: unknown, reportBug: ReportBug, doing: string): RequestError | null {
+export function localRejection(error: unknown, reportBug: ReportBug, doing: string): RequestError | null {
   const refused = requestErrorOf(error)
   if (!(refused instanceof UnexpectedError)) return refused
   reportBug(error, doing)

@@ -16,13 +16,13 @@ test("law: percentiles are those of the sorted values, to within a sixteenth", (
         const sorted = values.toSorted((a, b) => a - b)
         const { count, median, percentile99, max } = histogram.distribution()
         expect([count, max]).toEqual([values.length, sorted.at(-1)])
-        for (const [told, share] of [
+        for (const [reported, quantile] of [
           [median, 0.5],
           [percentile99, 0.99],
         ] as const) {
-          const exact = sorted[Math.ceil(values.length * share) - 1] as number
-          expect(told).toBeGreaterThanOrEqual(exact)
-          expect(told).toBeLessThanOrEqual(exact * (1 + 1 / 16))
+          const exact = sorted[Math.ceil(values.length * quantile) - 1] as number
+          expect(reported).toBeGreaterThanOrEqual(exact)
+          expect(reported).toBeLessThanOrEqual(exact * (1 + 1 / 16))
         }
       },
     ),

@@ -6,7 +6,7 @@
 // time. The rate is an exponentially weighted average over about the last minute.
 const LINEAR = 16
 const LINEAR_BITS = 4
-const LARGEST = 0x7fffffff
+const MAX_VALUE = 0x7fffffff
 const BUCKETS = LINEAR * (31 - LINEAR_BITS + 1)
 const WINDOW_SECONDS = 300
 const RATE_SECONDS = 60
@@ -53,7 +53,7 @@ export class LatencyHistogram {
 
   /** Records a non-negative value `times` times. Fractions are truncated. */
   record(value: number, times: number): void {
-    const whole = value < LARGEST ? value | 0 : LARGEST
+    const whole = value < MAX_VALUE ? value | 0 : MAX_VALUE
     const bucket = bucketOf(whole)
     this.#window[bucket] = (this.#window[bucket] as number) + times
     if (whole > this.#windowMax) this.#windowMax = whole
@@ -106,10 +106,10 @@ export class LatencyHistogram {
   }
 
   /** Returns the upper bound of the bucket that contains the percentile. */
-  #percentile(share: number): number {
+  #percentile(fraction: number): number {
     let total = 0
     for (let bucket = 0; bucket < BUCKETS; bucket++) total += this.#at(bucket)
-    let left = Math.ceil(total * share)
+    let left = Math.ceil(total * fraction)
     if (left === 0) return 0
     let bucket = -1
     while (left > 0) left -= this.#at(++bucket)
@@ -126,8 +126,8 @@ export function spreadOf(histograms: readonly LatencyHistogram[]): Spread {
   const counts = new Float64Array(BUCKETS)
   const max = histograms.reduce((highest, histogram) => Math.max(highest, histogram.addTo(counts)), 0)
   const total = counts.reduce((sum, count) => sum + count, 0)
-  const at = (share: number): number => {
-    let left = Math.ceil(total * share)
+  const at = (fraction: number): number => {
+    let left = Math.ceil(total * fraction)
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       left -= counts[bucket] as number
       if (left <= 0) return Math.min(largestOf(bucket), max)

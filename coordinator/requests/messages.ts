@@ -100,7 +100,7 @@ export interface Message {
   readonly requestId: number
   readonly epoch: number
   /** How long the sender waits for a response, counted from the message's arrival. 0 means no limit. */
-  readonly patienceMs: number
+  readonly timeoutMs: number
   /** The payload is `bytes[at, bytes.length)`. It is valid only until the handler returns. */
   readonly bytes: Buffer
   readonly at: number
@@ -123,13 +123,13 @@ export class MessageRouter {
   readonly #handlers: (MessageHandler | null)[] = new Array<MessageHandler | null>(256).fill(null)
   readonly #out = new ByteWriter(4096)
   /** The timeout of the message being built in `#out`. */
-  #patienceMs = 0
+  #timeoutMs = 0
   #trace: Trace | null = null
   #verb = 0
   readonly #epoch: () => number
   readonly #reportBug: ReportBug
   readonly #linkListeners: ((peer: NodeId, up: boolean) => void)[] = []
-  #worked: () => void = () => undefined
+  #workListener: () => void = () => undefined
 
   constructor(network: Network, epoch: () => number, reportBug: ReportBug) {
     this.#network = network
@@ -166,39 +166,39 @@ export class MessageRouter {
 
   /** Sets the single listener that is called before each data or view message is handled. */
   onWork(listener: () => void): void {
-    this.#worked = listener
+    this.#workListener = listener
   }
 
   /**
    * Starts a message. Append the payload to the returned writer, then `send` it to one or more nodes. The message may
    * be dropped after `timeoutMs`; 0 means that it never expires.
    */
-  begin(verb: number, flags: number, requestId: number, patienceMs = 0): ByteWriter {
+  begin(verb: number, flags: number, requestId: number, timeoutMs = 0): ByteWriter {
     const out = this.#out
     out.reset()
     this.#trace = this.tracing.trace
-    if (this.#trace !== null) this.#beginTraced(this.#trace, verb, patienceMs)
-    this.#envelope(verb, flags, requestId, patienceMs)
-    this.#patienceMs = patienceMs
+    if (this.#trace !== null) this.#beginTraced(this.#trace, verb, timeoutMs)
+    this.#envelope(verb, flags, requestId, timeoutMs)
+    this.#timeoutMs = timeoutMs
     return out
   }
 
-  #envelope(verb: number, flags: number, requestId: number, patienceMs: number): void {
+  #envelope(verb: number, flags: number, requestId: number, timeoutMs: number): void {
     const out = this.#out
     out.uint8(verb)
     out.uint8(flags)
     out.uint32(requestId)
     out.uint32(this.#epoch())
-    out.uint32(patienceMs)
+    out.uint32(timeoutMs)
   }
 
-  #beginTraced(trace: Trace, verb: number, patienceMs: number): void {
+  #beginTraced(trace: Trace, verb: number, timeoutMs: number): void {
     if (REQUEST_NAMES[verb] === undefined) {
       this.#trace = null
       return
     }
     this.#verb = verb
-    this.#envelope(VERB.traced, 0, 0, patienceMs)
+    this.#envelope(VERB.traced, 0, 0, timeoutMs)
     this.#out.bytes(trace.session)
     this.#out.uint32(trace.coordinator)
   }
@@ -210,7 +210,7 @@ export class MessageRouter {
   send(to: NodeId, lane: Lane = LANE.data): boolean {
     const bytes = this.#out.view()
     if (this.isFenced && bytes[0] !== VERB.hello) return false
-    const isSent = this.#network.send(to, lane, bytes, this.#patienceMs)
+    const isSent = this.#network.send(to, lane, bytes, this.#timeoutMs)
     if (this.#trace !== null && isSent) this.#trace.asked(to, REQUEST_NAMES[this.#verb] as string, bytes.length)
     return isSent
   }
@@ -232,12 +232,12 @@ export class MessageRouter {
       flags: bytes[1] as number,
       requestId: bytes.readUInt32BE(2),
       epoch: bytes.readUInt32BE(6),
-      patienceMs: bytes.readUInt32BE(10),
+      timeoutMs: bytes.readUInt32BE(10),
       bytes,
       at: ENVELOPE_SIZE,
       trace,
     }
-    if (message.verb < VERB.heartbeat) this.#worked()
+    if (message.verb < VERB.heartbeat) this.#workListener()
     try {
       handler(message)
     } catch (error) {

@@ -1,6 +1,6 @@
 // A per-partition lock: work on one partition runs serially in arrival order, and different partitions run
 // independently.
-import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 
 export class PartitionQueue {
   /** The tail of the queue of each partition that has work in progress. */
@@ -16,13 +16,13 @@ export class PartitionQueue {
    * allocated unless it returns one. REQUIRES: `work` does not queue more work on its own partition.
    */
   run<T>(table: number, key: Buffer, work: () => Promise<T>): Promise<T>
-  run<T>(table: number, key: Buffer, work: () => Maybe<T>): Maybe<T>
-  run<T>(table: number, key: Buffer, work: () => Maybe<T>): Maybe<T> {
-    const known = this.#ends.size === 0 ? null : nameOf(table, key)
+  run<T>(table: number, key: Buffer, work: () => MaybePromise<T>): MaybePromise<T>
+  run<T>(table: number, key: Buffer, work: () => MaybePromise<T>): MaybePromise<T> {
+    const known = this.#ends.size === 0 ? null : partitionLockKey(table, key)
     const before = known === null ? undefined : this.#ends.get(known)
     const running = before === undefined ? work() : before.then(work)
     if (!isPromise(running)) return running
-    const name = known ?? nameOf(table, key)
+    const name = known ?? partitionLockKey(table, key)
     const leave = (): void => {
       if (this.#ends.get(name) === end) this.#ends.delete(name)
     }
@@ -32,6 +32,6 @@ export class PartitionQueue {
   }
 }
 
-export function nameOf(table: number, key: Buffer): string {
+export function partitionLockKey(table: number, key: Buffer): string {
   return `${table} ${key.toString("latin1")}`
 }

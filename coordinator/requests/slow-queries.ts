@@ -16,7 +16,7 @@ export interface SlowQuery {
 
 /** Cassandra's slow_query_log_timeout. */
 export const DEFAULT_SLOW_QUERY_MS = 500
-const MOST = 1000
+const MAX_QUERIES = 1000
 const MAX_QUERY_BYTES = 2000
 
 export class SlowQueries {
@@ -37,7 +37,7 @@ export class SlowQueries {
     known.sumMs += tookMs
     this.#queries.delete(key)
     this.#queries.set(key, known)
-    if (this.#queries.size <= MOST) return
+    if (this.#queries.size <= MAX_QUERIES) return
     const [oldest] = this.#queries.keys()
     this.#queries.delete(oldest as string)
   }

@@ -29,7 +29,7 @@ import { mutationKey } from "../../data/mutation.ts"
 import { firstTable, tablesOf } from "../../data/mutation-updates.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { BUCKET_COUNT, bucketIndex } from "../cluster/ring-buckets.ts"
 import { LatencyHistogram } from "./latency-histogram.ts"
 import { PendingWork } from "./pending-work.ts"
@@ -43,7 +43,7 @@ const OPERATIONS_PER_COUNTING = 64
 const UPDATES_AT = 6
 
 /** The local read and write statistics of one table. */
-export class TableFigures {
+export class TableActivityStats {
   /** Latencies in microseconds, indexed by Operation. */
   readonly latencies: OperationHistograms = [new LatencyHistogram(), new LatencyHistogram(), new LatencyHistogram()]
   /** Live rows per read. `tombstones` counts the deletions and dead rows per read. */
@@ -66,12 +66,12 @@ export class TimedStore implements LocalStore {
   sample: ((table: TableId, key: Uint8Array, isWrite: boolean) => void) | null = null
   readonly #store: LocalStore
   readonly #clock: Clock
-  readonly #byTable = new Map<TableId, TableFigures>()
+  readonly #byTable = new Map<TableId, TableActivityStats>()
   readonly #tracing: CurrentTrace
   readonly #tableById: (id: TableId) => TableSchema | null
   readonly #waitingWrites = new PendingWork()
   #lastId: TableId = -1
-  #last = new TableFigures()
+  #last = new TableActivityStats()
 
   /** `tableById` resolves table names for traces. */
   constructor(
@@ -87,7 +87,7 @@ export class TimedStore implements LocalStore {
   }
 
   /** Returns a table's statistics, or null if it has not been read or written. */
-  of(id: TableId): TableFigures | null {
+  of(id: TableId): TableActivityStats | null {
     return this.#byTable.get(id) ?? null
   }
 
@@ -107,29 +107,29 @@ export class TimedStore implements LocalStore {
     this.#lastId = -1
   }
 
-  apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {
+  apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, timeoutMs = 0): MaybePromise<LogPosition> {
     const bytes = Buffer.isBuffer(mutation)
       ? mutation
       : Buffer.from(mutation.buffer, mutation.byteOffset, mutation.byteLength)
     const { trace } = this.#tracing
-    if (trace === null) return this.#apply(bytes, source, derive, patienceMs)
+    if (trace === null) return this.#apply(bytes, source, derive, timeoutMs)
     const tables = tablesOf(bytes).map((id) => this.#tableById(id))
-    const telling = derive === null ? null : tracedDerive(trace, derive, this.#tableById)
-    return tracedApply(trace, tables, derive !== null, () => this.#apply(bytes, source, telling, patienceMs))
+    const traced = derive === null ? null : tracedDerive(trace, derive, this.#tableById)
+    return tracedApply(trace, tables, derive !== null, () => this.#apply(bytes, source, traced, timeoutMs))
   }
 
-  #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, patienceMs: number): Maybe<LogPosition> {
+  #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, timeoutMs: number): MaybePromise<LogPosition> {
     if (this.sample !== null) for (const table of tablesOf(bytes)) this.sample(table, mutationKey(bytes), true)
     const histogram = this.#of(firstTable(bytes)).written(bytes)
     if (bytes[UPDATES_AT + 1] !== 1 || bytes[UPDATES_AT] !== 0) this.#countOthers(bytes)
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
-      const applied = this.#store.apply(bytes, source, derive, patienceMs)
+      const applied = this.#store.apply(bytes, source, derive, timeoutMs)
       if (isPromise(applied)) this.#waitingWrites.add(applied)
       histogram.skip()
       return applied
     }
     const begunMs = this.#clock.monotonicMs()
-    const applied = this.#store.apply(bytes, source, derive, patienceMs)
+    const applied = this.#store.apply(bytes, source, derive, timeoutMs)
     if (isPromise(applied)) this.#waitingWrites.add(applied)
     this.#timed(histogram, begunMs, applied)
     return applied
@@ -141,7 +141,7 @@ export class TimedStore implements LocalStore {
    */
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
-    const losses = this.scrub?.filesAside(id) ?? 0
+    const losses = this.scrub?.quarantinedFiles(id) ?? 0
     return arrivals
       .subarray(bucketIndex(start.high), bucketIndex(end.high) + 1)
       .reduce((sum, count) => sum + count, losses)
@@ -152,7 +152,7 @@ export class TimedStore implements LocalStore {
     return this.#waitingWrites.settled()
   }
 
-  read(command: ReadCommand, sink: RowSink): Maybe<void> {
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     const { trace } = this.#tracing
     if (trace === null) return this.#read(command, sink)
     const counter = new ReadCounter(sink)
@@ -161,11 +161,11 @@ export class TimedStore implements LocalStore {
     )
   }
 
-  #read(command: ReadCommand, sink: RowSink): Maybe<void> {
+  #read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     if (this.sample !== null && command.target.kind === "partition")
       this.sample(command.table.id, command.target.key, false)
-    const figures = this.#of(command.table.id)
-    const histogram = figures.latencies[command.target.kind === "range" ? OPERATION.scan : OPERATION.read]
+    const stats = this.#of(command.table.id)
+    const histogram = stats.latencies[command.target.kind === "range" ? OPERATION.scan : OPERATION.read]
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
       const read = this.#store.read(command, sink)
       histogram.skip()
@@ -177,9 +177,9 @@ export class TimedStore implements LocalStore {
     this.#timed(histogram, begunMs, read)
     if (counting === null) return read
     const counted = (): void => {
-      figures.rows.record(counting.rows, 1)
-      figures.tombstones.record(counting.tombstones, 1)
-      figures.sstables.record(counting.sstables, 1)
+      stats.rows.record(counting.rows, 1)
+      stats.tombstones.record(counting.tombstones, 1)
+      stats.sstables.record(counting.sstables, 1)
     }
     if (isPromise(read)) read.then(counted, () => undefined)
     else counted()
@@ -201,7 +201,7 @@ export class TimedStore implements LocalStore {
     return isRead
   }
 
-  #timed(histogram: LatencyHistogram, begunMs: number, work: Maybe<unknown>): void {
+  #timed(histogram: LatencyHistogram, begunMs: number, work: MaybePromise<unknown>): void {
     if (isPromise(work))
       work.then(
         () => this.#timed(histogram, begunMs, undefined),
@@ -219,16 +219,16 @@ export class TimedStore implements LocalStore {
         .skip()
   }
 
-  #of(id: TableId): TableFigures {
+  #of(id: TableId): TableActivityStats {
     if (id === this.#lastId) return this.#last
-    let figures = this.#byTable.get(id)
-    if (figures === undefined) {
-      figures = new TableFigures()
-      this.#byTable.set(id, figures)
+    let stats = this.#byTable.get(id)
+    if (stats === undefined) {
+      stats = new TableActivityStats()
+      this.#byTable.set(id, stats)
     }
     this.#lastId = id
-    this.#last = figures
-    return figures
+    this.#last = stats
+    return stats
   }
 
   writeOut(): void {
@@ -255,8 +255,8 @@ export class TimedStore implements LocalStore {
   obligationsTaken(derive: Derive): void {
     this.#store.obligationsTaken(derive)
   }
-  untoldDeletions(): number {
-    return this.#store.untoldDeletions?.() ?? 0
+  deferredDeletionCount(): number {
+    return this.#store.deferredDeletionCount?.() ?? 0
   }
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     return this.#store.obligationsIn(segment, visit)

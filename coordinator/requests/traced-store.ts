@@ -4,7 +4,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { toBigInt } from "../../data/timestamp.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { Trace } from "./trace.ts"
 
@@ -24,14 +24,14 @@ export function tracedApply<T>(
   trace: Trace,
   tables: readonly (TableSchema | null)[],
   derives: boolean,
-  apply: () => Maybe<T>,
-): Maybe<T> {
+  apply: () => MaybePromise<T>,
+): MaybePromise<T> {
   if (derives && tables.some((table) => table !== null && table.immediateViews.length > 0))
     trace.event("Creating materialized view mutations from base table replica")
   trace.event("Appending to commitlog")
   return whenDone(apply(), () => {
     for (const table of tables) if (table !== null) trace.event(`Adding to ${table.name} memtable`)
-    for (const table of tables) tellView(trace, table)
+    for (const table of tables) traceViewUpdate(trace, table)
   })
 }
 
@@ -44,13 +44,13 @@ export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: Table
     derive(table, existing, incoming, merged, {
       obligation: (bytes) => out.obligation(bytes),
       entry: (mutation) => {
-        for (const id of tablesOf(Buffer.from(mutation))) tellView(trace, tableById(id))
+        for (const id of tablesOf(Buffer.from(mutation))) traceViewUpdate(trace, tableById(id))
         out.entry(mutation)
       },
     })
 }
 
-function tellView(trace: Trace, table: TableSchema | null): void {
+function traceViewUpdate(trace: Trace, table: TableSchema | null): void {
   if (table?.kind === "view") trace.event(`Updating view ${table.keyspace}.${table.name}`)
 }
 
@@ -60,8 +60,8 @@ export function tracedRead(
   { table, target }: ReadCommand,
   sstables: number,
   counts: ReadCounts,
-  read: () => Maybe<void>,
-): Maybe<void> {
+  read: () => MaybePromise<void>,
+): MaybePromise<void> {
   if (target.kind === "partition") trace.event(`Executing single-partition query on ${table.name}`)
   else trace.event(`Executing seq scan across ${sstables} sstables on ${table.name}${rangeText(table, target.range)}`)
   return whenDone(read(), () => {
@@ -71,13 +71,13 @@ export function tracedRead(
 }
 
 /** Calls `onSuccess` once `work` has succeeded. A failure is traced by the code that responds to the request. */
-function whenDone<T>(work: Maybe<T>, tell: () => void): Maybe<T> {
+function whenDone<T>(work: MaybePromise<T>, onSuccess: () => void): MaybePromise<T> {
   if (!isPromise(work)) {
-    tell()
+    onSuccess()
     return work
   }
   return work.then((result) => {
-    tell()
+    onSuccess()
     return result
   })
 }

@@ -6,8 +6,8 @@ import { FAILURE } from "./failure.ts"
 import { type Message, VERB } from "./messages.ts"
 import { WaitingRequests } from "./waiting-requests.ts"
 
-function request(verb: number, size: number, patienceMs = 2000): Message {
-  return { from: 2, verb, flags: 0, requestId: 1, epoch: 1, patienceMs, bytes: Buffer.alloc(size), at: 14, trace: null }
+function request(verb: number, size: number, timeoutMs = 2000): Message {
+  return { from: 2, verb, flags: 0, requestId: 1, epoch: 1, timeoutMs, bytes: Buffer.alloc(size), at: 14, trace: null }
 }
 
 test("reads may use half of the memory and writes all of it, each charged an extra kilobyte", () => {
@@ -30,7 +30,7 @@ test("reads may use half of the memory and writes all of it, each charged an ext
 test("a request that outwaits its sender's timeout is counted as expired; one without a timeout never expires", async () => {
   const clock = new SimulatedClock({ scheduler: new Scheduler() })
   const all = new WaitingRequests(clock)
-  const [short, long, endless] = [1000, 3000, 0].map((patienceMs) => all.begin(request(VERB.hint, 100, patienceMs)))
+  const [short, long, endless] = [1000, 3000, 0].map((timeoutMs) => all.begin(request(VERB.hint, 100, timeoutMs)))
   await clock.run(2000)
   expect([short?.leftMs, long?.leftMs, endless?.leftMs]).toEqual([-1000, 1000, Infinity])
   expect([short?.end(), long?.end(), endless?.end()]).toEqual([false, true, true])

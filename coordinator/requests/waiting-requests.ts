@@ -65,7 +65,7 @@ export class WaitingRequests {
     const waiting = new WaitingRequest(
       this,
       message,
-      message.patienceMs === 0 ? Infinity : this.#clock.monotonicMs() + message.patienceMs,
+      message.timeoutMs === 0 ? Infinity : this.#clock.monotonicMs() + message.timeoutMs,
     )
     this.#bytes += waiting.bytes
     this.#bytesByNode.set(waiting.from, (this.#bytesByNode.get(waiting.from) ?? 0) + waiting.bytes)

@@ -10,7 +10,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { MAX_CLOCK_STEP_BACK_MICROS, highOf, lowOf } from "../../data/timestamp.ts"
 
 /** A clock that is further ahead than this is considered wrong. Following it would spread the error to other nodes. */
-const MOST_LEAD_MICROS = 1_000_000
+const MAX_LEAD_MICROS = 1_000_000
 
 export class WriteTimestamps {
   high = 0
@@ -43,7 +43,7 @@ export class WriteTimestamps {
   }
   /** Whether a timestamp is plausible, meaning at most MAX_LEAD_MICROS ahead of this node's clock. */
   isNear(micros: number): boolean {
-    return micros - this.#clock.nowMicros() <= MOST_LEAD_MICROS
+    return micros - this.#clock.nowMicros() <= MAX_LEAD_MICROS
   }
 
   /** Returns the next timestamp as a number of microseconds. */

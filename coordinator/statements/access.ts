@@ -66,7 +66,7 @@ export class Access {
     }
     const outside =
       network.cidrMode === "ENFORCE"
-        ? cidrRefusal(roles, role.own.name, client.remote, network.checksSuperuserCidrs)
+        ? cidrRejection(roles, role.own.name, client.remote, network.checksSuperuserCidrs)
         : null
     if (outside !== null) throw outside
     client.knownRole = role
@@ -127,7 +127,7 @@ function missing(role: KnownRole, permission: Permission, resource: string): Err
 }
 
 /** The error for a role that may not connect from `remote` ("address:port"), or null if it may. */
-export function cidrRefusal(
+export function cidrRejection(
   roles: RolesDescriptor,
   name: string,
   remote: string,

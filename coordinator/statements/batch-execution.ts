@@ -1,14 +1,14 @@
 // Runs batches, from a BEGIN BATCH statement or a BATCH message. A batch with conditions runs as one conditional
 // update. Any other batch does the reads that its statements need, and is then encoded and written.
 import type { BatchPlan, PriorRows, WritePlan } from "../../cql/plan.ts"
-import { ownValues } from "../../cql/own-values.ts"
+import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchType, BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
 import { type ConditionalEntry, bindConditionalBatch } from "../../cql/writes/cas-plan.ts"
 import { validateForWrite } from "../cluster/consistency.ts"
 import { checkBatchTables } from "../../cql/writes/batch.ts"
 import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
 import type { TraceSession } from "./tracing.ts"
-import { later, orFail } from "./async-replies.ts"
+import { finishAsync, replyOnFailure } from "./async-replies.ts"
 import type { ConditionalExecution } from "./conditional-execution.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
@@ -42,7 +42,7 @@ export class BatchExecution {
   runPlan(plan: BatchPlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
     validateForWrite(options.consistency)
     if (plan.readsFirst) {
-      orFail(this.#writes.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
+      replyOnFailure(this.#writes.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
       return
     }
     const count = plan.encode(options.values, this.#writes.encodeContext(options))
@@ -58,7 +58,7 @@ export class BatchExecution {
     session: TraceSession | null,
   ): void {
     if (statements.some(({ plan }) => plan.kind === "cas")) {
-      later(
+      finishAsync(
         this.#conditionals.conditional(
           bindConditionalBatch(statements, this.#requestClock.nowSeconds(options)),
           options,
@@ -75,10 +75,10 @@ export class BatchExecution {
       writes.map(({ plan }) => plan),
     )
     if (writes.some(({ plan }) => plan.readsFirst)) {
-      orFail(
+      replyOnFailure(
         this.#batchAfterReads(
           type,
-          writes.map(({ plan, values }) => ({ plan, values: ownValues(values) })),
+          writes.map(({ plan, values }) => ({ plan, values: copyBoundValues(values) })),
           ownOptions(options),
           reply,
           session,

@@ -20,7 +20,7 @@ import { BatchWriter } from "./batch.ts"
 import { validateForRead, validateForWrite } from "../cluster/consistency.ts"
 import { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
-import type { Executor } from "./newest-schema.ts"
+import type { Executor } from "./schema-barrier.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
 import { ownOptions } from "./prior-reads.ts"
@@ -36,7 +36,7 @@ import { chooseRewrite } from "./rewrite-choice.ts"
 import { CheckedRead } from "../views/scrub/checked-read.ts"
 import { executeViewJob } from "./view-execution.ts"
 import { ViewReads } from "./view-reads.ts"
-import { later, orFail } from "./async-replies.ts"
+import { finishAsync, replyOnFailure } from "./async-replies.ts"
 import { BatchExecution } from "./batch-execution.ts"
 import { ConditionalExecution } from "./conditional-execution.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
@@ -44,7 +44,7 @@ import { RequestClock } from "./request-clock.ts"
 import { WriteExecution } from "./write-execution.ts"
 
 /** Statement statistics since the node started. */
-export interface StatementFigures {
+export interface StatementStats {
   readonly preparedCount: number
   readonly preparedEvicted: number
   /**
@@ -58,7 +58,7 @@ export interface StatementFigures {
 const MAX_QUERIES = 1_000
 const MAX_QUERIES_BYTES = 64 * 1024 * 1024
 /** The most bound values that a request can carry in the native protocol. */
-const MOST_MARKERS = 0xffff
+const MAX_MARKERS = 0xffff
 /** Longer QUERY texts are not cached, since they consist mostly of literal data. */
 const MAX_CACHED_TEXT = 2_000
 
@@ -141,7 +141,7 @@ export class StatementExecutor implements Executor {
     return this.#prepared.values()
   }
 
-  get figures(): StatementFigures {
+  get stats(): StatementStats {
     const { size, evicted } = this.#prepared
     return {
       preparedCount: size,
@@ -198,9 +198,9 @@ export class StatementExecutor implements Executor {
     this.#access?.roleOf(reply.client)
     const prepared = this.#compile(text, keyspace ?? reply.client.keyspace)
     const markers = prepared.bindVariables.length
-    if (markers > MOST_MARKERS)
+    if (markers > MAX_MARKERS)
       throw new InvalidRequestError(
-        `Too many markers(?). ${markers} markers exceed the allowed maximum of ${MOST_MARKERS}`,
+        `Too many markers(?). ${markers} markers exceed the allowed maximum of ${MAX_MARKERS}`,
       )
     this.#prepared.add(prepared, reply.client)
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
@@ -317,11 +317,11 @@ export class StatementExecutor implements Executor {
           reply,
           this.#laterSelect(statement, plan, resultMetadataId, session),
         )
-        if (waiting !== null) orFail(waiting, reply, session)
+        if (waiting !== null) replyOnFailure(waiting, reply, session)
         return
       }
       case "cas":
-        later(this.#conditional(plan, options, reply), reply, session)
+        finishAsync(this.#conditional(plan, options, reply), reply, session)
         return
       case "batch":
         this.#batchExecution.runPlan(plan, options, reply, session)
@@ -333,16 +333,20 @@ export class StatementExecutor implements Executor {
         this.#use(plan.keyspace, reply)
         break
       case "schema":
-        later(executeSchema({ ...this.#deps, access: this.#access }, plan, this.#timestamps, reply), reply, session)
+        finishAsync(
+          executeSchema({ ...this.#deps, access: this.#access }, plan, this.#timestamps, reply),
+          reply,
+          session,
+        )
         return
       case "role":
-        later(this.#roles(plan, reply), reply, session)
+        finishAsync(this.#roles(plan, reply), reply, session)
         return
       case "viewJob":
-        later(executeViewJob(this.#deps.viewJobs, plan, options.values, reply), reply, session)
+        finishAsync(executeViewJob(this.#deps.viewJobs, plan, options.values, reply), reply, session)
         return
       case "truncate":
-        later(executeTruncate({ ...this.#deps, access: this.#access }, plan, reply), reply, session)
+        finishAsync(executeTruncate({ ...this.#deps, access: this.#access }, plan, reply), reply, session)
         return
     }
     session?.finish()
@@ -400,7 +404,7 @@ export class StatementExecutor implements Executor {
     if (table.view !== null) {
       const built = this.#viewReads.admit(table, options.consistency)
       if (built !== null)
-        return orFail(
+        return replyOnFailure(
           built.then(this.#read.bind(this, asked, ownOptions(options), reply, metadataChanged, session)),
           reply,
           session,
@@ -485,7 +489,7 @@ export class StatementExecutor implements Executor {
     if (statement !== null && statement.prepared.schemaVersion === this.#deps.metadata.current().schema.version)
       return statement
     const prepared = this.#compile(text, keyspace)
-    if (text.length <= MAX_CACHED_TEXT && !prepared.hasMoment) return this.#queries.set(name, prepared)
+    if (text.length <= MAX_CACHED_TEXT && !prepared.usesCompileTime) return this.#queries.set(name, prepared)
     return { prepared, resultMetadataId: null, definition: null, used: false, bytes: 0 }
   }
 

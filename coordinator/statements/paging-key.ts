@@ -56,7 +56,7 @@ export async function createPagingKeyAfterUpgrade(deps: PagingKeyDeps, isStopped
 }
 
 async function proposeIfMissing({ metadata, clock, random }: PagingKeyDeps): Promise<void> {
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const { roles, rolesEpoch } = metadata.current()
   if (roles.pagingKey !== undefined || !mayCreatePagingKey(metadata)) return
   const patch = rolesPatch(roles, { ...roles, pagingKey: newPagingKey(random, clock.nowMicros() + GRACE_MICROS) })

@@ -83,11 +83,11 @@ export class PreparedStatements {
    * Returns the statement, compiled against the current schema. `usesCachedColumns` means that the client decodes rows
    * with the result metadata from its PREPARE. Throws UnpreparedError.
    */
-  find(id: string, client: ClientState, isBlind: boolean): CachedStatement {
+  find(id: string, client: ClientState, usesCachedColumns: boolean): CachedStatement {
     const statement = this.#cache.get(id)
     if (statement === null) throw unprepared(id)
     const { prepared, definition } = statement
-    if (definition !== null && !this.#isKnownTo(client, id, definition, isBlind)) throw unprepared(id)
+    if (definition !== null && !this.#isKnownTo(client, id, definition, usesCachedColumns)) throw unprepared(id)
     return prepared.schemaVersion === this.#deps.metadata.current().schema.version
       ? statement
       : this.#compiledAgain(id, prepared)
@@ -140,8 +140,13 @@ export class PreparedStatements {
     definition.columns = columns
   }
 
-  #isKnownTo(client: ClientState, id: string, { valuesChange, columnsChange }: Definition, isBlind: boolean): boolean {
-    const change = isBlind && columnsChange > valuesChange ? columnsChange : valuesChange
+  #isKnownTo(
+    client: ClientState,
+    id: string,
+    { valuesChange, columnsChange }: Definition,
+    usesCachedColumns: boolean,
+  ): boolean {
+    const change = usesCachedColumns && columnsChange > valuesChange ? columnsChange : valuesChange
     if (change === 0) return true
     client.definitions ??= new Map()
     const known = client.definitions.get(id)

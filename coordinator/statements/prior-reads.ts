@@ -7,7 +7,7 @@
 // The write carries the metadata epoch at which the reads began, so a later TRUNCATE discards it. If a TRUNCATE happens
 // during the reads, they are repeated.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
-import { ownValues } from "../../cql/own-values.ts"
+import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { PriorRows } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -62,7 +62,7 @@ export function ownOptions(options: QueryOptions): QueryOptions {
   const { pagingState } = options
   return {
     ...options,
-    values: ownValues(options.values),
+    values: copyBoundValues(options.values),
     pagingState: pagingState === null ? null : Buffer.from(pagingState),
   }
 }

@@ -16,7 +16,7 @@ import type { TraceSession } from "./tracing.ts"
  * can only run on a view and none is usable.
  */
 export function chooseRewrite(
-  { rewrites, refusal }: Rewriting,
+  { rewrites, rejection }: Rewriting,
   options: QueryOptions,
   snapshot: Snapshot,
   trace: TraceSession | null,
@@ -33,7 +33,7 @@ export function chooseRewrite(
     trace?.event(reason)
     reasons.push(reason)
   }
-  if (refusal !== null) throw new InvalidRequestError([refusal, ...reasons].join(". "))
+  if (rejection !== null) throw new InvalidRequestError([rejection, ...reasons].join(". "))
   return null
 }
 

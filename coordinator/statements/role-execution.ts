@@ -37,7 +37,7 @@ export async function executeRoleStatement(
 ): Promise<void> {
   const { metadata, clock, access, hasPermissions } = deps
   if (access === null) refuseRoleStatement(statement)
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const contextWith = (saltedHash: string | null): RoleContext => {
     const { roles, rolesEpoch, schema, nodes } = metadata.current()
     const dataCenters = new Set([...nodes.values()].map(({ dataCenter }) => dataCenter))

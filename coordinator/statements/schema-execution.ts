@@ -56,7 +56,7 @@ export async function executeSchema(
   const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
   const earlier = reply.warnings ?? []
   // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
-  const isNewest = await metadata.reachedNewest()
+  const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
   for (let attempt = 1; ; attempt++) {
     const snapshot = metadata.current()

@@ -18,7 +18,7 @@ const MAX_POOLED = 4096
 /**
  * A SELECT yields to the event loop after this long, since an aggregate over a table may loop over thousands of reads.
  */
-const LONGEST_TURN_MS = 4
+const MAX_TURN_MS = 4
 
 /** The completion of a write: records its latency and sends the response. */
 export class WriteRun implements Completion {
@@ -88,7 +88,7 @@ export class ReadRun implements Completion {
   /** Whether at least one command has completed, so that the request already holds part of its result. */
   holdsPart = false
   #serialKey: Buffer | null = null
-  readonly #goOn = (): void => this.run()
+  readonly #resume = (): void => this.run()
   readonly #pool: ReadRun[]
   readonly #coordinator: NodeCoordinator
   readonly #latencies: RequestLatencies
@@ -127,7 +127,7 @@ export class ReadRun implements Completion {
     for (;;) {
       const command = select.next()
       if (command === null) {
-        this.#answer(select)
+        this.#respond(select)
         return
       }
       if (command.target.kind === "range") this.#isScan = true
@@ -138,8 +138,8 @@ export class ReadRun implements Completion {
       this.#isStarting = false
       // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
       if (!this.#isDone || this.select === null) return
-      if (this.#coordinator.monotonicMs() - startedMs > LONGEST_TURN_MS) {
-        this.#coordinator.atTurnEnd(this.#goOn)
+      if (this.#coordinator.monotonicMs() - startedMs > MAX_TURN_MS) {
+        this.#coordinator.atTurnEnd(this.#resume)
         return
       }
     }
@@ -177,10 +177,10 @@ export class ReadRun implements Completion {
   }
 
   get isUnwanted(): boolean {
-    return this.reply?.client.takesAnswers === false
+    return this.reply?.client.acceptsResponses === false
   }
 
-  #answer(select: Select): void {
+  #respond(select: Select): void {
     const reply = this.reply as Reply
     const { skipMetadata, metadataChanged, session } = this
     // This can still throw, because the final functions of aggregates run here.

@@ -15,7 +15,7 @@ import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/
  * get all rows instead of a warning.
  */
 const SHORT_BUILD_MS = 1000
-const LOOK_MS = 10
+const POLL_MS = 10
 
 interface Caveat {
   readonly state: ReturnType<typeof buildState>
@@ -50,7 +50,7 @@ export class ViewReads {
     const nowMs = this.#clock.monotonicMs()
     const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
     this.#waitUntilMs.set(view.id, untilMs)
-    return nowMs < untilMs ? this.#clock.sleep(LOOK_MS) : null
+    return nowMs < untilMs ? this.#clock.sleep(POLL_MS) : null
   }
 
   /**

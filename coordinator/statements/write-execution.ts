@@ -17,10 +17,10 @@ import { oversizedMutation } from "../requests/mutation-size.ts"
 import type { RequestLatencies } from "../requests/request-latencies.ts"
 import { WriteRun } from "./statement-runs.ts"
 import type { TraceSession } from "./tracing.ts"
-import { SUSPECT_BYTES, checkDerivedKeys, checkLongClusterings } from "../views/entries/key-limits.ts"
+import { MIN_CHECKED_BYTES, checkDerivedKeys, checkLongClusterings } from "../views/entries/key-limits.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Completion } from "../requests/coordinator.ts"
-import { orFail } from "./async-replies.ts"
+import { replyOnFailure } from "./async-replies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 
@@ -58,14 +58,14 @@ export class WriteExecution {
     this.#timestamps = coordinator.timestamps
     this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
     this.#batchLimits = batchLimits(deps.guardrails)
-    this.#suspectBytes = Math.min(SUSPECT_BYTES, coordinator.maxMutationBytes)
+    this.#suspectBytes = Math.min(MIN_CHECKED_BYTES, coordinator.maxMutationBytes)
   }
 
   write(plan: WritePlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
     if (isCounterTable(plan.table)) validateForCounters(options.consistency, plan.table.name)
     else validateForWrite(options.consistency)
     if (plan.readsFirst) {
-      orFail(this.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
+      replyOnFailure(this.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
       return
     }
     this.#writeEncoded(plan, plan.encode(options.values, this.encodeContext(options)), options, reply, session)

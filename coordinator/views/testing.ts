@@ -16,7 +16,7 @@ import {
   makeView,
 } from "../../data/testdata/view-tables.ts"
 import { tokenOf } from "../../data/token.ts"
-import { Buffer, type Maybe } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { Change, Snapshot } from "../cluster/cluster-metadata.ts"
 import { type MetadataState, applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
 
@@ -177,12 +177,12 @@ export class FakeStore implements LocalStore {
     return [...this.held].filter(([, count]) => count > 0).map(([segment]) => segment)
   }
 
-  apply(mutation: Uint8Array): Maybe<LogPosition> {
+  apply(mutation: Uint8Array): MaybePromise<LogPosition> {
     if (this.failure !== null) throw this.failure
     this.applied.push(Buffer.from(mutation))
     return this.append()
   }
-  read(command: ReadCommand, sink: RowSink): Maybe<void> {
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     this.reads++
     if (this.reading === null) return this.#read(command, sink)
     return this.reading.then(() => this.#read(command, sink))
@@ -225,10 +225,10 @@ export class FakeStore implements LocalStore {
     this.isTaken = true
   }
   /** The obligations that the test has placed in each log segment. */
-  readonly owed = new Map<number, Buffer[]>()
+  readonly obligationsBySegment = new Map<number, Buffer[]>()
   async obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     if (this.reading !== null) await this.reading
-    for (const bytes of this.owed.get(segment) ?? []) visit(Buffer.from(bytes))
+    for (const bytes of this.obligationsBySegment.get(segment) ?? []) visit(Buffer.from(bytes))
   }
   writeOut(): void {}
   cursor(): never {

@@ -6,9 +6,9 @@ import type { Network } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { throwBug } from "../../runtime/simulated/loud-bugs.ts"
-import { VoidedTables } from "../cluster/voided-tables.ts"
+import { TruncationBarrier } from "../cluster/truncation-barrier.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { NO_PACE } from "../requests/backlog-pace.ts"
+import { NO_RATE_LIMIT } from "../requests/backlog-rate-limiter.ts"
 import { MessageRouter } from "../requests/messages.ts"
 import { WaitingRequests } from "../requests/waiting-requests.ts"
 import { encodeObligation } from "./entries/obligation.ts"
@@ -72,9 +72,9 @@ class Setting {
     this.manager = new ViewManager({
       maxSegments: Infinity,
       dirtyFile: { read: () => null, write: () => Promise.resolve() },
-      pace: NO_PACE,
+      rateLimiter: NO_RATE_LIMIT,
       buildFile: { read: () => null, write: () => Promise.resolve() },
-      voided: new VoidedTables(),
+      truncationBarrier: new TruncationBarrier(),
       waiting: new WaitingRequests(this.clock),
       self: 1,
       incarnation: 2,

@@ -13,8 +13,8 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { Buckets } from "../cluster/ring-buckets.ts"
 import { ClusterView } from "../cluster/cluster-view.ts"
-import type { VoidedTables } from "../cluster/voided-tables.ts"
-import type { Pace } from "../requests/backlog-pace.ts"
+import type { TruncationBarrier } from "../cluster/truncation-barrier.ts"
+import type { RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import { IndexBuilder } from "../indexes/index-builder.ts"
@@ -29,9 +29,9 @@ import { MAX_OPEN, Outbox, loadOf } from "./outbox/outbox.ts"
 import { PartialEntries } from "./outbox/partial-entries.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./outbox/backlog.ts"
 import type { CheckpointFile } from "./state/checkpoints.ts"
-import type { JobProgress } from "./state/job-pace.ts"
+import type { JobProgress } from "./state/job-throttle.ts"
 import { KnownGaps } from "./scrub/known-gaps.ts"
-import { Shipments } from "./backfill/shipments.ts"
+import { BackfillSender } from "./backfill/backfill-sender.ts"
 import { SynchronousViews } from "./outbox/synchronous-views.ts"
 
 export interface ViewManagerOptions {
@@ -42,7 +42,7 @@ export interface ViewManagerOptions {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
   /**
    * Returns the store. It is opened after the manager is created, because commit log replay reports obligations to the
@@ -59,7 +59,7 @@ export interface ViewManagerOptions {
   readonly maxSegments: number
   readonly dirtyFile: DirtyFile
   readonly buildFile: CheckpointFile
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
 }
 
@@ -97,14 +97,14 @@ export class ViewManager {
     const counter = new ObligationCounter(options.incarnation)
     this.derive = createDerive(self, current, counter, partials, this.failedRows)
     const messenger = createMessenger(options, (target, batch, refused) => {
-      this.#outbox.answered(target, batch, refused)
-      shipments.answered(target, batch, refused)
-      this.synchronous.look()
+      this.#outbox.handleAck(target, batch, refused)
+      batchSender.handleAck(target, batch, refused)
+      this.synchronous.checkWaiters()
     })
     this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
     this.gaps = new KnownGaps(store, this.dirty)
-    const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
+    const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, rateLimiter: options.rateLimiter }
     this.#outbox = new Outbox({
       self,
       backlog,
@@ -117,7 +117,7 @@ export class ViewManager {
       delivery: messenger,
       maxOpen: this.#maxOpen,
     })
-    const shipments = new Shipments({
+    const batchSender = new BackfillSender({
       self,
       store,
       current,
@@ -132,7 +132,7 @@ export class ViewManager {
       store,
       metadata,
       outbox: this.#outbox,
-      shipments,
+      batchSender,
       agreement,
       clock,
       log,
@@ -140,8 +140,8 @@ export class ViewManager {
       maxOpenBytes: sizes.viewBuildBytes,
       failedRows: this.failedRows,
     })
-    const hasUntoldDeletions = (): boolean => (store().untoldDeletions?.() ?? 0) > 0
-    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, hasUntoldDeletions)
+    const hasDeferredDeletions = (): boolean => (store().deferredDeletionCount?.() ?? 0) > 0
+    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, hasDeferredDeletions)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
   }
@@ -151,8 +151,8 @@ export class ViewManager {
    * until all of its updates have been derived.
    */
   get pending(): number {
-    const untold = this.#open ? (this.#options.store().untoldDeletions?.() ?? 0) : 0
-    return this.#outbox.size + this.#replayed.length + this.#replayedSegments.size + untold
+    const deferredDeletions = this.#open ? (this.#options.store().deferredDeletionCount?.() ?? 0) : 0
+    return this.#outbox.size + this.#replayed.length + this.#replayedSegments.size + deferredDeletions
   }
 
   /**
@@ -185,8 +185,8 @@ export class ViewManager {
     return this.#outbox.lastVersion
   }
   /** The back-pressure signal: the backlog of view updates for replicas that are up. */
-  get pressing(): number {
-    return this.#outbox.pressing
+  get liveBacklog(): number {
+    return this.#outbox.liveBacklog
   }
 
   buildProgress(): Record<string, JobProgress> {
@@ -198,12 +198,12 @@ export class ViewManager {
    * are pending (rule F2 in docs/internals/views.md). It returns "all" while a view is being built, and before `start`,
    * when the obligations are not known yet.
    */
-  owed(base: TableId): readonly Token[] | "all" {
+  pendingTokens(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options
     const { schema, viewBuilds } = metadata.current()
     const views = schema.tableById(base)?.immediateViews ?? []
     if (!this.#open || views.some((view) => viewBuilds.get(view.id)?.get(self) !== "SUCCESS")) return "all"
-    return this.#outbox.owedOf(base)
+    return this.#outbox.pendingTokensOf(base)
   }
 
   /** The store calls this for each obligation in a commit log record, both on a write and during replay. */
@@ -243,8 +243,8 @@ export class ViewManager {
    * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all are
    * acknowledged.
    */
-  tellAgain(view: TableSchema, buckets: Buckets, goesOn: () => boolean): Promise<boolean> {
-    return this.#builder.tellAgain(view, buckets, this.#options.pace, goesOn)
+  resend(view: TableSchema, buckets: Buckets, shouldContinue: () => boolean): Promise<boolean> {
+    return this.#builder.resend(view, buckets, this.#options.rateLimiter, shouldContinue)
   }
 
   /** Sets a fence: rejects the batches that `node` built at or before `micros` on its own clock. */
@@ -275,7 +275,18 @@ export class ViewManager {
   }
 }
 
-function createMessenger(options: ViewManagerOptions, answered: ViewMessengerOptions["answered"]): ViewMessenger {
-  const { incarnation, router, store, metadata, clock, voided, waiting, log, reportBug } = options
-  return new ViewMessenger({ incarnation, router, store, metadata, clock, voided, waiting, log, reportBug, answered })
+function createMessenger(options: ViewManagerOptions, onAck: ViewMessengerOptions["onAck"]): ViewMessenger {
+  const { incarnation, router, store, metadata, clock, truncationBarrier, waiting, log, reportBug } = options
+  return new ViewMessenger({
+    incarnation,
+    router,
+    store,
+    metadata,
+    clock,
+    truncationBarrier,
+    waiting,
+    log,
+    reportBug,
+    onAck,
+  })
 }

@@ -9,7 +9,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { ApplySource, LogPosition } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
-import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { caughtUp } from "../requests/catch-up.ts"
@@ -24,7 +24,7 @@ export const MADE_NOW: Epoch = 0xffffffff
 /**
  * The fraction of a write's timeout spent waiting for synchronous views. The rest leaves time to report the failure.
  */
-const VIEW_SHARE = 0.9
+const VIEW_TIMEOUT_FRACTION = 0.9
 
 /** Writes that another node has addressed to this one as an owner. */
 const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair"])
@@ -33,13 +33,13 @@ const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint"
  * Whether the table was truncated or dropped after epoch `madeAt`, which invalidates writes created then. REQUIRES: the
  * snapshot is at least as new as the creation of every table known at `madeAt`.
  */
-export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
+export function isTruncatedOrDropped(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
   return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > madeAt
 }
 
 /** Observes the writes to system.batches. */
 export interface BatchWatcher {
-  around(mutation: Buffer, apply: () => Maybe<boolean>, arrivalMicros: number | null): Maybe<boolean>
+  around(mutation: Buffer, apply: () => MaybePromise<boolean>, arrivalMicros: number | null): MaybePromise<boolean>
 }
 
 export class LocalWrites {
@@ -47,7 +47,7 @@ export class LocalWrites {
   readonly #batches: BatchWatcher | null
   readonly #whole = (): boolean => true
   readonly #part = (): boolean => false
-  readonly #truncated = (error: unknown): Maybe<boolean> => {
+  readonly #truncated = (error: unknown): MaybePromise<boolean> => {
     if (!(error instanceof Error) || error.name !== "TableTruncatedError") throw error
     const waiting = this.#untilEmptied()
     return isPromise(waiting) ? waiting.then(this.#part) : false
@@ -64,19 +64,21 @@ export class LocalWrites {
    * DROP, which this node's metadata then shows, invalidated some or all of it. Errors and `timeoutMs` are as for
    * LocalStore.apply; it may also reject with MetadataUnavailableError.
    */
-  apply(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
-    const { voided, metadata, store, derive, changes } = this.#deps
-    if (voided.epoch !== 0 && tablesOf(mutation).some((table) => voided.has(table)))
-      return this.#applyLater(Buffer.from(mutation), madeAt, source, patienceMs)
+  apply(mutation: Buffer, madeAt: Epoch, source: ApplySource, timeoutMs = 0): MaybePromise<boolean> {
+    const { truncationBarrier, metadata, store, derive, changes } = this.#deps
+    if (truncationBarrier.epoch !== 0 && tablesOf(mutation).some((table) => truncationBarrier.has(table)))
+      return this.#applyLater(Buffer.from(mutation), madeAt, source, timeoutMs)
     const snapshot = metadata.current()
     // A mutation that is as new as this node's metadata cannot have been invalidated.
     const good =
-      madeAt >= snapshot.epoch ? mutation : keepUpdates(mutation, (table) => !isVoid(table, madeAt, snapshot))
+      madeAt >= snapshot.epoch
+        ? mutation
+        : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, madeAt, snapshot))
     if (good === null) return false
     if (madeAt < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(good, snapshot)
     // Streamed rows only move to a new owner, so CDC does not record them.
     const captured = changes?.isOn === true && source !== "stream" ? changes.record(good) : undefined
-    const applied: Maybe<LogPosition> = store.apply(good, source, derive, patienceMs)
+    const applied: MaybePromise<LogPosition> = store.apply(good, source, derive, timeoutMs)
     if (captured !== undefined)
       return Promise.all([captured, applied]).then(good === mutation ? this.#whole : this.#part, this.#truncated)
     if (isPromise(applied)) return applied.then(good === mutation ? this.#whole : this.#part, this.#truncated)
@@ -87,17 +89,23 @@ export class LocalWrites {
    * Like `apply`, but completes only when the synchronous views have the mutation at consistency `level`. At ANY it
    * does not wait for them. It may also reject with ViewTimeoutError.
    */
-  applyAt(level: Consistency, mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
+  applyAt(
+    level: Consistency,
+    mutation: Buffer,
+    madeAt: Epoch,
+    source: ApplySource,
+    timeoutMs = 0,
+  ): MaybePromise<boolean> {
     const { viewWaits, timeouts } = this.#deps
     if (source === "batch" && this.#batches !== null) {
       // A row from a coordinator has a timeout; an imported one has none.
-      const arrivalMicros = patienceMs > 0 ? this.#deps.clock.nowMicros() : null
-      return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, patienceMs), arrivalMicros)
+      const arrivalMicros = timeoutMs > 0 ? this.#deps.clock.nowMicros() : null
+      return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, timeoutMs), arrivalMicros)
     }
-    if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, patienceMs)
+    if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, timeoutMs)
     // Use `bind`, because a closure would make V8 allocate a context on every call of this method.
-    const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)
-    return viewWaits.around(mutation, level, VIEW_SHARE * (patienceMs || timeouts.writeMs), apply)
+    const apply = this.apply.bind(this, mutation, madeAt, source, timeoutMs)
+    return viewWaits.around(mutation, level, VIEW_TIMEOUT_FRACTION * (timeoutMs || timeouts.writeMs), apply)
   }
 
   #checkOwnership(mutation: Buffer, snapshot: Snapshot): void {
@@ -107,12 +115,12 @@ export class LocalWrites {
     throw new Refusal(FAILURE.staleEpoch)
   }
 
-  async #applyLater(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs: number): Promise<boolean> {
+  async #applyLater(mutation: Buffer, madeAt: Epoch, source: ApplySource, timeoutMs: number): Promise<boolean> {
     await this.#untilEmptied()
-    return this.apply(mutation, madeAt, source, patienceMs)
+    return this.apply(mutation, madeAt, source, timeoutMs)
   }
 
-  #untilEmptied(): Maybe<void> {
-    return caughtUp(this.#deps, this.#deps.voided.epoch, this.#deps.timeouts.writeMs)
+  #untilEmptied(): MaybePromise<void> {
+    return caughtUp(this.#deps, this.#deps.truncationBarrier.epoch, this.#deps.timeouts.writeMs)
   }
 }

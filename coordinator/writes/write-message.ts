@@ -35,10 +35,10 @@ export function beginWrite(
   requestId: number,
   needed: Epoch,
   madeAt: Epoch,
-  patienceMs: number,
+  timeoutMs: number,
   viewLevel: Consistency = CONSISTENCY.any,
 ): ByteWriter {
-  const out = router.begin(verb, viewLevel, requestId, patienceMs)
+  const out = router.begin(verb, viewLevel, requestId, timeoutMs)
   out.uint32(needed)
   out.uint32(madeAt)
   return out

@@ -35,21 +35,21 @@ import { keepUpdates } from "../../data/mutation-updates.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/consistency.ts"
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, isOverload, refusalHere } from "../requests/failure.ts"
+import { FAILURE, isOverload, localRejection } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import type { LocalWrites } from "./local-writes.ts"
-import { LoneWrites } from "./lone-writes.ts"
+import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
@@ -64,7 +64,7 @@ export class WritePath {
   readonly #view: ClusterView
   readonly #requests: RequestTable
   readonly #local: LocalWrites
-  readonly #alone: LoneWrites
+  readonly #singleReplica: SingleReplicaWrites
   readonly #unanswered: UnansweredWrites
   readonly #records: WriteRecordPool
   readonly #expired = (record: WriteRecord): void => this.#expire(record)
@@ -76,7 +76,7 @@ export class WritePath {
     this.#unanswered = new UnansweredWrites(deps.maxUnansweredBytes)
     this.#records = new WriteRecordPool(deps, view, this.#unanswered, this.#expired)
     this.#local = local
-    this.#alone = new LoneWrites(deps, this.#local, view, requests)
+    this.#singleReplica = new SingleReplicaWrites(deps, this.#local, view, requests)
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
   }
@@ -160,7 +160,7 @@ export class WritePath {
     const snapshot = view.snapshot()
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     if (placement === LOCAL_PLACEMENT) {
-      this.#alone.write(mutation, readAt, consistency, writeType, completion)
+      this.#singleReplica.write(mutation, readAt, consistency, writeType, completion)
       return
     }
     if (
@@ -169,7 +169,7 @@ export class WritePath {
       placement.write[0] === view.self &&
       consistency !== CONSISTENCY.eachQuorum
     ) {
-      this.#alone.write(mutation, readAt, consistency, writeType, completion)
+      this.#singleReplica.write(mutation, readAt, consistency, writeType, completion)
       return
     }
     this.#deps.router.tracing.trace?.event("Determining replicas for mutation")
@@ -196,7 +196,8 @@ export class WritePath {
     if (isEachQuorum(record.consistency, replication)) record.missingByDataCenter = quorumsByDataCenter(replication)
     for (const node of placement.write)
       this.#records.addReplica(record, node, view.isAlive(node) && this.#unanswered.hasRoom(node))
-    if (isHopeless(this.#view, record) && record.consistency !== CONSISTENCY.any && this.#isRefused(record)) return
+    if (isHopeless(this.#view, record) && record.consistency !== CONSISTENCY.any && this.#rejectIfOverloaded(record))
+      return
     this.#start(record, requiredEpoch(record.mutation(), snapshot, placement))
   }
 
@@ -205,13 +206,13 @@ export class WritePath {
    * conditional update is never rejected, because other parts may already be applied; its overloaded replicas get
    * hints.
    */
-  #isRefused(record: WriteRecord): boolean {
+  #rejectIfOverloaded(record: WriteRecord): boolean {
     const busy = record.nodes.find((node) => this.#view.isAlive(node) && !this.#unanswered.hasRoom(node))
     if (busy === undefined || !record.isRefusable) return false
     const error = new OverloadedError(
       `Too many in flight writes: ${this.#requests.size} destination: ${this.#view.addressOf(busy)} destination bytes: ${this.#unanswered.of(busy)}`,
     )
-    this.#records.forgetAnswers(record)
+    this.#records.clearResponses(record)
     this.#finish(record, error)
     this.#close(record)
     return true
@@ -325,7 +326,7 @@ export class WritePath {
   #applyHere(record: WriteRecord): void {
     const id = record.requestId
     const source: ApplySource = record.isDelivery ? (SOURCES.get(record.verb) as ApplySource) : "client"
-    let applied: Maybe<boolean>
+    let applied: MaybePromise<boolean>
     try {
       applied = this.#local.applyAt(
         viewLevel(record),
@@ -344,18 +345,18 @@ export class WritePath {
         (error: unknown) => this.#failHere(id, error),
       )
     else if (applied) this.#settle(record, this.#view.self, true, 0)
-    else this.#reconsider(record, this.#view.self, FAILURE.voided)
+    else this.#reconsider(record, this.#view.self, FAILURE.truncated)
   }
 
   #appliedHere(id: number, isWhole: boolean): void {
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
     if (isWhole) this.#settle(record, this.#view.self, true, 0)
-    else this.#reconsider(record, this.#view.self, FAILURE.voided)
+    else this.#reconsider(record, this.#view.self, FAILURE.truncated)
   }
 
   #failHere(id: number, error: unknown): void {
-    const refused = refusalHere(error, this.#deps.reportBug, "a write that this node coordinates")
+    const refused = localRejection(error, this.#deps.reportBug, "a write that this node coordinates")
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
     if (refused !== null) this.#finish(record, refused)
@@ -369,13 +370,13 @@ export class WritePath {
 
   /** Handles a writeAck, which acknowledges the request in its envelope and any further ones listed in its payload. */
   #acknowledged({ requestId, from, bytes, at }: Message): void {
-    this.#answered(requestId, from, true, 0)
-    for (let next = at; next + 4 <= bytes.length; next += 4) this.#answered(readUint32(bytes, next), from, true, 0)
+    this.#onResponse(requestId, from, true, 0)
+    for (let next = at; next + 4 <= bytes.length; next += 4) this.#onResponse(readUint32(bytes, next), from, true, 0)
   }
 
   #refused({ requestId, from, epoch }: Message, code: number): void {
-    if (code !== FAILURE.staleEpoch && code !== FAILURE.voided) {
-      this.#answered(requestId, from, false, code)
+    if (code !== FAILURE.staleEpoch && code !== FAILURE.truncated) {
+      this.#onResponse(requestId, from, false, code)
       return
     }
     if (!(this.#requests.get(requestId) instanceof WriteRecord)) return
@@ -392,11 +393,11 @@ export class WritePath {
         const open = record()
         if (open !== null) this.#reconsider(open, from, code)
       },
-      () => this.#answered(requestId, from, false, code),
+      () => this.#onResponse(requestId, from, false, code),
     )
   }
 
-  #answered(requestId: number, from: NodeId, acknowledged: boolean, code: number): void {
+  #onResponse(requestId: number, from: NodeId, acknowledged: boolean, code: number): void {
     const record = this.#requests.get(requestId)
     if (!(record instanceof WriteRecord)) return
     record.trace?.event(`REQUEST_RSP message received from /${this.#view.addressOf(from)}`)
@@ -464,16 +465,17 @@ export class WritePath {
 
   /** Handles a `truncated` or `staleEpoch` rejection, after this node has caught up with the metadata. */
   #reconsider(record: WriteRecord, node: NodeId, code: number): void {
-    const isVoid = code === FAILURE.voided
-    if (record.completion !== null && !record.isDelivery && (record.isRenewable || !isVoid)) this.#attemptAgain(record)
-    else if (isVoid) this.#settle(record, node, true, 0)
+    const isTruncated = code === FAILURE.truncated
+    if (record.completion !== null && !record.isDelivery && (record.isRenewable || !isTruncated))
+      this.#attemptAgain(record)
+    else if (isTruncated) this.#settle(record, node, true, 0)
     else this.#hintOwners(record, node)
   }
 
   #attemptAgain(record: WriteRecord): void {
     const snapshot = this.#view.snapshot()
     this.#requests.renumber(record)
-    this.#records.forgetAnswers(record)
+    this.#records.clearResponses(record)
     record.isRefusable = false
     if (record.isRenewable) {
       record.madeAt = snapshot.epoch
@@ -482,7 +484,7 @@ export class WritePath {
         // A table was dropped. A new one may have the same name, and the client must not believe that it has the write.
         record.failures.push({ node: this.#view.self, code: FAILURE.unknownTable })
         this.#finish(record, failure(this.#view, record))
-        this.#records.forgetAnswers(record)
+        this.#records.clearResponses(record)
       }
       if (left === null) {
         this.#close(record)

@@ -50,15 +50,15 @@ export class WriteRecordPool {
   }
 
   /** Stops waiting for the record's replicas, releases their outstanding bytes, and clears their responses. */
-  forgetAnswers(record: WriteRecord): void {
+  clearResponses(record: WriteRecord): void {
     for (let index = 0; record.waiting > 0 && index < record.nodes.length; index++) {
       if (record.states[index] === REPLICA.waiting) this.#unanswered.done(record.nodes[index] as NodeId, record.size)
     }
-    record.forgetAnswers()
+    record.clearResponses()
   }
 
   release(record: WriteRecord): void {
-    this.forgetAnswers(record)
+    this.clearResponses(record)
     record.reset()
     if (record.bytes.length <= MAX_POOLED_BYTES && this.#pool.length < MAX_POOLED_RECORDS) this.#pool.push(record)
   }

@@ -85,7 +85,7 @@ export class WriteRecord implements InFlight {
   }
 
   reset(): void {
-    this.forgetAnswers()
+    this.clearResponses()
     this.completion = null
     this.trace = null
     this.writtenAtSeconds = undefined
@@ -93,7 +93,7 @@ export class WriteRecord implements InFlight {
     this.isRefusable = false
   }
 
-  forgetAnswers(): void {
+  clearResponses(): void {
     this.nodes.length = 0
     this.states.length = 0
     this.received = 0

@@ -97,23 +97,25 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
       return list(byName(schema.keyspaces.values()).map(keyspaceElement))
     case "tables":
       return list(
-        listed(schema, context).flatMap((keyspace) => tablesOf(keyspace).map((table) => tableElement(keyspace, table))),
+        keyspacesToList(schema, context).flatMap((keyspace) =>
+          tablesOf(keyspace).map((table) => tableElement(keyspace, table)),
+        ),
       )
     case "types":
       return list(
-        listed(schema, context).flatMap((keyspace) =>
+        keyspacesToList(schema, context).flatMap((keyspace) =>
           byName(keyspace.types.values()).map((type) => typeElement(keyspace, type)),
         ),
       )
     case "functions":
       return list(
-        listed(schema, context).flatMap((keyspace) =>
+        keyspacesToList(schema, context).flatMap((keyspace) =>
           byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
         ),
       )
     case "aggregates":
       return list(
-        listed(schema, context).flatMap((keyspace) =>
+        keyspacesToList(schema, context).flatMap((keyspace) =>
           byName(keyspace.aggregates).map((each) => aggregateElement(keyspace, each)),
         ),
       )
@@ -128,14 +130,17 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
       return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), withInternals)
     }
     case "any":
-      return elements(anything(target, schema, context), withInternals)
+      return elements(describeAnyName(target, schema, context), withInternals)
     default:
-      return elements(named(target, existing(schema, target.keyspace ?? sessionKeyspace(context))), withInternals)
+      return elements(
+        describeNamed(target, existing(schema, target.keyspace ?? sessionKeyspace(context))),
+        withInternals,
+      )
   }
 }
 
 /** Returns the keyspaces that a listing covers: the session's keyspace, or all keyspaces if the session has none. */
-function listed(schema: Schema, context: DescribeContext): KeyspaceSchema[] {
+function keyspacesToList(schema: Schema, context: DescribeContext): KeyspaceSchema[] {
   return context.keyspace === null ? byName(schema.keyspaces.values()) : [existing(schema, context.keyspace)]
 }
 
@@ -153,7 +158,7 @@ function sessionKeyspace(context: DescribeContext): string {
 type NamedTarget = Extract<DescribeTarget, { name: string }>
 
 /** Returns the element that the statement names. A table is followed by its indexes and views. */
-function named({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
+function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
   const stored = keyspace.tables.get(name)
   const table = stored !== undefined && isHiddenView(stored) ? undefined : stored
   switch (kind) {
@@ -204,11 +209,11 @@ function found(elements: SchemaElement[], otherwise: string): SchemaElement[] {
  * Resolves `DESCRIBE name`, which does not state the kind of element. An unqualified name is tried as a keyspace first,
  * and then as a table, view or index in the session's keyspace.
  */
-function anything(target: NamedTarget, schema: Schema, context: DescribeContext): SchemaElement[] {
-  if (target.keyspace !== null) return named(target, existing(schema, target.keyspace))
+function describeAnyName(target: NamedTarget, schema: Schema, context: DescribeContext): SchemaElement[] {
+  if (target.keyspace !== null) return describeNamed(target, existing(schema, target.keyspace))
   const keyspace = schema.keyspaces.get(target.name)
   if (keyspace !== undefined) return keyspaceElements(keyspace)
-  return named(target, existing(schema, context.keyspace ?? target.name))
+  return describeNamed(target, existing(schema, context.keyspace ?? target.name))
 }
 
 function names(element: SchemaElement): Buffer[] {

@@ -1,7 +1,7 @@
 // Accumulators: the running states of the aggregates COUNT, SUM, AVG, MIN and MAX. No value is rounded or wrapped until
 // the result is computed. The result therefore does not depend on row order, and the states of disjoint sets of rows
 // can be added and subtracted, which aggregate views rely on.
-import { type ByteReader, type ByteWriter, lastingCopy, readInt32 } from "../../data/bytes.ts"
+import { type ByteReader, type ByteWriter, unpooledCopy, readInt32 } from "../../data/bytes.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -96,7 +96,7 @@ export class Extreme implements Accumulator {
   }
   add(args: Values): void {
     const value = args[0]
-    if (value !== null && value !== undefined && this.#isNewBest(value, 1)) this.#best = lastingCopy(value)
+    if (value !== null && value !== undefined && this.#isNewBest(value, 1)) this.#best = unpooledCopy(value)
   }
   merge(other: this, sign: Sign): boolean {
     if (other.#best === null) return true
@@ -129,7 +129,7 @@ export class Extreme implements Accumulator {
   }
   read(reader: ByteReader): void {
     this.#holders = readCount(reader)
-    if (this.#holders > 0) this.#best = lastingCopy(readSized(reader))
+    if (this.#holders > 0) this.#best = unpooledCopy(readSized(reader))
   }
 }
 

@@ -159,9 +159,10 @@ function decimal(operator: ArithmeticOperator, a: Decimal, b: Decimal, fail: (ca
 function remainder(a: Decimal, b: Decimal): Decimal {
   const scale = Math.max(a.scale, b.scale)
   const [left, right] = [rescale(a, scale), rescale(b, scale)]
-  const least = a.scale - b.scale
+  const minScale = a.scale - b.scale
   const whole = left / right
-  const wholeScale = whole === 0n || least >= 0 ? least : stripZeros({ unscaled: whole, scale: 0 }, least).scale
+  const wholeScale =
+    whole === 0n || minScale >= 0 ? minScale : stripZeros({ unscaled: whole, scale: 0 }, minScale).scale
   const wanted = wholeScale + b.scale
   return { unscaled: rescale({ unscaled: left % right, scale }, wanted), scale: wanted }
 }
@@ -177,15 +178,15 @@ function quotient(a: Decimal, b: Decimal): Decimal {
 }
 
 /** Strips trailing zeros, without letting the scale fall below `minScale`. */
-function stripZeros(value: Decimal, least = -Infinity): Decimal {
+function stripZeros(value: Decimal, minScale = -Infinity): Decimal {
   let { unscaled, scale } = value
   if (unscaled === 0n) return { unscaled, scale: 0 }
   // Strip in large steps first. Otherwise a number with a million trailing zeros would take a million divisions.
   let step = 1
-  while (scale - 2 * step >= least && unscaled % 10n ** BigInt(2 * step) === 0n) step *= 2
+  while (scale - 2 * step >= minScale && unscaled % 10n ** BigInt(2 * step) === 0n) step *= 2
   for (; step >= 1; step /= 2) {
     const power = 10n ** BigInt(step)
-    while (scale - step >= least && unscaled % power === 0n) {
+    while (scale - step >= minScale && unscaled % power === 0n) {
       unscaled /= power
       scale -= step
     }

@@ -16,7 +16,7 @@ export type FindAggregate = (name: string, element: CqlType, site: FunctionSite)
  * Defines a function of one collection argument. `build` returns null for an unsupported type, and `wanted` describes
  * the supported types in the resulting error message.
  */
-function ofCollection(
+function collectionFunction(
   name: string,
   wanted: string,
   build: (type: CqlType, site: FunctionSite) => ScalarFunction | null,
@@ -61,7 +61,7 @@ function elementOf(type: CqlType): CqlType | null {
 
 export function collectionFunctions(findAggregate: FindAggregate): [string, readonly Overload[]][] {
   const overElements = (name: string, aggregate: string, wanted: string): [string, readonly Overload[]] =>
-    ofCollection(name, wanted, (type, site) => {
+    collectionFunction(name, wanted, (type, site) => {
       const element = elementOf(type)
       const found = element === null ? null : findAggregate(aggregate, element, site)
       if (found === null) return null
@@ -72,21 +72,21 @@ export function collectionFunctions(findAggregate: FindAggregate): [string, read
       })
     })
   return [
-    ofCollection("map_keys", "map", (type) =>
+    collectionFunction("map_keys", "map", (type) =>
       type.kind === "map"
         ? scalarOf("map_keys", type, { kind: "set", element: type.key, frozen: false }, (parts) =>
             packCollection(parts.length / 2, every(parts, 2, 0)),
           )
         : null,
     ),
-    ofCollection("map_values", "map", (type) =>
+    collectionFunction("map_values", "map", (type) =>
       type.kind === "map"
         ? scalarOf("map_values", type, { kind: "list", element: type.value, frozen: false }, (parts) =>
             packCollection(parts.length / 2, every(parts, 2, 1)),
           )
         : null,
     ),
-    ofCollection("collection_count", "collection", (type) => {
+    collectionFunction("collection_count", "collection", (type) => {
       if (type.kind !== "map" && elementOf(type) === null) return null
       return scalarOf("collection_count", type, native("int"), (parts) => {
         const count = Buffer.alloc(4)

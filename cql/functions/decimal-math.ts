@@ -6,12 +6,12 @@
 import { InvalidRequestError } from "../errors.ts"
 import { type Decimal, powerOfTen } from "../values/numbers.ts"
 
-const LEAST_DIGITS = 32
-const MOST_DIGITS = 1000
+const MIN_DIGITS = 32
+const MAX_DIGITS = 1000
 /** Extra digits that are computed beyond the precision of the result. */
 const GUARD_DIGITS = 12
 /** The exponent of a result becomes its scale, which is a 32-bit integer. */
-const MOST_EXPONENT = 2n ** 31n
+const MAX_EXPONENT = 2n ** 31n
 
 export function decimalExp(value: Decimal): Decimal {
   if (value.unscaled === 0n) return { unscaled: 1n, scale: 0 }
@@ -23,7 +23,7 @@ export function decimalExp(value: Decimal): Decimal {
   const fixed = toFixed(value, digits)
   const ten = naturalLogOfTen(digits)
   const k = (2n * fixed + ten) / (2n * ten) - (fixed < 0n ? 1n : 0n)
-  if (k > MOST_EXPONENT || k < -MOST_EXPONENT) throw tooLarge()
+  if (k > MAX_EXPONENT || k < -MAX_EXPONENT) throw tooLarge()
   return rounded({ unscaled: fixedExp(fixed - k * ten, digits), scale: digits - Number(k) }, precision)
 }
 
@@ -41,14 +41,14 @@ export function decimalLog10(value: Decimal): Decimal {
   const precision = precisionFor(value)
   const log = logTo(value, precision + 2)
   const ten = logTo({ unscaled: 10n, scale: 0 }, precision + 2)
-  const least = log.scale - ten.scale
-  if (log.unscaled === 0n) return { unscaled: 0n, scale: least }
+  const minScale = log.scale - ten.scale
+  if (log.unscaled === 0n) return { unscaled: 0n, scale: minScale }
   const shift = precision + 2 + digitsOf(ten.unscaled)
   const shifted = log.unscaled * powerOfTen(shift)
-  const quotient = { unscaled: shifted / ten.unscaled, scale: least + shift }
+  const quotient = { unscaled: shifted / ten.unscaled, scale: minScale + shift }
   if (shifted % ten.unscaled !== 0n) return rounded(rounded(quotient, precision + 2), precision)
   // The quotient is exact, so strip its unnecessary trailing zeros.
-  while (quotient.scale > least && quotient.unscaled % 10n === 0n) {
+  while (quotient.scale > minScale && quotient.unscaled % 10n === 0n) {
     quotient.unscaled /= 10n
     quotient.scale--
   }
@@ -60,7 +60,7 @@ function tooLarge(): InvalidRequestError {
 }
 
 function precisionFor({ unscaled }: Decimal): number {
-  return Math.min(Math.max(digitsOf(unscaled), LEAST_DIGITS), MOST_DIGITS)
+  return Math.min(Math.max(digitsOf(unscaled), MIN_DIGITS), MAX_DIGITS)
 }
 
 function digitsOf(value: bigint): number {
@@ -74,7 +74,7 @@ function logTo(value: Decimal, precision: number): Decimal {
   // Write the value as m * 10^exponent with m in [1, 10). A logarithm near zero has leading zeros, at most as many as
   // the argument has digits, and needs that many extra digits.
   const exponent = size - 1 - value.scale
-  const digits = precision + GUARD_DIGITS + (exponent === 0 || exponent === -1 ? Math.min(size, MOST_DIGITS) : 0)
+  const digits = precision + GUARD_DIGITS + (exponent === 0 || exponent === -1 ? Math.min(size, MAX_DIGITS) : 0)
   const mantissa = toFixed({ unscaled: value.unscaled, scale: size - 1 }, digits)
   return rounded(
     { unscaled: fixedLog(mantissa, digits) + BigInt(exponent) * naturalLogOfTen(digits), scale: digits },

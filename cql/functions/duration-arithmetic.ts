@@ -35,7 +35,7 @@ function addMonths(ms: bigint, months: number): bigint {
 /** Returns the latest time of the form `from` + n × `duration` that is not after `ms`. Throws InvalidRequestError. */
 export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bigint {
   if (from > ms) throw new InvalidRequestError("The floor function starting time is greater than the provided time")
-  refuseNegative(duration)
+  rejectNegative(duration)
   const { months, days, nanoseconds } = duration
   const step = BigInt(days) * MS_PER_DAY + nanoseconds / NANOSECONDS_PER_MS
   if (months === 0) return step === 0n ? ms : ms - ((ms - from) % step)
@@ -49,19 +49,19 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   for (let left = start.day > 28 ? MONTHS_OF_CYCLE : 0; left > 0 && step > 0n && back(0) > ms; left--, count--)
     whole = addMonths(whole, -months)
   // Find the remaining steps by binary search, since there may be billions of them.
-  let [least, most] = [0, step === 0n ? 0 : count]
-  while (least < most) {
-    const middle = Math.floor((least + most) / 2)
-    if (back(middle) > ms) least = middle + 1
-    else most = middle
+  let [low, high] = [0, step === 0n ? 0 : count]
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    if (back(middle) > ms) low = middle + 1
+    else high = middle
   }
-  const floor = back(least)
+  const floor = back(low)
   return floor > from ? floor : from
 }
 
 /** Rounds a time of day, in nanoseconds, down to a multiple of `duration`. Throws InvalidRequestError. */
 export function floorTimeOfDay(nanoseconds: bigint, duration: DurationValue): bigint {
-  refuseNegative(duration)
+  rejectNegative(duration)
   if (duration.months !== 0 || duration.days !== 0 || duration.nanoseconds > NANOSECONDS_PER_DAY) {
     throw new InvalidRequestError("For time values, the floor can only be computed for durations smaller that a day")
   }
@@ -86,7 +86,7 @@ export function checkMillisecondPrecision(duration: DurationValue): void {
   )
 }
 
-function refuseNegative({ months, days, nanoseconds }: DurationValue): void {
+function rejectNegative({ months, days, nanoseconds }: DurationValue): void {
   if (months < 0 || days < 0 || nanoseconds < 0n)
     throw new InvalidRequestError("Negative durations are not supported by the floor function")
 }

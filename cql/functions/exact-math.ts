@@ -61,25 +61,25 @@ function plus(a: Pair, b: Pair): Pair {
   const sum = a.high + b.high
   const part = sum - a.high
   const lost = a.high - (sum - part) + (b.high - part)
-  return normal(sum, lost + a.low + b.low)
+  return normalize(sum, lost + a.low + b.low)
 }
 
 function times(a: Pair, b: Pair): Pair {
   const product = a.high * b.high
-  return normal(product, lostInProduct(a.high, b.high, product) + a.high * b.low + a.low * b.high)
+  return normalize(product, productRoundingError(a.high, b.high, product) + a.high * b.low + a.low * b.high)
 }
 
 function over(a: Pair, divisor: number): Pair {
   const quotient = a.high / divisor
   const back = quotient * divisor
-  return normal(quotient, (a.high - back - lostInProduct(quotient, divisor, back) + a.low) / divisor)
+  return normalize(quotient, (a.high - back - productRoundingError(quotient, divisor, back) + a.low) / divisor)
 }
 
 /**
  * Normalizes a pair, so that `high` is the rounded sum and `low` its rounding error. REQUIRES: `low` is much smaller
  * than `high`.
  */
-function normal(high: number, low: number): Pair {
+function normalize(high: number, low: number): Pair {
   const sum = high + low
   return { high: sum, low: low - (sum - high) }
 }
@@ -88,7 +88,7 @@ function normal(high: number, low: number): Pair {
  * Returns the rounding error of `product` = a × b. Dekker's algorithm splits each factor into two halves, whose
  * products are exact.
  */
-function lostInProduct(a: number, b: number, product: number): number {
+function productRoundingError(a: number, b: number, product: number): number {
   const [aScaled, bScaled] = [a * SPLITTER, b * SPLITTER]
   const [aHigh, bHigh] = [aScaled - (aScaled - a), bScaled - (bScaled - b)]
   const [aLow, bLow] = [a - aHigh, b - bHigh]

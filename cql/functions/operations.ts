@@ -43,14 +43,14 @@ export function findOperation(operator: ArithmeticOperator, left: CqlType, right
     }
   }
   if ((operator !== "+" && operator !== "-") || right.name !== "duration") return null
-  return moveInTime(left.name, operator)
+  return durationOperation(left.name, operator)
 }
 
 function isString(name: NativeTypeName): boolean {
   return name === "ascii" || name === "text"
 }
 
-function moveInTime(name: NativeTypeName, operator: "+" | "-"): Operation | null {
+function durationOperation(name: NativeTypeName, operator: "+" | "-"): Operation | null {
   const sign = operator === "+" ? 1 : -1
   if (name === "timestamp") {
     return {

@@ -92,12 +92,12 @@ export function isFunctionName(name: FunctionName): boolean {
  * Whether a function of this name is built by a factory from its argument types. A call of such a function is at best a
  * weak match for a parameter, because its result type is not fixed.
  */
-export function isFamily(name: FunctionName): boolean {
+export function hasFunctionFactory(name: FunctionName): boolean {
   return isFunctionName(name) && (FUNCTIONS.get(name.name) ?? []).some((overload) => typeof overload === "function")
 }
 
 /** Whether a function of this name may return a different value on each call, as now() and uuid() do. */
-export function mayChange(name: FunctionName): boolean {
+export function isNonDeterministic(name: FunctionName): boolean {
   return (
     isFunctionName(name) &&
     (FUNCTIONS.get(name.name) ?? []).some(

@@ -1,6 +1,6 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
-import { namedPartition } from "../../data/key-forms.ts"
+import { normalizePartitionKey } from "../../data/key-forms.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite, ScalarFunction } from "./function.ts"
@@ -22,7 +22,7 @@ export function tokenFunction(given: readonly FunctionArgument[], site: Function
     deterministic: true,
     execute: (args) => {
       if (args.includes(null)) return null
-      const values = namedPartition(table?.keyForms.partition ?? null, args as readonly Buffer[])
+      const values = normalizePartitionKey(table?.keyForms.partition ?? null, args as readonly Buffer[])
       const long = values.length === 1 ? undefined : values.find(({ length }) => length > MAX_KEY_SIZE)
       if (long !== undefined)
         throw new InvalidRequestError(`Key length of ${long.length} is longer than maximum of ${MAX_KEY_SIZE}`)

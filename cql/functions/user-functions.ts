@@ -50,7 +50,7 @@ function scalarFunction(keyspace: string, descriptor: FunctionDescriptor): Scala
     if (!calledOnNullInput && args.some((value, index) => isNullOrEmpty(argumentTypes[index] as CqlType, value)))
       return null
     try {
-      script ??= loaded(context.scripts, descriptor)
+      script ??= compileScript(context.scripts, descriptor)
       return script(args)
     } catch (error) {
       if (!(error instanceof ScriptError)) throw error
@@ -73,7 +73,7 @@ function shownTypeOf({ language, returnType }: FunctionDescriptor): CqlType | un
   return language === "java" && isTimeUuid ? LEGACY_TIMEUUID : undefined
 }
 
-function loaded(
+function compileScript(
   scripts: ScriptHost | undefined,
   { argumentNames, argumentTypes, returnType, calledOnNullInput, language, body }: FunctionDescriptor,
 ): Script {

@@ -3,9 +3,18 @@
 // overloads apply, the most specific one wins.
 import type { Member } from "./class-table.ts"
 import { commonType } from "./class-table.ts"
-import { type ClassType, type JavaType, OBJECT, boxed, isReference, substitute, typeText, upper } from "./java-type.ts"
+import {
+  type ClassType,
+  type JavaType,
+  OBJECT,
+  boxed,
+  isReference,
+  substitute,
+  typeText,
+  upperBound,
+} from "./java-type.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
-import { type Value, assigned, classes, isAssignable, methodText, someCode } from "./values.ts"
+import { type Value, convertForAssignment, classes, isAssignable, methodText, nullCheckedCode } from "./values.ts"
 
 interface Candidate {
   readonly member: Member
@@ -41,27 +50,27 @@ export function call(
         (name === "new" ? each.owner.name === owner.name : receiver !== null || each.member.isStatic),
     )
   const chosen = choose(candidates, args, expected)
-  if (chosen === null) return refuse(owner, name, candidates, args, at)
+  if (chosen === null) return rejectCall(owner, name, candidates, args, at)
   const { member, parameters, bindings } = chosen
   const codes = spread(chosen, args).map((arg, index) =>
     Array.isArray(arg)
-      ? packed(arg as readonly Value[], parameters[index] as JavaType, at)
-      : assigned(arg as Value, parameters[index] as JavaType, at, true).code,
+      ? packVarargs(arg as readonly Value[], parameters[index] as JavaType, at)
+      : convertForAssignment(arg as Value, parameters[index] as JavaType, at, true).code,
   )
   const erased = member.parameters.map((type) => (type.kind === "variable" ? OBJECT : type))
   const text = methodText(owner, name, erased)
-  const object = receiver === null || member.isStatic ? "" : someCode(receiver, `Cannot invoke ${text}`)
-  const type = name === "new" ? owner : upper(substitute(member.returns, bindings))
+  const object = receiver === null || member.isStatic ? "" : nullCheckedCode(receiver, `Cannot invoke ${text}`)
+  const type = name === "new" ? owner : upperBound(substitute(member.returns, bindings))
   const isSome = name === "new" || type.kind === "primitive"
   return {
     type: type.kind === "variable" ? OBJECT : type,
-    code: filled(member.template, object, codes),
+    code: fillTemplate(member.template, object, codes),
     origin: `the return value of ${text}`,
     isSome,
   }
 }
 
-function filled(template: string, object: string, codes: readonly string[]): string {
+function fillTemplate(template: string, object: string, codes: readonly string[]): string {
   return template.replaceAll(/\$(\d)/g, (_, digit: string) =>
     digit === "0" ? object : (codes[Number(digit) - 1] as string),
   )
@@ -71,7 +80,7 @@ function choose(candidates: readonly Candidate[], args: readonly Value[], expect
   for (const phase of ["strict", "loose", "variable"] as const) {
     const fitting = candidates.map((each) => fittingChoice(each, args, phase, expected)).filter((each) => each !== null)
     if (fitting.length > 0)
-      return fitting.find((one) => fitting.every((other) => takesLess(one, other))) ?? (fitting[0] as Choice)
+      return fitting.find((one) => fitting.every((other) => isMoreSpecific(one, other))) ?? (fitting[0] as Choice)
   }
   return null
 }
@@ -84,7 +93,7 @@ function fittingChoice(
 ): Choice | null {
   const isSpread = phase === "variable"
   const count = member.parameters.length
-  if (isSpread ? !member.isVariable || args.length < count - 1 : args.length !== count) return null
+  if (isSpread ? !member.isVarargs || args.length < count - 1 : args.length !== count) return null
   const bindings = classes().bindings(owner)
   // A method's own type parameters shadow those of its class.
   for (const name of member.typeParameters) bindings.delete(name)
@@ -109,7 +118,7 @@ function infer(parameter: JavaType, given: JavaType, bindings: Map<string, JavaT
   if (parameter.kind === "variable") {
     const before = bindings.get(parameter.name)
     if (given.kind === "null" || given.kind === "void") return
-    if (before === undefined) bindings.set(parameter.name, upper(boxed(given)))
+    if (before === undefined) bindings.set(parameter.name, upperBound(boxed(given)))
     else if (!isTarget) bindings.set(parameter.name, commonType(classes(), before, given))
   } else if (parameter.kind === "array" && given.kind === "array")
     infer(parameter.element, given.element, bindings, isTarget)
@@ -118,12 +127,12 @@ function infer(parameter: JavaType, given: JavaType, bindings: Map<string, JavaT
     if (same === null) return
     const [open, known] = isTarget ? [same, given] : [parameter, same]
     open.args.forEach((arg, index) =>
-      infer(arg.kind === "wildcard" ? arg.bound : arg, upper(known.args[index] ?? OBJECT), bindings, isTarget),
+      infer(arg.kind === "wildcard" ? arg.bound : arg, upperBound(known.args[index] ?? OBJECT), bindings, isTarget),
     )
   }
 }
 
-function takesLess(one: Choice, other: Choice): boolean {
+function isMoreSpecific(one: Choice, other: Choice): boolean {
   return (
     one.parameters.length === other.parameters.length &&
     one.parameters.every((type, index) => {
@@ -139,13 +148,13 @@ function spread({ member, isSpread }: Choice, args: readonly Value[]): readonly 
   return [...args.slice(0, fixed), args.slice(fixed)]
 }
 
-function packed(args: readonly Value[], type: JavaType, at: JavaNode): string {
+function packVarargs(args: readonly Value[], type: JavaType, at: JavaNode): string {
   const element = type.kind === "array" ? type.element : OBJECT
-  const codes = args.map((arg) => assigned(arg, element, at, true).code).join(", ")
+  const codes = args.map((arg) => convertForAssignment(arg, element, at, true).code).join(", ")
   return element.kind === "primitive" ? `J.arrayOf("${element.name}", [${codes}])` : `[${codes}]`
 }
 
-function refuse(
+function rejectCall(
   owner: ClassType,
   name: string,
   candidates: readonly Candidate[],

@@ -19,7 +19,7 @@ import {
   sameType,
   simpleName,
   substitute,
-  upper,
+  upperBound,
   VOID,
   widens,
 } from "./java-type.ts"
@@ -32,7 +32,7 @@ export interface Member {
   readonly typeParameters: readonly string[]
   readonly parameters: readonly JavaType[]
   /** True for a varargs method, whose last parameter takes any number of arguments. */
-  readonly isVariable: boolean
+  readonly isVarargs: boolean
   readonly returns: JavaType
   readonly template: string
 }
@@ -165,7 +165,7 @@ export class ClassTable {
   }
 
   #contains(wanted: JavaType, given: JavaType): boolean {
-    return wanted.kind === "wildcard" ? this.isSubtype(upper(given), wanted.bound) : sameType(wanted, given)
+    return wanted.kind === "wildcard" ? this.isSubtype(upperBound(given), wanted.bound) : sameType(wanted, given)
   }
 
   #declared(text: string, variables: readonly string[]): JavaType {
@@ -192,7 +192,7 @@ export class ClassTable {
       isField: list === undefined,
       typeParameters,
       parameters,
-      isVariable: list?.endsWith("...") === true,
+      isVarargs: list?.endsWith("...") === true,
       returns: made === undefined ? this.#declared(type, known) : VOID,
       template: template ?? `$0.${name}(${given})`,
     }
@@ -200,7 +200,7 @@ export class ClassTable {
 }
 
 function bindingsOf({ parameters }: JavaClass, type: ClassType): Map<string, JavaType> {
-  return new Map(parameters.map((name, index) => [name, upper(type.args[index] ?? OBJECT)]))
+  return new Map(parameters.map((name, index) => [name, upperBound(type.args[index] ?? OBJECT)]))
 }
 
 /** Splits a list of types at the commas outside angle brackets. */

@@ -37,8 +37,8 @@ export function integerLiteral(
     throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range`)
   const size = BigInt(/^0\d/.test(digits) ? `0o${digits.slice(1)}` : digits)
   const bits = type === "int" ? 32 : 64
-  const most = isDecimal ? 2n ** BigInt(bits - 1) - (isNegative ? 0n : 1n) : 2n ** BigInt(bits) - 1n
-  if (size > most) throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range `)
+  const max = isDecimal ? 2n ** BigInt(bits - 1) - (isNegative ? 0n : 1n) : 2n ** BigInt(bits) - 1n
+  if (size > max) throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range `)
   const value = BigInt.asIntN(bits, isNegative ? -size : size)
   return { type, value: type === "int" ? Number(value) : value }
 }
@@ -85,9 +85,9 @@ export function convertConstant(value: Constant, to: PrimitiveName): Constant {
 
 function truncated(value: number, bits: number): bigint {
   if (Number.isNaN(value)) return 0n
-  const [least, most] = [-(2n ** BigInt(bits - 1)), 2n ** BigInt(bits - 1) - 1n]
-  if (value >= Number(most)) return most
-  return value <= Number(least) ? least : BigInt(Math.trunc(value))
+  const [min, max] = [-(2n ** BigInt(bits - 1)), 2n ** BigInt(bits - 1) - 1n]
+  if (value >= Number(max)) return max
+  return value <= Number(min) ? min : BigInt(Math.trunc(value))
 }
 
 /**

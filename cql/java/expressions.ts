@@ -22,12 +22,21 @@ import {
 import { binary, conditionalType, unary } from "./operators.ts"
 import type { Local, Scope } from "./scope.ts"
 import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
-import { type Value, assigned, box, cast, classes, constantValue, someCode, toPrimitive } from "./values.ts"
+import {
+  type Value,
+  convertForAssignment,
+  box,
+  cast,
+  classes,
+  constantValue,
+  nullCheckedCode,
+  toPrimitive,
+} from "./values.ts"
 
 /**
  * Java constructs that the parser accepts but UDFs do not support, by node name, with their names for error messages.
  */
-const REFUSED: Readonly<Record<string, string>> = {
+const UNSUPPORTED_NODES: Readonly<Record<string, string>> = {
   LambdaExpression: "A lambda expression",
   MethodReference: "A method reference",
   SwitchExpression: "A switch expression",
@@ -36,15 +45,15 @@ const REFUSED: Readonly<Record<string, string>> = {
   ClassBody: "An anonymous class",
 }
 
-export function refuseNode(node: JavaNode): never {
-  const words =
-    REFUSED[node.name] ??
+export function rejectNode(node: JavaNode): never {
+  const description =
+    UNSUPPORTED_NODES[node.name] ??
     node.name
       .replaceAll(/(?<=[a-z])(?=[A-Z])/g, " ")
       .toLowerCase()
       .replace(/^(?=[aeiou])/, "An ")
       .replace(/^(?=[^A])/, "A ")
-  throw new JavaError(node, `${words} is not available in functions`)
+  throw new JavaError(node, `${description} is not available in functions`)
 }
 
 /** Resolves the type that a syntax node names. */
@@ -114,15 +123,15 @@ export class Expressions {
         const type = typeOf(child(node, 0))
         return type.kind === "class"
           ? { type: classType("java.lang.Class", [type]), code: constantCode(type.name), isSome: true }
-          : refuseNode(node)
+          : rejectNode(node)
       }
       default:
-        return refuseNode(node)
+        return rejectNode(node)
     }
   }
 
   condition(node: JavaNode): Value {
-    return assigned(this.value(node), BOOLEAN, node)
+    return convertForAssignment(this.value(node), BOOLEAN, node)
   }
 
   /**
@@ -130,7 +139,7 @@ export class Expressions {
    * expressions.
    */
   initial(node: JavaNode, type: JavaType): Value {
-    if (node.name !== "ArrayInitializer") return assigned(this.value(node, type), type, node)
+    if (node.name !== "ArrayInitializer") return convertForAssignment(this.value(node, type), type, node)
     if (type.kind !== "array") throw new JavaError(node, "Array constants can only be used in initializers")
     const codes = partsOf(node)
       .map((part) => this.initial(part, type.element).code)
@@ -193,13 +202,13 @@ export class Expressions {
     }
     const type =
       expected !== null && expected.kind !== "primitive" ? expected : commonType(classes(), first.type, second.type)
-    const [a, b] = [assigned(first, type, ifTrue), assigned(second, type, ifFalse)]
+    const [a, b] = [convertForAssignment(first, type, ifTrue), convertForAssignment(second, type, ifFalse)]
     return { type, code: `(${condition.code} ? ${a.code} : ${b.code})`, isSome: a.isSome === true && b.isSome === true }
   }
 
   #cast(node: JavaNode): Value {
     const [target, operand, more] = partsOf(node) as [JavaNode, JavaNode, JavaNode | undefined]
-    if (more !== undefined) return refuseNode(node)
+    if (more !== undefined) return rejectNode(node)
     // The parser reads (A) - b as a cast, but it is a subtraction if A is a variable.
     const local = this.scope.find(target.text)
     if (local !== null && operand.name === "UnaryExpression")
@@ -210,9 +219,9 @@ export class Expressions {
 
   #instanceOf(node: JavaNode): Value {
     const [operand, , target] = partsOf(node) as [JavaNode, JavaNode, JavaNode]
-    if (target.name === "TypePattern") return refuseNode(target)
+    if (target.name === "TypePattern") return rejectNode(target)
     const [value, type] = [this.value(operand), typeOf(target)]
-    if (type.kind !== "class") return refuseNode(node)
+    if (type.kind !== "class") return rejectNode(node)
     if (value.type.kind === "primitive" || !classes().isCastable(value.type, type))
       throw new JavaError(node, `Incompatible conditional operand types ${typeText(value.type)} and ${typeText(type)}`)
     return {
@@ -228,14 +237,14 @@ export class Expressions {
     if (operator.text !== "=")
       return this.#compound(target, operator.text.slice(0, -1), (type) => this.value(right, type), node, false)
     if (target.name === "ArrayAccess") {
-      const { array, index, element } = this.#place(target, "store to")
+      const { array, index, element } = this.#arraySlot(target, "store to")
       return {
         type: element,
-        code: `J.store(${array}, ${index}, ${assigned(this.value(right, element), element, node).code})`,
+        code: `J.store(${array}, ${index}, ${convertForAssignment(this.value(right, element), element, node).code})`,
       }
     }
     const local = this.#target(target)
-    const value = assigned(this.value(right, local.type), local.type, node)
+    const value = convertForAssignment(this.value(right, local.type), local.type, node)
     this.scope.assigned.add(local)
     return { type: local.type, code: `(${local.code} = ${value.code})` }
   }
@@ -264,7 +273,7 @@ export class Expressions {
     node: JavaNode,
     isOld: boolean,
   ): Value {
-    const place = target.name === "ArrayAccess" ? this.#place(target, "load from") : null
+    const place = target.name === "ArrayAccess" ? this.#arraySlot(target, "load from") : null
     const names = place === null ? null : [this.scope.temporary(), this.scope.temporary()]
     const local = place === null ? this.#target(target) : null
     if (local !== null && !this.scope.assigned.has(local))
@@ -275,7 +284,7 @@ export class Expressions {
     const from: Value = old === null ? before : { ...before, code: old }
     const result = binary(operator, from, operand(before.type), node)
     const to = primitiveOf(before.type)
-    const whole = to === null ? assigned(result, before.type, node) : toPrimitive(result, to)
+    const whole = to === null ? convertForAssignment(result, before.type, node) : toPrimitive(result, to)
     const { code } = before.type.kind === "primitive" ? whole : box(whole)
     const written = place === null ? `${(local as Local).code} = ${code}` : `J.store(${names?.join(", ")}, ${code})`
     const steps = [
@@ -303,7 +312,10 @@ export class Expressions {
     return local
   }
 
-  #place(node: JavaNode, does: string): { readonly array: string; readonly index: string; readonly element: JavaType } {
+  #arraySlot(
+    node: JavaNode,
+    does: string,
+  ): { readonly array: string; readonly index: string; readonly element: JavaType } {
     const array = this.value(child(node, 0))
     if (array.type.kind !== "array")
       throw new JavaError(
@@ -311,16 +323,16 @@ export class Expressions {
         `The type of the expression must be an array type but it resolved to ${typeText(array.type)}`,
       )
     const { element } = array.type
-    const index = assigned(this.value(child(node, 1)), INT, node)
+    const index = convertForAssignment(this.value(child(node, 1)), INT, node)
     return {
-      array: someCode(array, `Cannot ${does} ${element.kind === "primitive" ? element.name : "object"} array`),
+      array: nullCheckedCode(array, `Cannot ${does} ${element.kind === "primitive" ? element.name : "object"} array`),
       index: index.code,
       element,
     }
   }
 
   #element(node: JavaNode): Value {
-    const { array, index, element } = this.#place(node, "load from")
+    const { array, index, element } = this.#arraySlot(node, "load from")
     return { type: element, code: `J.load(${array}, ${index})` }
   }
 
@@ -337,7 +349,7 @@ export class Expressions {
     if (isInPackage) throw new JavaError(node, `${node.text} cannot be resolved to a type`)
     const object = this.value(child(node, 0))
     if (object.type.kind === "array" && name === "length")
-      return { type: INT, code: `${someCode(object, "Cannot read the array length")}.length`, isSome: true }
+      return { type: INT, code: `${nullCheckedCode(object, "Cannot read the array length")}.length`, isSome: true }
     throw new JavaError(node, `${name} cannot be resolved or is not a field`)
   }
 
@@ -357,7 +369,7 @@ export class Expressions {
     const list = partOf(node, "ArgumentList") as JavaNode
     const [target] = partsOf(node) as [JavaNode]
     const owner = target.name === "MethodName" ? null : this.#classNamed(target)
-    if (target.name === "super") return refuseNode(target)
+    if (target.name === "super") return rejectNode(target)
     if (owner === null && target.name === "Identifier" && this.scope.find(target.text) === null)
       throw new JavaError(target, `${target.text} cannot be resolved`)
     const object = target.name === "MethodName" || owner !== null ? null : this.value(target)
@@ -369,7 +381,11 @@ export class Expressions {
       throw new JavaError(node, `Cannot invoke ${name}(${given}) on the primitive type ${object.type.name}`)
     if (object.type.kind === "array")
       return name === "clone"
-        ? { type: object.type, code: `${someCode(object, 'Cannot invoke "Object.clone()"')}.slice()`, isSome: true }
+        ? {
+            type: object.type,
+            code: `${nullCheckedCode(object, 'Cannot invoke "Object.clone()"')}.slice()`,
+            isSome: true,
+          }
         : call(classType("java.lang.Object"), name, object, args, node)
     if (object.type.kind !== "class")
       throw new JavaError(node, `Cannot invoke ${name}(${given}) on ${typeText(object.type)}`)
@@ -378,13 +394,13 @@ export class Expressions {
 
   #creation(node: JavaNode, expected: JavaType | null): Value {
     const body = partOf(node, "ClassBody")
-    if (body !== null) return refuseNode(body)
+    if (body !== null) return rejectNode(body)
     const list = partOf(node, "ArgumentList") as JavaNode
     const written = partsOf(node).find(({ name }) => name.endsWith("Type") || name.endsWith("TypeName"))
-    if (written === undefined) return refuseNode(node)
+    if (written === undefined) return rejectNode(node)
     const isDiamond = /<\s*>$/.test(written.text)
     const type = typeOf({ ...written, text: written.text.replace(/<\s*>$/, "") })
-    if (type.kind !== "class") return refuseNode(node)
+    if (type.kind !== "class") return rejectNode(node)
     const args = partsOf(list).map((arg) => this.value(arg))
     return call(
       isDiamond && expected?.kind === "class" ? classType(type.name, expected.args) : type,
@@ -404,7 +420,7 @@ export class Expressions {
     if (values !== null) return this.initial(values, type)
     const lengths = dimensions
       .flatMap((dimension) => partsOf(dimension))
-      .map((length) => assigned(this.value(length), INT, length).code)
+      .map((length) => convertForAssignment(this.value(length), INT, length).code)
     const innermost = lengths.length === dimensions.length ? element : null
     return {
       type,

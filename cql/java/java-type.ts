@@ -151,7 +151,7 @@ export function substitute(type: JavaType, bindings: ReadonlyMap<string, JavaTyp
     case "array":
       return { kind: "array", element: substitute(type.element, bindings) }
     case "wildcard":
-      return { kind: "wildcard", bound: upper(substitute(type.bound, bindings)) }
+      return { kind: "wildcard", bound: upperBound(substitute(type.bound, bindings)) }
     case "class":
       return type.args.length === 0
         ? type
@@ -168,4 +168,4 @@ export function substitute(type: JavaType, bindings: ReadonlyMap<string, JavaTyp
  * Returns the upper bound of a wildcard, which is the type that its values are read as. Other types are returned
  * unchanged.
  */
-export const upper = (type: JavaType): JavaType => (type.kind === "wildcard" ? type.bound : type)
+export const upperBound = (type: JavaType): JavaType => (type.kind === "wildcard" ? type.bound : type)

@@ -7,7 +7,7 @@ interface Range {
 }
 
 /** Declares Byte, Short, Integer or Long, which have mostly the same members. */
-function wholeBox(name: string, type: PrimitiveName, { least, most }: Range, more: string): string {
+function integerBox(name: string, type: PrimitiveName, { least, most }: Range, more: string): string {
   const parse = `parse${name === "Integer" ? "Int" : name}`
   return `
 class java.lang.${name} : Number, Comparable<${name}>
@@ -79,15 +79,15 @@ ${more}`
 
 const LONG: Range = { least: "-9223372036854775808", most: "9223372036854775807" }
 const NUMBERS = [
-  wholeBox("Byte", "byte", { least: "-128", most: "127" }, "  static int toUnsignedInt(byte) = ($1 & 255)"),
-  wholeBox("Short", "short", { least: "-32768", most: "32767" }, "  static int toUnsignedInt(short) = ($1 & 65535)"),
-  wholeBox(
+  integerBox("Byte", "byte", { least: "-128", most: "127" }, "  static int toUnsignedInt(byte) = ($1 & 255)"),
+  integerBox("Short", "short", { least: "-32768", most: "32767" }, "  static int toUnsignedInt(short) = ($1 & 65535)"),
+  integerBox(
     "Integer",
     "int",
     { least: "-2147483648", most: "2147483647" },
     `${bitwise("int")}\n  static long toUnsignedLong(int) = J.unsigned(32, BigInt($1))`,
   ),
-  wholeBox("Long", "long", LONG, bitwise("long")),
+  integerBox("Long", "long", LONG, bitwise("long")),
   floatingBox(
     "Float",
     "float",

@@ -31,17 +31,17 @@ export function binary(operator: string, left: Value, right: Value, at: JavaNode
   if (operator === "+" && (isString(left.type) || isString(right.type))) return concatenated(left, right, at)
   if (operator === "==" || operator === "!=") return equality(operator, left, right, at)
   const [a, b] = [primitiveOf(left.type), primitiveOf(right.type)]
-  if (a === null || b === null) return undefinedFor(operator, left, right, at)
+  if (a === null || b === null) return rejectOperands(operator, left, right, at)
   if (a === "boolean" && b === "boolean" && (BITS.has(operator) || operator === "&&" || operator === "||"))
     return logical(operator, unboxed(left), unboxed(right))
   if (a === "boolean" || b === "boolean" || operator === "&&" || operator === "||")
-    return undefinedFor(operator, left, right, at)
+    return rejectOperands(operator, left, right, at)
   if (SHIFTS.has(operator))
     return a === "float" || a === "double" || b === "float" || b === "double"
-      ? undefinedFor(operator, left, right, at)
+      ? rejectOperands(operator, left, right, at)
       : shift(operator, left, right)
   const type = promoted(a, b)
-  if (BITS.has(operator) && (type === "float" || type === "double")) return undefinedFor(operator, left, right, at)
+  if (BITS.has(operator) && (type === "float" || type === "double")) return rejectOperands(operator, left, right, at)
   const [x, y] = [toPrimitive(left, type), toPrimitive(right, type)]
   const folded =
     x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
@@ -104,12 +104,12 @@ function logical(operator: string, left: Value, right: Value): Value {
 
 function equality(operator: string, left: Value, right: Value, at: JavaNode): Value {
   const [a, b] = [primitiveOf(left.type), primitiveOf(right.type)]
-  const refuse = (): never => {
+  const reject = (): never => {
     throw new JavaError(at, `Incompatible operand types ${typeText(left.type)} and ${typeText(right.type)}`)
   }
-  if (left.type.kind === "void" || right.type.kind === "void") return refuse()
+  if (left.type.kind === "void" || right.type.kind === "void") return reject()
   if (left.type.kind === "primitive" || right.type.kind === "primitive") {
-    if (a === null || b === null || (a === "boolean") !== (b === "boolean")) return refuse()
+    if (a === null || b === null || (a === "boolean") !== (b === "boolean")) return reject()
     const type = a === "boolean" ? "boolean" : promoted(a, b)
     const [x, y] = [toPrimitive(left, type), toPrimitive(right, type)]
     const folded =
@@ -118,7 +118,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
       ? constantValue(BOOLEAN, folded)
       : { type: BOOLEAN, code: `(${x.code} ${operator}= ${y.code})`, isSome: true }
   }
-  if (!classes().isCastable(left.type, right.type)) return refuse()
+  if (!classes().isCastable(left.type, right.type)) return reject()
   const isNullTest = left.type.kind === "null" || right.type.kind === "null"
   if (typeof left.constant === "string" && typeof right.constant === "string")
     return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
@@ -132,7 +132,7 @@ const mayBeText = (type: JavaType): boolean => classes().isCastable(type, STRING
 
 /** Translates string concatenation. A chain is emitted without nested parentheses, so that long chains stay flat. */
 function concatenated(left: Value, right: Value, at: JavaNode): Value {
-  if (left.type.kind === "void" || right.type.kind === "void") return undefinedFor("+", left, right, at)
+  if (left.type.kind === "void" || right.type.kind === "void") return rejectOperands("+", left, right, at)
   const [a, b] = [left, right].map((value) =>
     value.constant === undefined ? undefined : constantText(value.type, value.constant),
   )
@@ -203,7 +203,7 @@ export function conditionalType(a: Value, b: Value): JavaType | null {
   return [left, right].toSorted().join() === "byte,short" ? primitive("short") : primitive(promoted(left, right))
 }
 
-function undefinedFor(operator: string, left: Value, right: Value, at: JavaNode): never {
+function rejectOperands(operator: string, left: Value, right: Value, at: JavaNode): never {
   throw new JavaError(
     at,
     `The operator ${operator} is undefined for the argument type(s) ${[left, right].map(({ type }) => (type.kind === "class" ? erasedText(type).replace(/^.*\./, "") : typeText(type))).join(", ")}`,

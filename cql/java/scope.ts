@@ -106,7 +106,7 @@ export class Scope {
 }
 
 /** Returns the variables that are definitely assigned on every one of the given paths. */
-export function common(ways: readonly ReadonlySet<Local>[]): Set<Local> {
+export function assignedOnAllPaths(ways: readonly ReadonlySet<Local>[]): Set<Local> {
   const [first, ...others] = ways
   return new Set([...(first ?? [])].filter((local) => others.every((way) => way.has(local))))
 }

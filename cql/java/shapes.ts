@@ -84,7 +84,7 @@ export function javaShapeOf(type: CqlType): JavaShape {
 /** Returns the shapes of all UDTs that occur in these types, by name. */
 export function userTypesIn(types: readonly CqlType[]): Record<string, JavaShape> {
   const found: Record<string, JavaShape> = {}
-  const look = (type: CqlType): void => {
+  const visit = (type: CqlType): void => {
     if (type.kind === "udt") found[type.name] = javaShapeOf(type)
     const inner =
       type.kind === "native"
@@ -96,8 +96,8 @@ export function userTypesIn(types: readonly CqlType[]): Record<string, JavaShape
             : type.kind === "udt"
               ? type.fields.map((field) => field.type)
               : [type.element]
-    inner.forEach(look)
+    inner.forEach(visit)
   }
-  types.forEach(look)
+  types.forEach(visit)
   return found
 }

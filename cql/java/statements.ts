@@ -17,13 +17,13 @@ import {
   erasedText,
   primitiveOf,
   typeText,
-  upper,
+  upperBound,
 } from "./java-type.ts"
 import { type Constant, constantCode, fits } from "./constants.ts"
-import { Expressions, refuseNode, typeOf } from "./expressions.ts"
-import { type Local, type Scope, common } from "./scope.ts"
+import { Expressions, rejectNode, typeOf } from "./expressions.ts"
+import { type Local, type Scope, assignedOnAllPaths } from "./scope.ts"
 import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
-import { type Value, assigned, classes, constantValue, someCode, unboxed } from "./values.ts"
+import { type Value, convertForAssignment, classes, constantValue, nullCheckedCode, unboxed } from "./values.ts"
 
 /** A statement that a break or continue can target, and the jumps to it that were found so far. */
 interface Jump {
@@ -36,7 +36,7 @@ interface Jump {
 }
 
 /** A translated loop, switch or labelled statement, with the jumps that target it. */
-interface Left {
+interface TranslatedBreakable {
   readonly code: string
   readonly jump: Jump
   /** The JavaScript label to put before the code, or "" if there is none. */
@@ -118,7 +118,7 @@ export class Statements {
       case "TryStatement":
         return this.#try(node)
       default:
-        return refuseNode(node)
+        return rejectNode(node)
     }
   }
 
@@ -198,7 +198,7 @@ export class Statements {
     this.#isReached = true
     const b = second()
     if (!this.#isReached) this.#scope.assigned = afterFirst
-    else if (isFirstReached) this.#scope.assigned = common([afterFirst, this.#scope.assigned])
+    else if (isFirstReached) this.#scope.assigned = assignedOnAllPaths([afterFirst, this.#scope.assigned])
     this.#isReached ||= isFirstReached
     return [a, b]
   }
@@ -220,16 +220,16 @@ export class Statements {
   }
 
   /** Translates a statement that a break can exit, and records the jumps that target it. */
-  #leavable(
+  #breakable(
     more: Pick<Jump, "isLoop" | "isSwitch">,
     translate: () => string,
     label: string | null = this.#takeLabel(),
-  ): Left {
+  ): TranslatedBreakable {
     const jump: Jump = { label, ...more, breaks: [], isContinued: false }
     this.#jumps.push(jump)
     const code = translate()
     this.#jumps.pop()
-    return { code, jump, prefix: label === null ? "" : `${nameOf(label)}: ` }
+    return { code, jump, prefix: label === null ? "" : `${javaScriptLabel(label)}: ` }
   }
 
   #takeLabel(): string | null {
@@ -241,7 +241,7 @@ export class Statements {
   #leave({ breaks }: Jump, isReachedOtherwise: boolean): void {
     const ways = isReachedOtherwise ? [this.#scope.assigned, ...breaks] : breaks
     this.#isReached = ways.length > 0
-    if (this.#isReached) this.#scope.assigned = common(ways)
+    if (this.#isReached) this.#scope.assigned = assignedOnAllPaths(ways)
   }
 
   #loop(
@@ -255,7 +255,7 @@ export class Statements {
     const condition = test === null ? constantValue(BOOLEAN, true) : this.#expressions.condition(test)
     if (condition.constant === false) throw new JavaError(node, "Unreachable code")
     const after = new Set(this.#scope.assigned)
-    const { code, jump, prefix } = this.#leavable({ isLoop: true, isSwitch: false }, () => {
+    const { code, jump, prefix } = this.#breakable({ isLoop: true, isSwitch: false }, () => {
       const inner = this.#scoped(() => this.#statement(body))
       const steps = update.map((each) => this.#effect(each)).join(", ")
       return `for (; ${condition.code}; ${steps}) { ${inner} }`
@@ -267,7 +267,7 @@ export class Statements {
 
   #do(node: JavaNode): string {
     const [, body, , test] = node.children as [JavaNode, JavaNode, JavaNode, JavaNode]
-    const { code, jump, prefix } = this.#leavable({ isLoop: true, isSwitch: false }, () => {
+    const { code, jump, prefix } = this.#breakable({ isLoop: true, isSwitch: false }, () => {
       const inner = this.#scoped(() => this.#statement(body))
       const isTested = this.#isReached || (this.#jumps.at(-1) as Jump).isContinued
       const condition = this.#expressions.condition(test)
@@ -311,10 +311,10 @@ export class Statements {
       const [from, at, one] = [this.#scope.temporary(), this.#scope.temporary(), this.#scope.temporary()]
       const local = this.#scope.declare(definition.text, type, node)
       this.#scope.reserve(values.type.kind === "array" ? 3 : 1)
-      const value = assigned({ type: element, code: one }, type, node)
+      const value = convertForAssignment({ type: element, code: one }, type, node)
       const after = new Set(this.#scope.assigned)
       this.#scope.assigned.add(local)
-      const { code, jump, prefix } = this.#leavable({ isLoop: true, isSwitch: false }, () =>
+      const { code, jump, prefix } = this.#breakable({ isLoop: true, isSwitch: false }, () =>
         this.#scoped(() => this.#statement(body)),
       )
       this.#scope.assigned = after
@@ -322,12 +322,12 @@ export class Statements {
       const [start, test, next] =
         values.type.kind === "array"
           ? [
-              `${from} = ${someCode(values, "Cannot read the array length")}, ${at} = 0`,
+              `${from} = ${nullCheckedCode(values, "Cannot read the array length")}, ${at} = 0`,
               `${at} < ${from}.length`,
               `${from}[${at}++]`,
             ]
           : [
-              `${from} = ${someCode(values, `Cannot invoke "${erasedText(values.type)}.iterator()"`)}.iterator()`,
+              `${from} = ${nullCheckedCode(values, `Cannot invoke "${erasedText(values.type)}.iterator()"`)}.iterator()`,
               `${from}.hasNext()`,
               `${from}.next()`,
             ]
@@ -340,7 +340,7 @@ export class Statements {
     const iterable = type.kind === "class" ? classes().asSupertype(type, "java.lang.Iterable") : null
     if (iterable === null)
       throw new JavaError(at, "Can only iterate over an array or an instance of java.lang.Iterable")
-    return upper(iterable.args[0] ?? OBJECT)
+    return upperBound(iterable.args[0] ?? OBJECT)
   }
 
   #switch(node: JavaNode): string {
@@ -354,7 +354,7 @@ export class Statements {
     }
     const before = new Set(this.#scope.assigned)
     const cases = new Set<Constant | null>()
-    const { code, jump } = this.#leavable({ isLoop: false, isSwitch: true }, () =>
+    const { code, jump } = this.#breakable({ isLoop: false, isSwitch: true }, () =>
       this.#scoped(() => {
         this.#isReached = false
         return (partOf(node, "SwitchBlock") as JavaNode).children
@@ -363,7 +363,9 @@ export class Statements {
             if (part.name === "SwitchRule")
               throw new JavaError(part, "Arrow in case statement supported from Java 14 onwards only")
             if (part.name !== "SwitchLabel") return this.#statement(part)
-            this.#scope.assigned = this.#isReached ? common([before, this.#scope.assigned]) : new Set(before)
+            this.#scope.assigned = this.#isReached
+              ? assignedOnAllPaths([before, this.#scope.assigned])
+              : new Set(before)
             this.#isReached = true
             return this.#case(part, type, cases)
           })
@@ -404,7 +406,7 @@ export class Statements {
       this.#label = label
       return this.#statement(body)
     }
-    const { code, jump, prefix } = this.#leavable(
+    const { code, jump, prefix } = this.#breakable(
       { isLoop: false, isSwitch: false },
       () => this.#scoped(() => this.#statement(body)),
       label,
@@ -430,14 +432,14 @@ export class Statements {
     if (isBreak) target.breaks.push(new Set(this.#scope.assigned))
     else target.isContinued = true
     this.#isReached = false
-    return `${isBreak ? "break" : "continue"}${label === null ? "" : ` ${nameOf(label)}`};`
+    return `${isBreak ? "break" : "continue"}${label === null ? "" : ` ${javaScriptLabel(label)}`};`
   }
 
   #return(node: JavaNode): string {
     const [, written] = partsOf(node)
     if (written === undefined)
       throw new JavaError(node, `This method must return a result of type ${typeText(this.#returns)}`)
-    const value = assigned(this.#expressions.value(written, this.#returns), this.#returns, written)
+    const value = convertForAssignment(this.#expressions.value(written, this.#returns), this.#returns, written)
     this.#isReached = false
     return `return ${value.code};`
   }
@@ -455,7 +457,7 @@ export class Statements {
     if (isChecked && local?.isCaught !== true && !this.#caught.some((caught) => classes().isSubtype(type, caught)))
       throw new JavaError(node, `Unhandled exception type ${typeText(type)}`)
     this.#isReached = false
-    return `throw ${someCode(value, "Cannot throw exception")};`
+    return `throw ${nullCheckedCode(value, "Cannot throw exception")};`
   }
 
   #try(node: JavaNode): string {
@@ -482,7 +484,7 @@ export class Statements {
     if (branches.length > 0)
       code += ` catch (thrown) { ${name} = thrown; ${branches.join(" else ")} else throw thrown }`
     this.#isReached = ways.length > 0
-    this.#scope.assigned = ways.length > 0 ? common(ways) : before
+    this.#scope.assigned = ways.length > 0 ? assignedOnAllPaths(ways) : before
     return last === null ? code : `${code} finally ${this.#finally(last, before)}`
   }
 
@@ -531,5 +533,5 @@ const THROWABLE = classType("java.lang.Throwable")
  * Returns a safe JavaScript label. A Java label may be a reserved word in JavaScript, or contain characters that it
  * does not allow.
  */
-const nameOf = (label: string): string =>
+const javaScriptLabel = (label: string): string =>
   `label_${label.replaceAll(/[^A-Za-z0-9]/gu, (character) => `$${character.codePointAt(0)}_`)}`

@@ -46,8 +46,8 @@ const MAX_LENGTH = 100_000
  * How many characters after a syntax error are parsed. Error recovery takes up to a millisecond per character, so the
  * parser gets only enough text to identify the error.
  */
-const SEEN_BEHIND_ERROR = 100
-const MAX_EXPLAINED = 10_000
+const CHARACTERS_AFTER_ERROR = 100
+const MAX_RECOVERY_OFFSET = 10_000
 
 export function parseBody(body: string, parser: JavaParser): JavaNode {
   if (body.length > MAX_LENGTH) throw new JavaError({ line: 1 }, `The body is longer than ${MAX_LENGTH} characters`)
@@ -64,9 +64,9 @@ export function parseBody(body: string, parser: JavaParser): JavaNode {
     return low + 1
   }
   const errorAt = firstError(text, parser)
-  const token = /\w+|\S|$/.exec(text.slice(errorAt, errorAt + SEEN_BEHIND_ERROR))?.[0] ?? ""
-  if (errorAt < Infinity && errorAt > MAX_EXPLAINED) throw syntaxError(lineOf(errorAt), token)
-  const cursor = parser.parse(text.slice(0, errorAt + SEEN_BEHIND_ERROR)).cursor()
+  const token = /\w+|\S|$/.exec(text.slice(errorAt, errorAt + CHARACTERS_AFTER_ERROR))?.[0] ?? ""
+  if (errorAt < Infinity && errorAt > MAX_RECOVERY_OFFSET) throw syntaxError(lineOf(errorAt), token)
+  const cursor = parser.parse(text.slice(0, errorAt + CHARACTERS_AFTER_ERROR)).cursor()
   const read = (depth: number): JavaNode => {
     const { name, from, to } = cursor
     const line = lineOf(from)

@@ -55,7 +55,7 @@ export const constantValue = (type: JavaType, constant: Constant): Value => ({
  * Returns the value's code, wrapped in a check that throws a NullPointerException with the message `what` if it is
  * null.
  */
-export function someCode({ code, origin, isSome }: Value, what: string): string {
+export function nullCheckedCode({ code, origin, isSome }: Value, what: string): string {
   if (isSome === true) return code
   return `J.some(${code}, ${JSON.stringify(what + (origin === undefined ? "" : ` because ${origin} is null`))})`
 }
@@ -94,7 +94,7 @@ export function unboxed(value: Value): Value {
   const { type } = value
   const name = primitiveOf(type)
   if (type.kind === "primitive" || name === null) return value
-  const some = someCode(value, `Cannot invoke "${boxName(name)}.${name}Value()"`)
+  const some = nullCheckedCode(value, `Cannot invoke "${boxName(name)}.${name}Value()"`)
   return { type: primitive(name), code: name === "boolean" ? some : `${some}.v`, isSome: true }
 }
 
@@ -132,7 +132,7 @@ export function isAssignable(value: Value, to: JavaType, isStrict = false): bool
 /**
  * Converts a value as Java does for an assignment, a return value or an argument. Throws JavaError on a type mismatch.
  */
-export function assigned(value: Value, to: JavaType, at: JavaNode, isArgument = false): Value {
+export function convertForAssignment(value: Value, to: JavaType, at: JavaNode, isArgument = false): Value {
   const { type: from, constant } = value
   if (
     from.kind === "primitive" &&
@@ -153,7 +153,7 @@ export function assigned(value: Value, to: JavaType, at: JavaNode, isArgument = 
 
 /** Translates an explicit cast. */
 export function cast(value: Value, to: JavaType, at: JavaNode): Value {
-  const refuse = (): never => {
+  const reject = (): never => {
     throw new JavaError(at, `Cannot cast from ${typeText(value.type)} to ${typeText(to)}`)
   }
   const from = primitiveOf(value.type)
@@ -162,16 +162,16 @@ export function cast(value: Value, to: JavaType, at: JavaNode): Value {
       return (from === "boolean") === (to.name === "boolean") &&
         (value.type.kind === "primitive" || widens(from, to.name))
         ? toPrimitive(value, to.name)
-        : refuse()
+        : reject()
     return isReference(value.type) && classes().isCastable(value.type, classType(boxName(to.name)))
       ? unboxed(cast(value, classType(boxName(to.name)), at))
-      : refuse()
+      : reject()
   }
   if (value.type.kind === "primitive")
-    return classes().isSubtype(boxed(value.type), to) ? { ...box(value), type: to } : refuse()
+    return classes().isSubtype(boxed(value.type), to) ? { ...box(value), type: to } : reject()
   if (classes().isSubtype(value.type, to)) return { ...value, type: to }
   if (to.kind !== "class") throw new JavaError(at, `A cast to ${typeText(to)} is not available in functions`)
-  if (!classes().isCastable(value.type, to)) return refuse()
+  if (!classes().isCastable(value.type, to)) return reject()
   return {
     ...value,
     type: to,

@@ -51,7 +51,7 @@ const TWO_CHARACTERS = new Set(["<=", ">=", "!=", "+=", "-=", ".."])
  * Limits how long one statement can block other requests, since each token takes a microsecond or two to process. The
  * longest list that Cassandra's older formats can hold needs a quarter of this many tokens.
  */
-const MOST_TOKENS = 500_000
+const MAX_TOKENS = 500_000
 
 const QUOTE = 39
 const DOUBLE_QUOTE = 34
@@ -96,9 +96,9 @@ class Lexer {
   }
 
   #push(kind: TokenKind, text: string, start: number, end: number): number {
-    if (this.#list.length > MOST_TOKENS)
+    if (this.#list.length > MAX_TOKENS)
       throw new InvalidRequestError(
-        `The statement has more than ${MOST_TOKENS} words, literals and symbols: bind large values instead`,
+        `The statement has more than ${MAX_TOKENS} words, literals and symbols: bind large values instead`,
       )
     this.#list.push({ kind, text, start, end })
     return end
@@ -247,12 +247,12 @@ function checkExponent(source: string, text: string): void {
   if (double !== Infinity && double !== 0) return
   const [, fraction = "", exponent = ""] = /^\d+(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/.exec(text) ?? []
   const scale = fraction.length - Number(exponent)
-  const refuse = (reason: string): never => {
+  const reject = (reason: string): never => {
     throw new SyntaxError(`Failed parsing statement: [${source}] reason: NumberFormatException ${reason}`)
   }
-  if (exponent.replace(/^[+-]?0*/, "").length > 10) refuse("Too many nonzero exponent digits.")
-  if (Number(exponent) !== (Number(exponent) | 0)) refuse("Exponent overflow.")
-  if (scale !== (scale | 0)) refuse("Scale out of range.")
+  if (exponent.replace(/^[+-]?0*/, "").length > 10) reject("Too many nonzero exponent digits.")
+  if (Number(exponent) !== (Number(exponent) | 0)) reject("Exponent overflow.")
+  if (scale !== (scale | 0)) reject("Scale out of range.")
   if (double === Infinity)
-    refuse('Character I is neither a decimal digit number, decimal point, nor "e" notation exponential mark.')
+    reject('Character I is neither a decimal digit number, decimal point, nor "e" notation exponential mark.')
 }

@@ -76,10 +76,10 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  * `start`. Moves the stream to its end.
  */
 export function withAdvice(error: SyntaxError, stream: TokenStream, start: number): SyntaxError {
-  let words = " "
+  let tokenText = " "
   for (stream.reset(start); stream.kind() !== TOKEN.end; stream.next()) {
-    words += stream.kind() === TOKEN.word || stream.kind() === TOKEN.symbol ? `${stream.text()} ` : "_ "
+    tokenText += stream.kind() === TOKEN.word || stream.kind() === TOKEN.symbol ? `${stream.text()} ` : "_ "
   }
-  const advice = ADVICE.find(([pattern]) => pattern.test(words))
+  const advice = ADVICE.find(([pattern]) => pattern.test(tokenText))
   return advice === undefined ? error : new SyntaxError(`${error.message}. ${advice[1]}`)
 }

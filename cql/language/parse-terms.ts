@@ -24,7 +24,7 @@ function parseSum(stream: TokenStream): Term {
     const operator = stream.isSymbol("+") ? "+" : stream.isSymbol("-") ? "-" : null
     if (operator === null) break
     // In `c = t + c`, the column after the term belongs to the assignment, not to the term.
-    if (operator === "+" && stream.isIdentifier(1) && !isCallBehind(stream)) break
+    if (operator === "+" && stream.isIdentifier(1) && !isFollowedByCall(stream)) break
     stream.next()
     stream.link()
     links++
@@ -36,7 +36,7 @@ function parseSum(stream: TokenStream): Term {
   return left
 }
 
-const WORDS_BEHIND_TERMS = new Set(
+const WORDS_AFTER_TERMS = new Set(
   "allow and apply as asc desc delete dry group having if insert limit order per primary update using where with".split(
     " ",
   ),
@@ -45,10 +45,10 @@ const WORDS_BEHIND_TERMS = new Set(
 /** Whether the current token may follow a term. Any other word or constant is a syntax error at this point. */
 function mayFollowTerm(stream: TokenStream): boolean {
   if (stream.kind() === TOKEN.symbol || stream.kind() === TOKEN.end) return true
-  return stream.kind() === TOKEN.word && WORDS_BEHIND_TERMS.has(stream.text())
+  return stream.kind() === TOKEN.word && WORDS_AFTER_TERMS.has(stream.text())
 }
 
-function isCallBehind(stream: TokenStream): boolean {
+function isFollowedByCall(stream: TokenStream): boolean {
   const at = stream.at
   stream.next()
   const call = isFunctionCall(stream)

@@ -75,7 +75,7 @@ export function parseQualifiedName(stream: TokenStream, of: "table" | "index" | 
   return stream.takeSymbol(".") ? { keyspace: first, name: name(of) } : { keyspace: null, name: first }
 }
 
-const WORDS_BEHIND_TABLES = new Set(
+const WORDS_AFTER_TABLES = new Set(
   "add allow alter and apply as delete drop from group having if insert json limit norecursive of on order per primary rename set to update using where with".split(
     " ",
   ),
@@ -89,7 +89,7 @@ export function parseTableName(stream: TokenStream): TableName {
   const table = parseQualifiedName(stream, "table")
   const follows =
     stream.kind() === TOKEN.word
-      ? WORDS_BEHIND_TABLES.has(stream.text())
+      ? WORDS_AFTER_TABLES.has(stream.text())
       : stream.kind() === TOKEN.end || stream.isSymbol("(") || stream.isSymbol(";")
   if (!follows && table.keyspace === null) throw stream.noAlternative(stream.at - 1)
   return table

@@ -38,10 +38,10 @@ export function withoutPasswords(text: string): string {
 }
 
 /** Shortens a statement: each comment becomes a space, and each literal is truncated to `maxLength` characters. */
-export function abridged(text: string, most: number): string {
+export function abridged(text: string, maxLength: number): string {
   return text.replace(PIECES, (piece, comment?: string) => {
     if (comment !== undefined) return " "
-    return piece.length > most ? `${piece.slice(0, most)}...${piece.slice(-2)}` : piece
+    return piece.length > maxLength ? `${piece.slice(0, maxLength)}...${piece.slice(-2)}` : piece
   })
 }
 

@@ -5,7 +5,7 @@
 const PIECE =
   /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
 const IS_COMMENT = /^(--|\/\/|\/\*)/
-const OWN =
+const SHELL_COMMAND =
   /^(consistency|serial\s+consistency|describe|desc|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
 
 export interface Split {
@@ -30,7 +30,7 @@ export function splitStatements(script: string): Split {
       else end()
     } else {
       for (const [index, line] of piece.split("\n").entries()) {
-        if (index > 0 && OWN.test(text.trim())) end()
+        if (index > 0 && SHELL_COMMAND.test(text.trim())) end()
         else if (index > 0) text += "\n"
         text += line
       }

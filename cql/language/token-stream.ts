@@ -9,12 +9,12 @@ import { syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 
 /** The maximum nesting of terms and types. It is far below the depth that would overflow the call stack. */
-const DEEPEST = 200
+const MAX_DEPTH = 200
 /**
  * The maximum length of an operator chain such as a + b + c, including the chains that enclose it. Each link makes the
  * syntax tree one level deeper.
  */
-const MOST_LINKS = 1000
+const MAX_LINKS = 1000
 
 export class TokenStream {
   readonly #tokens: Tokens
@@ -88,11 +88,11 @@ export class TokenStream {
 
   /** Whether the token is a minus sign directly followed by a number or duration, without a space. */
   isNegativeConstant(ahead = 0): boolean {
-    const behind = this.kind(ahead + 1)
+    const nextKind = this.kind(ahead + 1)
     return (
       this.isSymbol("-", ahead) &&
       this.#token(ahead).end === this.#token(ahead + 1).start &&
-      (behind === TOKEN.integer || behind === TOKEN.float || behind === TOKEN.duration)
+      (nextKind === TOKEN.integer || nextKind === TOKEN.float || nextKind === TOKEN.duration)
     )
   }
 
@@ -163,7 +163,7 @@ export class TokenStream {
 
   /** Enters a recursive grammar rule, enforcing MAX_DEPTH. Each call must be paired with `leave`. */
   enter(): void {
-    if (++this.#depth > DEEPEST) throw this.#tooDeep(`at most ${DEEPEST} levels are allowed`)
+    if (++this.#depth > MAX_DEPTH) throw this.#tooDeep(`at most ${MAX_DEPTH} levels are allowed`)
   }
   leave(): void {
     this.#depth--
@@ -175,7 +175,7 @@ export class TokenStream {
    */
   link(): void {
     this.#totalLinks++
-    if (++this.#links > MOST_LINKS) throw this.#tooDeep(`at most ${MOST_LINKS} operators may follow each other`)
+    if (++this.#links > MAX_LINKS) throw this.#tooDeep(`at most ${MAX_LINKS} operators may follow each other`)
   }
   /** Ends a chain that had `count` links. */
   unlink(count: number): void {
@@ -187,7 +187,7 @@ export class TokenStream {
    * may be.
    */
   get hasManyLinks(): boolean {
-    return this.#totalLinks > MOST_LINKS
+    return this.#totalLinks > MAX_LINKS
   }
   #tooDeep(limit: string): SyntaxError {
     return syntaxError(this.#tokens, this.#at, (token) => `the statement is nested too deeply at '${token}': ${limit}`)

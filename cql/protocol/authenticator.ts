@@ -27,16 +27,16 @@ export interface Credentials {
 
 /** Decodes a SASL PLAIN token. Throws RequestError if it is malformed. */
 export function decodeCredentials(token: Buffer | null): Credentials {
-  if (token === null) throw refused("Password must not be null")
+  if (token === null) throw badCredentialsError("Password must not be null")
   const passwordAt = token.lastIndexOf(0) + 1
   const nameAt = passwordAt < 2 ? 0 : token.lastIndexOf(0, passwordAt - 2) + 1
-  if (passwordAt === 0 || passwordAt === token.length) throw refused("Password must not be null")
-  if (nameAt === 0 || nameAt === passwordAt - 1) throw refused("Authentication ID must not be null")
+  if (passwordAt === 0 || passwordAt === token.length) throw badCredentialsError("Password must not be null")
+  if (nameAt === 0 || nameAt === passwordAt - 1) throw badCredentialsError("Authentication ID must not be null")
   if (nameAt >= 2 && token.lastIndexOf(0, nameAt - 2) >= 0)
-    throw refused("Credential format error: username or password is empty or contains NUL(\\0) character")
+    throw badCredentialsError("Credential format error: username or password is empty or contains NUL(\\0) character")
   return { name: token.toString("utf8", nameAt, passwordAt - 1), password: token.toString("utf8", passwordAt) }
 }
 
-export function refused(message: string): RequestError {
+export function badCredentialsError(message: string): RequestError {
   return new RequestError(ERROR_CODE.badCredentials, message)
 }

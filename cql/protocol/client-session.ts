@@ -13,7 +13,7 @@ export class ClientSession implements ClientState {
   loginEpoch: number | null = null
   driverName = ""
   driverVersion = ""
-  takesAnswers = true
+  acceptsResponses = true
   /** The options that the client sent in STARTUP. */
   options: ReadonlyMap<string, string> = new Map()
   /** True once STARTUP has been answered and, if authentication is required, the client has logged in. */

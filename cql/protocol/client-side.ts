@@ -186,7 +186,7 @@ function writeParameters(out: ByteWriter, p: QueryParameters, version: number): 
 }
 
 /** One frame that the server sent. */
-export interface Answer {
+export interface ResponseFrame {
   version: number
   flags: number
   stream: number
@@ -195,7 +195,7 @@ export interface Answer {
 }
 
 /** Decodes the code and message of an ERROR response. `rest` reads the fields that follow them. */
-export function errorOf(answer: Answer): { code: number; message: string; rest: ByteReader } {
+export function errorOf(answer: ResponseFrame): { code: number; message: string; rest: ByteReader } {
   const reader = new ByteReader(answer.body)
   if ((answer.flags & FRAME_FLAG.warning) !== 0)
     for (let count = reader.uint16("count"); count > 0; count--) readString(reader)
@@ -211,8 +211,8 @@ export function readString(reader: ByteReader): string {
  * Splits the server's output into frames. `compression` is the negotiated algorithm. Throws if the last frame is
  * incomplete.
  */
-export function parseFrames(bytes: Buffer, compression: FrameCompression | null = "lz4"): Answer[] {
-  const answers: Answer[] = []
+export function parseFrames(bytes: Buffer, compression: FrameCompression | null = "lz4"): ResponseFrame[] {
+  const answers: ResponseFrame[] = []
   let at = 0
   while (at < bytes.length) {
     const version = (bytes[at] as number) & 0x7f
@@ -298,10 +298,10 @@ export class TestConnection implements ByteConnection {
     this.writes = []
     return bytes
   }
-  takeAnswers(): Answer[] {
+  takeResponses(): ResponseFrame[] {
     return parseFrames(this.takeBytes())
   }
-  takeSegmentedAnswers(compressed = false): Answer[] {
+  takeSegmentedResponses(compressed = false): ResponseFrame[] {
     return parseFrames(openSegments(this.takeBytes(), compressed))
   }
 

@@ -13,7 +13,7 @@ const LENGTH_SIZE = 4
 /**
  * The highest possible LZ4 compression ratio. A larger declared size is rejected before any memory is allocated for it.
  */
-const LARGEST_RATIO = 255
+const MAX_RATIO = 255
 
 export type FrameCompression = "lz4" | "snappy"
 
@@ -55,7 +55,7 @@ export function decompressBody(
 
 /** Decompresses the LZ4 block `bytes[from, to)`, which must yield exactly `size` bytes. Throws ProtocolError. */
 export function decompressBlock(bytes: Buffer, from: number, to: number, size: number): Buffer {
-  if (size > (to - from) * LARGEST_RATIO) failBlock(to - from, size)
+  if (size > (to - from) * MAX_RATIO) failBlock(to - from, size)
   const plain = Buffer.allocUnsafe(size)
   try {
     lz4DecompressInto(bytes, from, to - from, plain, 0, size)

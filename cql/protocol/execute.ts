@@ -14,7 +14,7 @@ const ID_SIZE = 16
  * repeatedly. Comparing 16 bytes is cheaper than creating a string, and a reused string already has its hash computed
  * for the map lookup.
  */
-export class IdTexts {
+export class IdStringCache {
   readonly #words = new Int32Array(SLOTS * 4)
   readonly #texts = new Array<string>(SLOTS).fill("\0".repeat(ID_SIZE))
 
@@ -42,7 +42,7 @@ export class IdTexts {
 
 /** Decodes EXECUTE requests, reusing the same object for each one to avoid allocation. */
 export class ExecuteDecoder {
-  readonly #ids = new IdTexts()
+  readonly #ids = new IdStringCache()
   id = ""
   resultMetadataId: string | null = null
 

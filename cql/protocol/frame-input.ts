@@ -28,7 +28,7 @@ export interface FrameSink {
 }
 
 /** A growable buffer for one unit that arrives in several reads. */
-class Gathered {
+class PartialUnit {
   buffer: Buffer = NO_BYTES
   length = 0
 
@@ -53,9 +53,9 @@ export class FrameInput {
   readonly #maxFrameSize: number
   #segments: SegmentDecoder | null = null
   #closed = false
-  readonly #partial = new Gathered()
+  readonly #partial = new PartialUnit()
   /** In v5, gathers an envelope that spans several segments. */
-  readonly #envelope = new Gathered()
+  readonly #envelope = new PartialUnit()
   /**
    * The number of bytes left to skip of an oversized frame. The next three fields describe that frame for the report.
    */

@@ -16,7 +16,7 @@ import { FRAME_HEADER_SIZE } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { setup } from "./testing-server.ts"
 import {
-  type Answer,
+  type ResponseFrame,
   batchFrame,
   errorOf,
   executeFrame,
@@ -171,7 +171,7 @@ function randomInput(seed: number): Input {
 
 interface Outcome {
   calls: unknown[]
-  answers: Answer[]
+  answers: ResponseFrame[]
   ended: boolean
 }
 
@@ -203,7 +203,7 @@ function converse(input: Input, cut: () => number, slow: () => boolean): Outcome
   )
   const witness = start()
   witness.send(queryFrame("still there?"))
-  expect(witness.takeAnswers().map((answer) => answer.opcode)).toEqual([OPCODE.result])
+  expect(witness.takeResponses().map((answer) => answer.opcode)).toEqual([OPCODE.result])
   expect(server.connectionCount).toBe(2)
   return { calls, answers, ended: client.ended }
 }
@@ -223,7 +223,7 @@ function check(seed: number): Outcome {
   )
   expect(pieces).toEqual(whole)
   if (whole.ended) {
-    const last = whole.answers.at(-1) as Answer
+    const last = whole.answers.at(-1) as ResponseFrame
     expect(last.opcode).toBe(OPCODE.error)
     expect(errorOf(last).code).toBe(ERROR_CODE.protocol)
   }

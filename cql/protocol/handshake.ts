@@ -5,7 +5,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection } from "../../runtime/byte-listener.ts"
 import { ProtocolError, type RequestError } from "../errors.ts"
 import { UnexpectedError, clientErrorOf } from "../unexpected.ts"
-import { MAX_CREDENTIALS, decodeCredentials, refused } from "./authenticator.ts"
+import { MAX_CREDENTIALS, decodeCredentials, badCredentialsError } from "./authenticator.ts"
 import type { ClientSession } from "./client-session.ts"
 import type { FrameCompression } from "./compression.ts"
 import { FRAME_HEADER_SIZE } from "./frame.ts"
@@ -102,7 +102,8 @@ export class Handshake {
     if (flags !== 0) this.#owner.openBody(flags)
     const { name, password } = decodeCredentials(body.bytes())
     // Limit the size of the credentials, because they stay in memory while the login attempt is queued.
-    if (name.length + password.length > MAX_CREDENTIALS) throw refused("Provided username and/or password are too long")
+    if (name.length + password.length > MAX_CREDENTIALS)
+      throw badCredentialsError("Provided username and/or password are too long")
     this.#isLoggingIn = true
     const login = authenticator.logIn(name, password, this.#connection.remote, this.#session)
     login.then(

@@ -7,15 +7,15 @@
 // it, or go into a new slab if there is no room. In v5 the bytes are copied into segments, so the slab can always be
 // reused.
 import { Buffer } from "../../runtime/pure.ts"
-import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
+import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { encodeSegments } from "./segment.ts"
 
-const SMALLEST_SLAB = 4 * 1024
+const MIN_SLAB_BYTES = 4 * 1024
 /**
  * Twice the server's early flush threshold, so that 20 KiB responses never grow the buffer. Growing it costs a seventh
  * of the time of a slice query.
  */
-const LARGEST_SLAB = 128 * 1024
+const MAX_SLAB_BYTES = 128 * 1024
 /**
  * After this many consecutive small writes the slab is replaced with a smaller one, because many connections are idle
  * most of the time.
@@ -23,7 +23,7 @@ const LARGEST_SLAB = 128 * 1024
 const SMALL_WRITES = 64
 
 export class OutputBuffer {
-  readonly writer = new ByteWriter(SMALLEST_SLAB, MOST_ANSWER_BYTES + LARGEST_SLAB)
+  readonly writer = new ByteWriter(MIN_SLAB_BYTES, MAX_RESPONSE_BYTES + MAX_SLAB_BYTES)
   #from = 0
   /** The number of consecutive writes that would have fitted in a much smaller slab. */
   #small = 0
@@ -62,17 +62,17 @@ export class OutputBuffer {
     const capacity = writer.buffer.length
     if (isFree || this.#inSegments) {
       this.#small = written * 16 < capacity ? this.#small + 1 : 0
-      if (capacity > LARGEST_SLAB || this.#small > SMALL_WRITES) this.#newSlab(written)
+      if (capacity > MAX_SLAB_BYTES || this.#small > SMALL_WRITES) this.#newSlab(written)
       writer.length = 0
       this.#from = 0
-    } else if (capacity - writer.length < written || capacity > LARGEST_SLAB) {
+    } else if (capacity - writer.length < written || capacity > MAX_SLAB_BYTES) {
       this.#newSlab(written)
     } else this.#from = writer.length
   }
 
   // Allocates a slab with room for several writes of the size of the last one.
   #newSlab(written: number): void {
-    this.writer.buffer = Buffer.allocUnsafeSlow(Math.min(Math.max(written * 8, SMALLEST_SLAB), LARGEST_SLAB))
+    this.writer.buffer = Buffer.allocUnsafeSlow(Math.min(Math.max(written * 8, MIN_SLAB_BYTES), MAX_SLAB_BYTES))
     this.writer.length = 0
     this.#from = 0
     this.#small = 0

@@ -8,7 +8,7 @@ import { FRAME_FLAG } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { METADATA, only, setup } from "./testing-server.ts"
 import {
-  type Answer,
+  type ResponseFrame,
   errorOf,
   frameBytes,
   openSegments,
@@ -51,8 +51,8 @@ describe("compression", () => {
     const { start } = setup()
     const client = start(4, { CQL_VERSION: "3.0.0", COMPRESSION: "snappy" })
     client.send(frameBytes(OPCODE.query, body, { flags: FRAME_FLAG.compressed }), optionsFrame({ stream: 2 }))
-    const answers = client.takeAnswers()
-    expect(errorOf(answers[0] as Answer)).toMatchObject({
+    const answers = client.takeResponses()
+    expect(errorOf(answers[0] as ResponseFrame)).toMatchObject({
       code: ERROR_CODE.protocol,
       message: `Cannot decompress a Snappy block of ${body.length} bytes into at most 16777216`,
     })
@@ -65,7 +65,7 @@ describe("compression", () => {
     handler.answer = ({ reply }) => reply.rows(METADATA, false, false, null, 1, noise.subarray(0, 400))
     const client = start(4, { CQL_VERSION: "3.0.0", COMPRESSION: "lz4" })
     client.send(queryFrame("a"))
-    expect(only(client.takeAnswers()).flags).toBe(0)
+    expect(only(client.takeResponses()).flags).toBe(0)
   })
 
   test.each([
@@ -89,8 +89,8 @@ describe("compression", () => {
     const { start } = setup()
     const client = start(4, { CQL_VERSION: "3.0.0", COMPRESSION: "lz4" })
     client.send(frameBytes(OPCODE.query, body, { flags: FRAME_FLAG.compressed }), optionsFrame({ stream: 2 }))
-    const answers = client.takeAnswers()
-    expect(errorOf(answers[0] as Answer)).toMatchObject({ code: ERROR_CODE.protocol, message })
+    const answers = client.takeResponses()
+    expect(errorOf(answers[0] as ResponseFrame)).toMatchObject({ code: ERROR_CODE.protocol, message })
     expect(answers[1]?.opcode).toBe(OPCODE.supported)
   })
 })
@@ -125,7 +125,7 @@ describe("segments of v5", () => {
     ])
     for (let at = 0; at < bytes.length; at += 7919) client.send(bytes.subarray(at, at + 7919))
     expect(handler.calls.map((call) => call.text)).toEqual(["a", "b", large, "c"])
-    const answers = client.takeSegmentedAnswers(compressed)
+    const answers = client.takeSegmentedResponses(compressed)
     expect(answers.map((answer) => answer.stream)).toEqual([1, 2, 3, 4])
     expect(answers[2]?.body.subarray(-large.length).toString()).toBe(large)
   })
@@ -148,7 +148,7 @@ describe("segments of v5", () => {
       client.send(bad)
       expect(handler.calls).toEqual([])
       expect(client.ended).toBe(true)
-      const { code, message } = errorOf(only(client.takeSegmentedAnswers(compressed)))
+      const { code, message } = errorOf(only(client.takeSegmentedResponses(compressed)))
       expect(code).toBe(ERROR_CODE.protocol)
       expect(message).toContain("unrecoverable CRC mismatch detected in frame")
     }
@@ -177,7 +177,7 @@ describe("segments of v5", () => {
     const { start } = setup()
     const client = start(5)
     client.send(...segments)
-    expect(errorOf(only(client.takeSegmentedAnswers()))).toMatchObject({ code: ERROR_CODE.protocol, message })
+    expect(errorOf(only(client.takeSegmentedResponses()))).toMatchObject({ code: ERROR_CODE.protocol, message })
     expect(client.ended).toBe(true)
   })
 
@@ -192,7 +192,7 @@ describe("segments of v5", () => {
       segmentBytes(queryFrame("b", {}, v5)),
     )
     expect(handler.calls.map((call) => call.text)).toEqual(["a", "b"])
-    expect(client.takeSegmentedAnswers().map((answer) => [answer.stream, answer.opcode])).toEqual([
+    expect(client.takeSegmentedResponses().map((answer) => [answer.stream, answer.opcode])).toEqual([
       [2, OPCODE.error],
       [1, OPCODE.result],
       [2, OPCODE.error],
@@ -247,7 +247,7 @@ describe("back pressure", () => {
     }
     expect(handler.calls).toHaveLength(40)
     expect(client.paused).toBe(false)
-    expect(client.takeAnswers()).toHaveLength(40)
+    expect(client.takeResponses()).toHaveLength(40)
   })
 
   test("large responses are rejected when too many bytes are unsent, on one connection or in total", () => {
@@ -262,7 +262,7 @@ describe("back pressure", () => {
     }
     const outcomes = (client: ReturnType<typeof start>): string[] =>
       client
-        .takeAnswers()
+        .takeResponses()
         .map((answer) =>
           answer.opcode === OPCODE.error
             ? `error ${errorOf(answer).code}`
@@ -305,9 +305,9 @@ describe("back pressure", () => {
     // Unsent bytes stop counting once the client reads them or disconnects.
     for (const client of clients.slice(1)) client.disconnect()
     const again = clients[0] as (typeof clients)[0]
-    expect(states.map(({ takesAnswers }) => takesAnswers)).toEqual(clients.map(() => false))
+    expect(states.map(({ acceptsResponses }) => acceptsResponses)).toEqual(clients.map(() => false))
     again.read()
-    expect(states.map(({ takesAnswers }) => takesAnswers)).toEqual(clients.map((client) => client === again))
+    expect(states.map(({ acceptsResponses }) => acceptsResponses)).toEqual(clients.map((client) => client === again))
     again.writable = false
     again.send(...texts.map((text) => queryFrame(text)))
     answerAll()
@@ -363,13 +363,13 @@ test("over the total memory limit, new requests are rejected but driver heartbea
   for (const client of [first, second, last]) client.send(queryFrame("q" + "x".repeat(2500)))
   endTurn()
   expect(handler.calls).toHaveLength(2)
-  expect(errorOf(only(last.takeAnswers()))).toMatchObject({
+  expect(errorOf(only(last.takeResponses()))).toMatchObject({
     code: ERROR_CODE.overloaded,
     message: "Server is in overloaded state. Cannot accept more requests at this point",
   })
   last.send(optionsFrame())
   endTurn()
-  expect(only(last.takeAnswers()).opcode).toBe(OPCODE.supported)
+  expect(only(last.takeResponses()).opcode).toBe(OPCODE.supported)
   for (const { reply } of handler.calls) reply.void()
   last.send(queryFrame("q" + "x".repeat(2500)))
   expect(handler.calls).toHaveLength(3)
@@ -392,7 +392,7 @@ describe("events and shutdown", () => {
     const [schema, all, none] = [start(), start(3), start()]
     schema.send(registerFrame(["SCHEMA_CHANGE"]))
     all.send(registerFrame(["TOPOLOGY_CHANGE", "STATUS_CHANGE", "SCHEMA_CHANGE"], { version: 3 }))
-    expect(only(schema.takeAnswers()).opcode).toBe(OPCODE.ready)
+    expect(only(schema.takeResponses()).opcode).toBe(OPCODE.ready)
     all.takeBytes()
     server.broadcast({ change: "CREATED", target: "TABLE", keyspace: "ks", name: "t" })
     server.broadcast({ kind: "status", change: "UP", address: "127.0.0.2", port: 9042 })
@@ -400,9 +400,9 @@ describe("events and shutdown", () => {
     expect(schema.writes).toHaveLength(0)
     endTurn()
     expect(none.writes).toHaveLength(0)
-    expect(only(schema.takeAnswers())).toMatchObject({ version: 4, stream: -1, opcode: OPCODE.event })
+    expect(only(schema.takeResponses())).toMatchObject({ version: 4, stream: -1, opcode: OPCODE.event })
     expect(all.writes).toHaveLength(1)
-    expect(all.takeAnswers().map((answer) => readString(new ByteReader(answer.body)))).toEqual([
+    expect(all.takeResponses().map((answer) => readString(new ByteReader(answer.body)))).toEqual([
       "SCHEMA_CHANGE",
       "STATUS_CHANGE",
       "TOPOLOGY_CHANGE",
@@ -423,7 +423,7 @@ describe("events and shutdown", () => {
     await done
     expect(drained).toBe(true)
     expect(busy.ended).toBe(true)
-    expect(busy.takeAnswers()).toHaveLength(1)
+    expect(busy.takeResponses()).toHaveLength(1)
     expect(handler.calls).toHaveLength(1)
     expect(connect().destroyed).toBe(true)
   })

@@ -22,7 +22,7 @@
 // Errors: if the byte stream can no longer be trusted (an unknown version or opcode, a corrupt segment), the server
 // sends an error and closes the connection. A request that is malformed or triggers a bug gets an error response, and
 // the next one is read. Other connections are not affected. A response for a closed connection is dropped.
-import { type ReportBug, SharedStateError, kindOfError, ofSharedState } from "../../runtime/bugs.ts"
+import { type ReportBug, SharedStateError, kindOfError, escalateIfBug } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
@@ -51,7 +51,7 @@ const REQUEST_BYTES = 1024
  * The request size limit for a client that has not yet logged in, like Cassandra's
  * native_transport_max_auth_message_size.
  */
-const MAX_STRANGER_BYTES = 128 * 1024
+const MAX_UNAUTHENTICATED_BYTES = 128 * 1024
 
 /** The resources and callbacks that all connections of one server share. */
 export interface ConnectionContext extends ConnectionResources {
@@ -70,9 +70,9 @@ export interface ConnectionContext extends ConnectionResources {
  * Responses up to this size are never rejected. Even one for every in-flight request takes less memory than one large
  * response.
  */
-const SMALL_ANSWER_BYTES = 4 * 1024
+const SMALL_RESPONSE_BYTES = 4 * 1024
 /** The limit on unsent bytes across all connections, as a multiple of the limit for one connection. */
-const TOTAL_SHARE = 8
+const TOTAL_UNSENT_FACTOR = 8
 
 export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner {
   readonly session: ClientSession
@@ -124,7 +124,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     return this.#inFlight
   }
   /** True if authentication is required and the client has not yet logged in. */
-  get isStranger(): boolean {
+  get isUnauthenticated(): boolean {
     return !this.session.ready && this.#context.authenticator !== null
   }
   get reportBug(): ReportBug {
@@ -145,12 +145,12 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#inEvent = false
     this.#countGathered()
     this.#flushOrWait()
-    if (this.stopped) this.#goOn()
+    if (this.stopped) this.#maybeResume()
   }
   drain(): void {
     this.#blocked = false
     this.#forgetUnsent()
-    if (this.stopped) this.#goOn()
+    if (this.stopped) this.#maybeResume()
   }
   close(): void {
     this.#closed = true
@@ -171,7 +171,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#gatheredBytes = gatheredBytes
     context.gatheredBytes += more
     const isTooMuch =
-      context.gatheredBytes > context.maxGatheredBytes || (this.isStranger && gatheredBytes > MAX_STRANGER_BYTES)
+      context.gatheredBytes > context.maxGatheredBytes ||
+      (this.isUnauthenticated && gatheredBytes > MAX_UNAUTHENTICATED_BYTES)
     if (more > 0 && isTooMuch) this.destroy()
   }
 
@@ -179,14 +180,14 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   turnEnded(): void {
     this.#waitsForTurnEnd = false
     this.#flush()
-    if (this.stopped) this.#goOn()
+    if (this.stopped) this.#maybeResume()
   }
 
   /** Pauses or resumes reading requests, for ProtocolServer.hold. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     if (isHeld) this.#stop()
-    else if (this.stopped) this.#goOn()
+    else if (this.stopped) this.#maybeResume()
   }
 
   /** Stops reading requests, and closes the connection once the in-flight ones have completed. */
@@ -255,7 +256,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       const answer = clientErrorOf(error)
       // If the response has already been written, the error can only be logged.
       if (!reply.answered) reply.error(answer)
-      else this.reportBug(error, reply.doing)
+      else this.reportBug(error, reply.logDescription)
     }
     if (this.#isOverBound(1)) this.#stop()
   }
@@ -266,7 +267,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     if ((flags & FRAME_FLAG.compressed) !== 0 && !hasSegments(this.version)) {
       if (this.#frameCompression === null)
         throw new ProtocolError("Received a compressed frame, but no compression was negotiated")
-      const maxSize = this.isStranger ? MAX_STRANGER_BYTES : this.#context.maxFrameSize
+      const maxSize = this.isUnauthenticated ? MAX_UNAUTHENTICATED_BYTES : this.#context.maxFrameSize
       const plain = decompressBody(body.buffer, body.at, body.end, maxSize, this.#frameCompression)
       body.reset(plain, 0, plain.length)
     }
@@ -317,7 +318,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.dropReply(reply)
     if (reply.failed) {
       this.#requestEnded(reply)
-      return this.#distrust(error, reply.doing)
+      return this.#closeAfterBug(error, reply.logDescription)
     }
     reply.failed = true
     reply.error(answer)
@@ -325,7 +326,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   endReply(reply: ServerReply): void {
     try {
-      this.#refuseUnread()
+      this.#rejectIfBacklogged()
       this.#closeFrame()
     } catch (error) {
       this.failReply(reply, error)
@@ -343,10 +344,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   }
 
   /** Throws OverloadedError if the current response is large and too many unsent bytes are already queued. */
-  #refuseUnread(): void {
-    if (!this.#blocked || this.#output.writer.length - this.#frameStart <= SMALL_ANSWER_BYTES) return
+  #rejectIfBacklogged(): void {
+    if (!this.#blocked || this.#output.writer.length - this.#frameStart <= SMALL_RESPONSE_BYTES) return
     const { maxUnsentBytes, unsentBytes } = this.#context
-    if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_SHARE) return
+    if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_UNSENT_FACTOR) return
     throw new OverloadedError(
       `The client is not reading its responses: ${this.#unsentBytes} bytes are queued for it, ${unsentBytes} for all clients`,
     )
@@ -399,7 +400,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     try {
       this.#context.beforeWrite()
     } catch (error) {
-      if (kindOfError(error) !== "expected") throw ofSharedState(error)
+      if (kindOfError(error) !== "expected") throw escalateIfBug(error)
       // The commit log has failed, so the writes that these responses acknowledge may be lost. None of the responses
       // may be sent.
       this.destroy()
@@ -412,7 +413,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       this.#blocked = true
       this.#unsentBytes += bytes.length
       this.#context.unsentBytes += bytes.length
-      this.session.takesAnswers = this.#unsentBytes <= this.#context.maxUnsentBytes
+      this.session.acceptsResponses = this.#unsentBytes <= this.#context.maxUnsentBytes
       this.#stop()
     }
   }
@@ -420,7 +421,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   #forgetUnsent(): void {
     this.#context.unsentBytes -= this.#unsentBytes
     this.#unsentBytes = 0
-    this.session.takesAnswers = !this.#closed
+    this.session.acceptsResponses = !this.#closed
   }
 
   /**
@@ -430,7 +431,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   #fail(error: unknown): void {
     if (!(error instanceof FatalProtocolError)) {
       if (kindOfError(error) === "sharedState") throw error
-      return this.#distrust(error, `what ${this.#connection.remote} sent`)
+      return this.#closeAfterBug(error, `what ${this.#connection.remote} sent`)
     }
     this.#frameCompression = null
     this.sendError(this.version === 0 ? error.version : this.version, error.stream, error)
@@ -438,7 +439,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#end()
   }
 
-  #distrust(error: unknown, doing: string): void {
+  #closeAfterBug(error: unknown, doing: string): void {
     this.reportBug(error, doing)
     this.destroy()
     this.#closed = true
@@ -452,11 +453,11 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#connection.end()
   }
 
-  #isOverBound(share: number): boolean {
+  #isOverBound(fraction: number): boolean {
     return (
       this.#blocked ||
-      this.#inFlight > this.#context.maxInFlightRequests * share ||
-      this.#inFlightBytes > this.#context.maxInFlightBytes * share
+      this.#inFlight > this.#context.maxInFlightRequests * fraction ||
+      this.#inFlightBytes > this.#context.maxInFlightBytes * fraction
     )
   }
   #stop(): void {
@@ -467,7 +468,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   // Resumes reading if nothing prevents it any more. Buffered frames are processed first, and then the socket is
   // resumed.
-  #goOn(): void {
+  #maybeResume(): void {
     if (this.#draining) return this.#endWhenDrained()
     if (this.#closed || this.#isHeld || this.#isOverBound(0.5)) return
     this.stopped = false

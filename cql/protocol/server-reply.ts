@@ -72,7 +72,7 @@ export class ServerReply implements Reply {
   }
 
   /** Describes the request for the log. */
-  get doing(): string {
+  get logDescription(): string {
     const { statement } = this
     if (statement === null) return `a request of ${this.client.remote}`
     return typeof statement === "string" ? statement : `a batch of ${statement.join("; ")}`
@@ -154,7 +154,7 @@ export class ServerReply implements Reply {
   error(error: RequestError): void {
     const { errors } = this.#owner
     errors.set(error.code, (errors.get(error.code) ?? 0) + 1)
-    if (error instanceof UnexpectedError) this.#owner.reportBug(error.cause, this.doing)
+    if (error instanceof UnexpectedError) this.#owner.reportBug(error.cause, this.logDescription)
     this.#answer(OPCODE.error, (out) => encodeError(out, this.#owner.version, error))
   }
 

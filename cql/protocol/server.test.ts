@@ -8,7 +8,7 @@ import { FRAME_FLAG } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { ID, METADATA, ONE_ROW, only, setup } from "./testing-server.ts"
 import {
-  type Answer,
+  type ResponseFrame,
   batchFrame,
   errorOf,
   executeFrame,
@@ -27,7 +27,7 @@ describe("negotiation", () => {
     const { connect } = setup()
     const client = connect()
     client.send(Buffer.from([version, 0, 5, OPCODE.options, 0, 0, 0, 0]))
-    const answer = only(client.takeAnswers())
+    const answer = only(client.takeResponses())
     expect(answer).toMatchObject({ version, stream: 5, opcode: OPCODE.error })
     expect(errorOf(answer)).toMatchObject({
       code: ERROR_CODE.protocol,
@@ -40,7 +40,7 @@ describe("negotiation", () => {
     const { connect } = setup()
     const client = connect()
     client.send(optionsFrame({ version, stream: 300 }))
-    const answer = only(client.takeAnswers())
+    const answer = only(client.takeResponses())
     expect(answer).toMatchObject({ version: 5, stream: 300, opcode: OPCODE.error })
     expect(errorOf(answer).message).toBe(
       `Invalid or unsupported protocol version (${version}); supported versions are (3/v3, 4/v4, 5/v5)`,
@@ -52,7 +52,7 @@ describe("negotiation", () => {
     const { connect, server } = setup()
     const client = connect()
     client.send(optionsFrame({ version, stream: 7 }))
-    const supported = only(client.takeAnswers())
+    const supported = only(client.takeResponses())
     expect(supported).toMatchObject({ version, stream: 7, opcode: OPCODE.supported })
     const reader = new ByteReader(supported.body)
     const map = Object.fromEntries(
@@ -69,13 +69,13 @@ describe("negotiation", () => {
     client.send(
       startupFrame({ cql_version: "3.4.5", DRIVER_NAME: "a driver", DRIVER_VERSION: "1.2" }, { version, stream: 8 }),
     )
-    expect(only(client.takeAnswers())).toMatchObject({ version, stream: 8, opcode: OPCODE.ready })
+    expect(only(client.takeResponses())).toMatchObject({ version, stream: 8, opcode: OPCODE.ready })
     expect(server.clients()).toMatchObject([
       { remote: "127.0.0.1:50000", version, driverName: "a driver", driverVersion: "1.2" },
     ])
     const again = optionsFrame({ version, stream: 9 })
     client.send(version === 5 ? segmentBytes(again) : again)
-    const answers = version === 5 ? client.takeSegmentedAnswers() : client.takeAnswers()
+    const answers = version === 5 ? client.takeSegmentedResponses() : client.takeResponses()
     expect(only(answers)).toMatchObject({ version, stream: 9, opcode: OPCODE.supported })
   })
 
@@ -96,15 +96,15 @@ describe("negotiation", () => {
     const { connect } = setup()
     const client = connect()
     client.send(frame)
-    expect(errorOf(only(client.takeAnswers()))).toMatchObject({ code: ERROR_CODE.protocol, message })
+    expect(errorOf(only(client.takeResponses()))).toMatchObject({ code: ERROR_CODE.protocol, message })
     client.send(startupFrame())
-    expect(only(client.takeAnswers()).opcode).toBe(OPCODE.ready)
+    expect(only(client.takeResponses()).opcode).toBe(OPCODE.ready)
   })
 
   test("a second STARTUP is a protocol error", () => {
     const client = setup().start()
     client.send(startupFrame())
-    expect(errorOf(only(client.takeAnswers())).message).toBe(
+    expect(errorOf(only(client.takeResponses())).message).toBe(
       "Unexpected message STARTUP, the connection is already initialized",
     )
   })
@@ -126,7 +126,7 @@ describe("requests", () => {
     }
     const frame = queryFrame("SELECT é", parameters, { version, stream: -7 })
     client.send(version === 5 ? segmentBytes(frame) : frame)
-    const answers = version === 5 ? client.takeSegmentedAnswers() : client.takeAnswers()
+    const answers = version === 5 ? client.takeSegmentedResponses() : client.takeResponses()
     expect(only(answers)).toMatchObject({ version, stream: -7, opcode: OPCODE.result })
     expect(handler.calls).toMatchObject([
       {
@@ -266,9 +266,9 @@ describe("requests", () => {
     const frame = Buffer.from(broken)
     frame.writeInt32BE(frame.length - 9, 5)
     client.send(frame, queryFrame("next", {}, { stream: 2 }))
-    const answers = client.takeAnswers()
+    const answers = client.takeResponses()
     expect(answers.map((answer) => answer.stream)).toEqual([1, 2])
-    expect(errorOf(answers[0] as Answer)).toMatchObject({ code: ERROR_CODE.protocol, message })
+    expect(errorOf(answers[0] as ResponseFrame)).toMatchObject({ code: ERROR_CODE.protocol, message })
     expect(handler.calls.map((call) => call.text)).toEqual(["next"])
   })
 
@@ -296,12 +296,12 @@ describe("requests", () => {
     const client = start()
     const other = start()
     client.send(queryFrame("first"), garbage, queryFrame("never"))
-    const answers = client.takeAnswers()
-    expect(errorOf(answers[1] as Answer)).toMatchObject({ code: ERROR_CODE.protocol, message })
+    const answers = client.takeResponses()
+    expect(errorOf(answers[1] as ResponseFrame)).toMatchObject({ code: ERROR_CODE.protocol, message })
     expect(client.ended).toBe(true)
     client.send(queryFrame("never"))
     other.send(queryFrame("other"))
-    expect(only(other.takeAnswers()).opcode).toBe(OPCODE.result)
+    expect(only(other.takeResponses()).opcode).toBe(OPCODE.result)
     expect(handler.calls.map((call) => call.text)).toEqual(["first", "other"])
   })
 
@@ -312,9 +312,9 @@ describe("requests", () => {
     client.send(queryFrame("a"), large.subarray(0, 6))
     client.send(large.subarray(6, 2000))
     client.send(large.subarray(2000), queryFrame("b", {}, { stream: 4 }))
-    const answers = client.takeAnswers()
+    const answers = client.takeResponses()
     expect(answers.map((answer) => answer.stream)).toEqual([1, 3, 4])
-    expect(errorOf(answers[1] as Answer)).toMatchObject({
+    expect(errorOf(answers[1] as ResponseFrame)).toMatchObject({
       code: ERROR_CODE.invalid,
       message: `Request is too big: length ${large.length} exceeds maximum allowed length 1000.`,
     })
@@ -331,7 +331,7 @@ describe("requests", () => {
         optionsFrame({ stream: 3 }),
       ]),
     )
-    expect(client.takeAnswers().map((answer) => [answer.stream, answer.opcode])).toEqual([
+    expect(client.takeResponses().map((answer) => [answer.stream, answer.opcode])).toEqual([
       [1, OPCODE.result],
       [2, OPCODE.result],
       [3, OPCODE.supported],
@@ -352,7 +352,7 @@ describe("requests", () => {
       client.send(frames.subarray(0, at))
       client.send(frames.subarray(at))
       expect(handler.calls.map((call) => call.text)).toEqual(["a", "bb", "ccc"])
-      expect(client.takeAnswers()).toHaveLength(3)
+      expect(client.takeResponses()).toHaveLength(3)
     }
   })
 })
@@ -366,7 +366,7 @@ describe("responses", () => {
     expect(client.writes).toHaveLength(1)
     expect(trace).toEqual(["beforeWrite"])
     expect(turn).toHaveLength(0)
-    expect(client.takeAnswers()).toHaveLength(3)
+    expect(client.takeResponses()).toHaveLength(3)
   })
 
   test("responses wait for the end of the event loop iteration when the log must be written first, and share that write", () => {
@@ -386,7 +386,7 @@ describe("responses", () => {
     expect([first.writes.length, second.writes.length, turn.length, written.length]).toEqual([0, 0, 1, 0])
     endTurn()
     expect(written).toEqual(["log"])
-    expect([first.takeAnswers().length, second.takeAnswers().length]).toEqual([1, 1])
+    expect([first.takeResponses().length, second.takeResponses().length]).toEqual([1, 1])
     third.send(queryFrame("c"))
     expect(third.writes).toHaveLength(1)
     expect(turn).toHaveLength(0)
@@ -435,7 +435,7 @@ describe("responses", () => {
     expect(turn).toHaveLength(1)
     endTurn()
     expect(client.writes).toHaveLength(1)
-    const answers = client.takeAnswers()
+    const answers = client.takeResponses()
     expect(answers.map((answer) => answer.stream)).toEqual([3, 1, 2])
     expect(answers.map((answer) => answer.body.toString("latin1", 6))).toEqual(["ks2", "ks0", "ks1"])
   })
@@ -466,13 +466,16 @@ describe("responses", () => {
     }
     const client = start()
     client.send(queryFrame("a"))
-    expect(errorOf(only(client.takeAnswers()))).toMatchObject({ code: ERROR_CODE.invalid, message: "no such thing" })
+    expect(errorOf(only(client.takeResponses()))).toMatchObject({ code: ERROR_CODE.invalid, message: "no such thing" })
     handler.answer = ({ reply }) => {
       reply.statement = "SELECT 1"
       throw new TypeError("a bug")
     }
     client.send(queryFrame("a"))
-    expect(errorOf(only(client.takeAnswers()))).toMatchObject({ code: ERROR_CODE.server, message: "TypeError: a bug" })
+    expect(errorOf(only(client.takeResponses()))).toMatchObject({
+      code: ERROR_CODE.server,
+      message: "TypeError: a bug",
+    })
     expect(reported).toEqual(["SELECT 1: TypeError: a bug"])
   })
 
@@ -481,7 +484,7 @@ describe("responses", () => {
     handler.answer = (call) => call.reply.error(new InvalidRequestError("é".repeat(40_000)))
     const client = start()
     client.send(queryFrame("a"))
-    expect(errorOf(only(client.takeAnswers())).message).toMatch(/^é{20000,}$/)
+    expect(errorOf(only(client.takeResponses())).message).toMatch(/^é{20000,}$/)
   })
 
   test("tracing id, then warnings, then the body; v3 has no warnings", () => {
@@ -495,7 +498,7 @@ describe("responses", () => {
     for (const version of [3, 4]) {
       const client = start(version)
       client.send(queryFrame("a", {}, { version, flags: FRAME_FLAG.tracing }))
-      const answer = only(client.takeAnswers())
+      const answer = only(client.takeResponses())
       const warnings = version === 3 ? "" : "0002" + "00027731" + "00027732"
       expect(answer.flags).toBe(version === 3 ? FRAME_FLAG.tracing : FRAME_FLAG.tracing | FRAME_FLAG.warning)
       expect(answer.body.toString("hex")).toBe(ID.toString("hex") + warnings + "00000001")
@@ -510,7 +513,7 @@ describe("responses", () => {
     expect(handler.calls.map((call) => call.text)).toEqual(["a"])
     const client = start(3)
     client.send(frameBytes(OPCODE.query, body, { version: 3, flags: FRAME_FLAG.customPayload }))
-    expect(errorOf(only(client.takeAnswers())).message).toBe(
+    expect(errorOf(only(client.takeResponses())).message).toBe(
       "Must not send frame with CUSTOM_PAYLOAD flag for native protocol version < 4",
     )
   })
@@ -528,7 +531,7 @@ describe("responses", () => {
     for (const [asked, skip, changed, expected] of cases) {
       handler.answer = ({ reply }) => reply.rows(METADATA, skip, changed, null, 1, ONE_ROW)
       client.send(segmentBytes(executeFrame(ID, METADATA.id, { skipMetadata: asked }, { version: 5 })))
-      expect(only(client.takeSegmentedAnswers()).body.toString("hex")).toBe(
+      expect(only(client.takeSegmentedResponses()).body.toString("hex")).toBe(
         "00000002" + expected + "00000001" + ONE_ROW.toString("hex"),
       )
     }
@@ -541,7 +544,7 @@ describe("responses", () => {
     const client = start()
     client.send(queryFrame("a"), queryFrame("b", {}, { stream: 2 }))
     expect(client.writes).toHaveLength(2)
-    const answers = client.takeAnswers()
+    const answers = client.takeResponses()
     expect(answers.map((answer) => answer.body.subarray(-rows.length).equals(rows))).toEqual([true, true])
   })
 
@@ -550,7 +553,7 @@ describe("responses", () => {
     handler.answer = ({ reply }) => reply.error(new AlreadyExistsError("ks", "t", "exists"))
     const client = start()
     client.send(queryFrame("a"))
-    const { code, rest } = errorOf(only(client.takeAnswers()))
+    const { code, rest } = errorOf(only(client.takeResponses()))
     expect([code, readString(rest), readString(rest), rest.remaining]).toEqual([ERROR_CODE.alreadyExists, "ks", "t", 0])
   })
 })

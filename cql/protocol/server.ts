@@ -81,7 +81,7 @@ export interface ProtocolServer {
    * Must be called at a fixed interval. Closes connections that have not logged in within MAX_SILENT_CALLS calls, and
    * those that have been idle for more than `idleCalls` calls.
    */
-  endSilent(idleCalls?: number): void
+  closeIdle(idleCalls?: number): void
   /** Pauses or resumes reading requests on all connections, including new ones. In-flight requests still complete. */
   hold(isHeld: boolean): void
   /** True if any request is in flight. */
@@ -186,12 +186,12 @@ class Server implements ProtocolServer {
     return !isOver
   }
 
-  endSilent(idleCalls = Infinity): void {
+  closeIdle(idleCalls = Infinity): void {
     for (const connection of this.#connections) {
       const requests = connection.session.ready ? connection.session.requestCount : -1
       if (requests !== connection.requestsSeen || connection.inFlight > 0) connection.silentCalls = 0
       connection.requestsSeen = requests
-      if (++connection.silentCalls > (connection.isStranger ? MAX_SILENT_CALLS : idleCalls)) connection.destroy()
+      if (++connection.silentCalls > (connection.isUnauthenticated ? MAX_SILENT_CALLS : idleCalls)) connection.destroy()
     }
   }
 

@@ -69,14 +69,14 @@ class Dissector {
     this.field(size, meaning(value))
     return value
   }
-  byte(name: string, tell: (value: number) => string = String): number {
-    return this.#number(1, (value) => `${name}: ${tell(value & 0xff)}`) & 0xff
+  byte(name: string, format: (value: number) => string = String): number {
+    return this.#number(1, (value) => `${name}: ${format(value & 0xff)}`) & 0xff
   }
-  short(name: string, tell: (value: number) => string = String): number {
-    return this.#number(2, (value) => `${name}: ${tell(value & 0xffff)}`) & 0xffff
+  short(name: string, format: (value: number) => string = String): number {
+    return this.#number(2, (value) => `${name}: ${format(value & 0xffff)}`) & 0xffff
   }
-  int(name: string, tell: (value: number) => string = String): number {
-    return this.#number(4, (value) => `${name}: ${tell(value)}`)
+  int(name: string, format: (value: number) => string = String): number {
+    return this.#number(4, (value) => `${name}: ${format(value)}`)
   }
   flags(size: 1 | 4, name: string, bits: readonly string[]): number {
     return this.#number(size, (value) => {
@@ -358,9 +358,9 @@ function dissectTypes(d: Dissector, count: number, named: boolean): void {
 /** Dissects one v5 segment, without decoding its payload. `bytes` must hold exactly that segment. */
 export function dissectSegment(bytes: Buffer, compressed: boolean): string[] {
   const d = new Dissector(bytes)
-  const words = compressed ? BigInt(bytes.readUIntLE(0, 5)) : BigInt(bytes.readUIntLE(0, 3))
-  const sent = Number(words & 0x1ffffn)
-  const rest = Number(words >> 17n)
+  const header = compressed ? BigInt(bytes.readUIntLE(0, 5)) : BigInt(bytes.readUIntLE(0, 3))
+  const sent = Number(header & 0x1ffffn)
+  const rest = Number(header >> 17n)
   const isSelfContained = ((compressed ? rest >> 17 : rest) & 1) === 1
   const plain = compressed ? `, ${rest & 0x1ffff} uncompressed` : ""
   d.field(

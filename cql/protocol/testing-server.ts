@@ -4,7 +4,7 @@ import type { ResultMetadata } from "../metadata.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../request.ts"
 import { OPCODE } from "./opcode.ts"
 import { createProtocolServer, type ProtocolServerOptions } from "./server.ts"
-import { type Answer, startupFrame, TestConnection } from "./client-side.ts"
+import { type ResponseFrame, startupFrame, TestConnection } from "./client-side.ts"
 
 export const ID = Buffer.from("0123456789abcdef")
 export const METADATA: ResultMetadata = {
@@ -66,7 +66,7 @@ export class Recorder implements RequestHandler {
 }
 
 /** Rethrows a reported bug, so that it fails the test. */
-function throwOn(error: unknown): never {
+function rethrow(error: unknown): never {
   throw error
 }
 
@@ -78,7 +78,7 @@ export function setup(options: Partial<ProtocolServerOptions> = {}) {
     handler,
     atTurnEnd: (fn) => turn.push(fn),
     beforeWrite: () => trace.push("beforeWrite"),
-    reportBug: throwOn,
+    reportBug: rethrow,
     ...options,
   })
   const endTurn = () => turn.splice(0).forEach((fn) => fn())
@@ -86,13 +86,13 @@ export function setup(options: Partial<ProtocolServerOptions> = {}) {
   const start = (version = 4, map: Record<string, string> = { CQL_VERSION: "3.0.0" }) => {
     const client = connect()
     client.send(startupFrame(map, { version }))
-    assert(only(client.takeAnswers()).opcode === OPCODE.ready, "the response to STARTUP is READY")
+    assert(only(client.takeResponses()).opcode === OPCODE.ready, "the response to STARTUP is READY")
     return client
   }
   return { handler, server, endTurn, connect, start, trace, turn }
 }
 
-export function only(answers: Answer[]): Answer {
+export function only(answers: ResponseFrame[]): ResponseFrame {
   assert(answers.length === 1, `one answer, not ${answers.length}`)
-  return answers[0] as Answer
+  return answers[0] as ResponseFrame
 }

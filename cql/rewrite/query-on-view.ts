@@ -39,7 +39,7 @@ export interface QueryOnView {
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
   if (!hasAllRows(query, base, view)) return null
-  const shown = shownAs(base, view)
+  const shown = viewColumnsByExpression(base, view)
   let isComplete = true
   let hidesFailures = false
   const inView = (expression: Selectable): Selectable =>
@@ -73,7 +73,8 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   const isNamed = ({ name }: ColumnSchema): boolean =>
     renamed.where.some((each) => each.column === name && (each.kind === "in" || isEquality(each)))
   if (!isComplete || (groups?.isWhole !== true && !view.partitionKey.every(isNamed))) return null
-  const statement = groups === undefined ? ofRows(renamed) : isAggregating(query) ? ofGroups(renamed, view) : null
+  const statement =
+    groups === undefined ? forRowView(renamed) : isAggregating(query) ? forGroupedView(renamed, view) : null
   return statement === null ? null : { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
 }
 
@@ -93,9 +94,9 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   // A partition with only static cells yields a result row on the base table, but has no row in the view.
   if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key")) return false
   // A filter for 1.5 matches 1.50, but partition keys, in the view or in the table, are compared by bytes.
-  const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
+  const isComparedByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
-  return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
+  return context.every((pair) => isCompared(pair.base)) && !compared.some(isComparedByBytes)
 }
 
 /** Whether equal values of the type may have different bytes, as 1.5 and 1.50 do. */
@@ -116,7 +117,7 @@ interface ShownColumn {
  * Maps CQL expressions over the base table to the view columns that expose them. Computed columns themselves are
  * excluded.
  */
-function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
+function viewColumnsByExpression(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
   const selectors = view.view?.groups?.selectors
   const isComputed = (name: string): boolean => view.columnByName.get(name)?.computed !== undefined
   return new Map(
@@ -134,7 +135,7 @@ function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, Show
  * Finishes the translation for a view without GROUP BY. A plain column selected next to an aggregate shows the first
  * row's value, and the view has a different first row, so such a query is not rewritten.
  */
-function ofRows(query: Query): Query | null {
+function forRowView(query: Query): Query | null {
   const dependsOnOrder =
     isAggregating(query) && query.selectors.some(({ selectable }) => bareColumns(selectable).length > 0)
   return query.groupBy.length > 0 || dependsOnOrder ? null : query
@@ -144,7 +145,7 @@ function ofRows(query: Query): Query | null {
  * Finishes the translation for a view with GROUP BY. The query must have the same groups as the view: each of the
  * view's key columns is either grouped by or restricted to one value.
  */
-function ofGroups(query: Query, view: TableSchema): Query | null {
+function forGroupedView(query: Query, view: TableSchema): Query | null {
   const { partitionKey, clustering } = shownTable(view)
   const key = view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => name)
   const grouped = query.groupBy.map((node) => (node.kind === "column" ? node.name : ""))

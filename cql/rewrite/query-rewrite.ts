@@ -47,14 +47,18 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   const table = findTable(statement.table, context)
   const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
   if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
-  const own = attempt(statement, context)
+  const own = tryCompile(statement, context)
   // If the base table rejects the query, compile a relaxed form of it to determine the bind variables and result
   // columns.
   const described =
-    own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
+    own instanceof SelectPlan
+      ? own
+      : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan)) throw own
-  const query = spelledOut(statement, table, context)
-  const needsHelp = !(attempt({ ...statement, allowFiltering: false }, aside(context)) instanceof SelectPlan)
+  const query = normalizeQuery(statement, table, context)
+  const needsHelp = !(
+    tryCompile({ ...statement, allowFiltering: false }, scratchContext(context)) instanceof SelectPlan
+  )
   const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
   // A user-defined aggregate may depend on the order of rows, which differs in a view.
   const dependsOnOrder =
@@ -65,9 +69,9 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   ]
   const original: Original = { query, described, isAccepted: own instanceof SelectPlan }
   const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
-  const refusal = own instanceof SelectPlan ? null : own.message
-  if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, refusal })
-  if (refusal !== null) throw own
+  const rejection = own instanceof SelectPlan ? null : own.message
+  if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, rejection })
+  if (rejection !== null) throw own
   return described
 }
 
@@ -89,8 +93,8 @@ function isRewritable(
 /**
  * Makes all selectors explicit and aliases them, so that SELECT JSON has the same keys on a view as on the base table.
  */
-function spelledOut(statement: SelectStatement, table: TableSchema, context: CompileContext): Query {
-  const { columns } = compileSelection(table, { ...statement, json: false }, { ...aside(context), table })
+function normalizeQuery(statement: SelectStatement, table: TableSchema, context: CompileContext): Query {
+  const { columns } = compileSelection(table, { ...statement, json: false }, { ...scratchContext(context), table })
   const selectors = columns.map(({ name }, index) => ({
     ...(statement.selectors?.[index] ?? selectorOf(columnNode(name), name)),
     alias: name,
@@ -113,15 +117,15 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   )
   const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
   const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>
-    attempt(select, { ...aside(context), tokenTable: base })
+    tryCompile(select, { ...scratchContext(context), tokenTable: base })
   const plan = onView({ ...statement, allowFiltering: true })
   if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
   // The query is about base rows, so a remaining aggregate or ORDER BY must not be applied across the view's groups.
   if (plan.definition.across !== null) return null
   const pair = { query, onTable: described.definition, onView: plan.definition }
   // The replicas' cached partial aggregates were computed with the view's token(), not the base table's.
-  const figureIndexes = callsToken(query) ? null : plan.definition.figureIndexes
-  const comparisonsOf = compileComparisons(base, query.where, aside(context))
+  const aggregateIndexes = callsToken(query) ? null : plan.definition.aggregateIndexes
+  const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
   const covers = (values: BoundValues): boolean => {
     const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
     if (ofQuery === null || (isAccepted && !fitsKeys(ofQuery, descriptor))) return false
@@ -134,7 +138,10 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     )
   }
   return {
-    plan: new SelectPlan({ ...plan.definition, figureIndexes, metadata: described.resultMetadata }, context.variables),
+    plan: new SelectPlan(
+      { ...plan.definition, aggregateIndexes, metadata: described.resultMetadata },
+      context.variables,
+    ),
     covers: isAccepted ? unlessInvalid(covers) : covers,
     onlyResumes: isAccepted && (hidesFailures || !isSafeRewrite(pair)),
   }
@@ -170,7 +177,7 @@ function unlessInvalid(covers: ViewRewrite["covers"]): ViewRewrite["covers"] {
   }
 }
 
-function attempt(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
+function tryCompile(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
   try {
     return compileSelect(statement, context)
   } catch (error) {
@@ -180,6 +187,6 @@ function attempt(statement: SelectStatement, context: CompileContext): SelectPla
 }
 
 /** Returns a context for a trial compilation, whose bind variables do not affect the metadata sent to the client. */
-function aside(context: CompileContext): CompileContext {
+function scratchContext(context: CompileContext): CompileContext {
   return { ...context, variables: new BindVariables() }
 }

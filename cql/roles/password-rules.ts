@@ -8,7 +8,7 @@ const MAX_PASSWORD_BYTES = 72
  * Returns the reason for rejecting a password, or null if it is acceptable. A password is rejected if other passwords
  * would match its hash. The message never contains the password.
  */
-export function passwordRefusal(password: string): string | null {
+export function passwordRejection(password: string): string | null {
   if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) {
     return `Password must not be longer than ${MAX_PASSWORD_BYTES} bytes in UTF-8: bcrypt would ignore the rest`
   }

@@ -25,7 +25,7 @@ import type {
   RoleOptions,
 } from "../language/ast-roles.ts"
 import type { KnownRole } from "../permissions/known-roles.ts"
-import { passwordRefusal } from "./password-rules.ts"
+import { passwordRejection } from "./password-rules.ts"
 import { ALL_ROLES, applicablePermissions, resourceText, roleResource } from "../permissions/resources.ts"
 import { existingResource } from "./resolve-resource.ts"
 
@@ -165,7 +165,7 @@ function checkMayAlter(name: string, options: RoleOptions, context: RoleContext)
 
 function checkOptions(given: RoleOptions, context: RoleContext): void {
   const { password, hashedPassword, options, dataCenters, cidrGroups } = given
-  const refusal = password === null ? null : passwordRefusal(password)
+  const refusal = password === null ? null : passwordRejection(password)
   if (refusal !== null) throw new InvalidRequestError(refusal)
   if (options !== null) throw new InvalidRequestError(`${MANAGER} doesn't support OPTIONS`)
   if (hashedPassword !== null && !isHash(hashedPassword))

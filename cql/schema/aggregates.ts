@@ -35,7 +35,7 @@ export function createAggregate(
     if (keyspace === null) throw new ConfigurationError(`Keyspace ${keyspaceName} doesn't exist`)
     for (const type of statement.argumentTypes) refuseFrozen(type, "Argument")
     refuseFrozen(statement.stateType, "State type")
-    const created = described(statement, keyspace, keyspaceName, schema, functions)
+    const created = buildDescriptor(statement, keyspace, keyspaceName, schema, functions)
     if (findFunction(keyspace.functions ?? [], name, created.argumentTypes) !== null)
       throw new InvalidRequestError(`Aggregate '${name}' cannot replace a function`)
     const existing = findFunction(keyspace.aggregates ?? [], name, created.argumentTypes)
@@ -61,7 +61,7 @@ export function createAggregate(
   }
 }
 
-function described(
+function buildDescriptor(
   statement: CreateAggregateStatement,
   keyspace: KeyspaceDescriptor,
   keyspaceName: string,

@@ -53,7 +53,7 @@ type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
 
 /** The table that is being altered, with its keyspace and views, as they are before the change. */
-interface Alteree {
+interface AlterTarget {
   readonly keyspace: KeyspaceDescriptor
   readonly table: TableDescriptor
   readonly views: readonly TableDescriptor[]
@@ -94,29 +94,29 @@ export function alterTable(
   }
 }
 
-function altered(alteration: TableAlteration, alteree: Alteree, nowMicros: number): TableDescriptor[] {
+function altered(alteration: TableAlteration, target: AlterTarget, nowMicros: number): TableDescriptor[] {
   switch (alteration.kind) {
     case "add":
-      return addColumns(alteration, alteree)
+      return addColumns(alteration, target)
     case "drop":
-      return [dropColumns(alteration, alteree, nowMicros)]
+      return [dropColumns(alteration, target, nowMicros)]
     case "rename":
-      return renameColumns(alteration, alteree)
+      return renameColumns(alteration, target)
     case "options":
-      return [changeOptions(alteration, alteree)]
+      return [changeOptions(alteration, target)]
     case "alterType":
       throw new InvalidRequestError("Altering column types is no longer supported")
     case "mask":
-      return alterMask(alteration, alteree)
+      return alterMask(alteration, target)
     case "dropCompactStorage":
-      return [dropCompactStorage(alteree.table)]
+      return [dropCompactStorage(target.table)]
   }
 }
 
 /** Sets or drops a column mask, on the table and on the views that contain the column. */
 function alterMask(
   { mask, column: name, ifExists }: Alteration<"mask">,
-  { table, views, masks }: Alteree,
+  { table, views, masks }: AlterTarget,
 ): TableDescriptor[] {
   if (mask !== null) checkMasksEnabled(masks.functions)
   if (visible(table, name) === undefined && !ifExists)
@@ -129,10 +129,10 @@ function alterMask(
   return [next, ...views.map((view) => withMasksOf(next, view))]
 }
 
-function addColumns(alteration: Alteration<"add">, { keyspace, table, views, masks }: Alteree): TableDescriptor[] {
+function addColumns(alteration: Alteration<"add">, { keyspace, table, views, masks }: AlterTarget): TableDescriptor[] {
   if (table.compact === true) throw new InvalidRequestError("Cannot add new column to a COMPACT STORAGE table")
   const hasIndexedKey = table.columns.some((column) => column.position >= 0 && dependentIndexes(table, column) !== null)
-  const comesBack = views.length === 0 && !hasIndexedKey
+  const reusesDroppedIds = views.length === 0 && !hasIndexedKey
   const facts: TableFacts = {
     hasClustering: table.columns.some(({ kind }) => kind === "clustering"),
     hasCounters: table.columns.some((column) => !isKey(column) && isCounter(column.type)),
@@ -150,7 +150,7 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
     // A re-added column gets its old id back, so cells written with a timestamp after the drop become visible again. If
     // the table has views or an index on a key column, it gets a new id instead: they never received those cells, and
     // would disagree with the table.
-    const id = (comesBack ? facts.dropped.get(definition.name)?.id : undefined) ?? nextColumnId
+    const id = (reusesDroppedIds ? facts.dropped.get(definition.name)?.id : undefined) ?? nextColumnId
     nextColumnId = Math.max(nextColumnId, id + 1)
     names.add(definition.name)
     // As in Cassandra, ADD accepts a mask even if dynamic data masking is disabled.
@@ -254,7 +254,7 @@ function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescripto
 
 function dropColumns(
   alteration: Alteration<"drop">,
-  { keyspace, table, masks }: Alteree,
+  { keyspace, table, masks }: AlterTarget,
   nowMicros: number,
 ): TableDescriptor {
   const droppedAtMicros = alteration.usingTimestamp === null ? nowMicros : Number(alteration.usingTimestamp)
@@ -304,7 +304,7 @@ function checkDroppable(
   }
 }
 
-function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: Alteree): TableDescriptor[] {
+function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: AlterTarget): TableDescriptor[] {
   const byName = visibleByName(table)
   // Rename the table's own columns in `byName`, to avoid copying all of them for each rename.
   let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...dependentViews(keyspace, table)]
@@ -333,7 +333,7 @@ function renameColumns(alteration: Alteration<"rename">, { keyspace, table, view
   return [{ ...table, columns: table.columns.map((column) => byId.get(column.id) ?? column) }, ...tables.slice(1)]
 }
 
-function changeOptions(alteration: Alteration<"options">, { keyspace, table }: Alteree): TableDescriptor {
+function changeOptions(alteration: Alteration<"options">, { keyspace, table }: AlterTarget): TableDescriptor {
   const options = alteredOptions(table.options, alteration.properties)
   if (table.columns.some(({ type }) => isCounter(type))) refuseTimeToLive(options)
   if (dependentViews(keyspace, table).length > 0 && options.gcGraceSeconds === 0) {

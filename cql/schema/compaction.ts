@@ -10,7 +10,7 @@ export const COMPACTION_PACKAGE = "org.apache.cassandra.db.compaction."
 /** Validates one sub-option. Throws ConfigurationError if the value is invalid. */
 type Check = (value: string, name: string) => void
 
-const anything: Check = () => undefined
+const acceptAny: Check = () => undefined
 
 function parsable(what: string, value: string, name: string): number {
   const number = value.trim() === "" ? Number.NaN : Number(value)
@@ -29,7 +29,7 @@ function asNumber(value: string, name: string): number {
   return number
 }
 
-const whole: Check = (value, name) => void parsable("int", value, name)
+const anyInteger: Check = (value, name) => void parsable("int", value, name)
 const fraction: Check = (value, name) => void parsable("float", value, name)
 const sizeOrZero: Check = (value, name) => {
   if (parsable("int", value, name) < 0) throw new ConfigurationError(`${name} must be non negative: ${value}`)
@@ -53,7 +53,7 @@ const plainBoolean: Check = (value, name) => {
 const strictBoolean: Check = (value, name) => {
   if (!isBoolean(value)) throw new ConfigurationError(`${name} is not 'true' or 'false' (${value})`)
 }
-const larger: Check = (value, name) => {
+const greaterThanZero: Check = (value, name) => {
   if (parsable("int", value, name) < 1) throw new ConfigurationError(`${name} must be larger than 0, but was ${value}`)
 }
 /**
@@ -61,7 +61,7 @@ const larger: Check = (value, name) => {
  */
 const fanOut: Check = (value, name) => {
   if (parseJavaInteger(value) === null) throw new ConfigurationError(`1 is not a parsable int (base10) for ${name}`)
-  larger(value, name)
+  greaterThanZero(value, name)
 }
 const window: Check = (value, name) => {
   if (parsable("int", value, name) < 1) throw new ConfigurationError(`${value} must be greater than 1 for ${name}`)
@@ -76,9 +76,9 @@ const positive =
       throw new ConfigurationError(`Invalid configuration, ${name} should be positive: ${value}`)
   }
 const oneOf =
-  (...words: readonly string[]): Check =>
+  (...allowed: readonly string[]): Check =>
   (value, name) => {
-    if (!words.includes(value)) throw new ConfigurationError(`${value} is not valid for ${name}`)
+    if (!allowed.includes(value)) throw new ConfigurationError(`${value} is not valid for ${name}`)
   }
 const growth: Check = (value, name) => {
   const number = value.trim() === "" ? Number.NaN : Number(value)
@@ -128,13 +128,13 @@ const COMMON: Readonly<Record<string, Check>> = {
   tombstone_compaction_interval: interval,
   unchecked_tombstone_compaction: quotedBoolean,
   log_all: loggedBoolean,
-  only_purge_repaired_tombstones: anything,
-  provide_overlapping_tombstones: anything,
+  only_purge_repaired_tombstones: acceptAny,
+  provide_overlapping_tombstones: acceptAny,
   enabled: plainBoolean,
 }
 const SIZE_TIERED: Readonly<Record<string, Check>> = {
-  min_threshold: anything,
-  max_threshold: anything,
+  min_threshold: acceptAny,
+  max_threshold: acceptAny,
   min_sstable_size: sizeOrZero,
   bucket_low: fraction,
   bucket_high: fraction,
@@ -144,9 +144,9 @@ const STRATEGIES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   SizeTieredCompactionStrategy: SIZE_TIERED,
   LeveledCompactionStrategy: {
     ...SIZE_TIERED,
-    sstable_size_in_mb: larger,
+    sstable_size_in_mb: greaterThanZero,
     fanout_size: fanOut,
-    single_sstable_uplevel: anything,
+    single_sstable_uplevel: acceptAny,
   },
   TimeWindowCompactionStrategy: {
     ...SIZE_TIERED,
@@ -163,7 +163,7 @@ const STRATEGIES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
     min_sstable_size: minimumSize,
     sstable_growth: growth,
     flush_size_override: byteSize,
-    max_sstables_to_compact: whole,
+    max_sstables_to_compact: anyInteger,
     overlap_inclusion_method: overlap,
     expired_sstable_check_frequency_seconds: positive("long"),
     unsafe_aggressive_sstable_expiration: plainBoolean,

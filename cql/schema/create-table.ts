@@ -209,10 +209,10 @@ function clusteringDirections(
 ): ReadonlyMap<string, boolean> {
   const order = checkClusteringOrder(statement.clusteringOrder, `table '${writtenName(statement.table)}'`)
   const clustering = new Set(primaryKey.clustering)
-  const strangers = [...order.keys()].filter((name) => !clustering.has(name))
-  if (strangers.length > 0) {
+  const nonClustering = [...order.keys()].filter((name) => !clustering.has(name))
+  if (nonClustering.length > 0) {
     throw new InvalidRequestError(
-      `Only clustering key columns can be defined in CLUSTERING ORDER directive: [${strangers.join(", ")}] are not clustering columns`,
+      `Only clustering key columns can be defined in CLUSTERING ORDER directive: [${nonClustering.join(", ")}] are not clustering columns`,
     )
   }
   let position = 0

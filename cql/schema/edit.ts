@@ -18,7 +18,7 @@ const MAX_KEYSPACE_LENGTH = 48
 /** Cassandra's limit, which leaves room for the table id in a directory name. */
 const MAX_TABLE_LENGTH = 222
 /** Rows identify columns by 16-bit ids, and the id of a dropped column is never given to another column. */
-const MOST_COLUMNS = 0xffff
+const MAX_COLUMNS = 0xffff
 /**
  * The system keyspaces that Cassandra replicates. ALTER KEYSPACE may change their replication. Any other change is
  * rejected as unauthorized, as in Cassandra.
@@ -72,7 +72,7 @@ export function checkTableName(keyspace: string, name: string): void {
  * as `DROP <table ks.t>`.
  */
 export function checkModifiable(schema: Schema, descriptor: SchemaDescriptor, name: string, action: string): void {
-  if (!bringsAlong(schema, descriptor, name)) return
+  if (!isSystemKeyspace(schema, descriptor, name)) return
   throw new RequestError(
     ERROR_CODE.unauthorized,
     REPLICATED_SYSTEM.has(name) ? `Cannot ${action}` : `${name} keyspace is not user-modifiable.`,
@@ -81,7 +81,7 @@ export function checkModifiable(schema: Schema, descriptor: SchemaDescriptor, na
 
 /** Like `checkModifiable`, for CREATE KEYSPACE, which has different error messages. */
 export function checkCreatable(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
-  if (!bringsAlong(schema, descriptor, name)) return
+  if (!isSystemKeyspace(schema, descriptor, name)) return
   if (REPLICATED_SYSTEM.has(name)) throw new AlreadyExistsError(name, "", `Cannot add existing keyspace "${name}"`)
   throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
 }
@@ -91,12 +91,12 @@ export function checkCreatable(schema: Schema, descriptor: SchemaDescriptor, nam
  * in `schema` but not in `descriptor`, which is how such a keyspace is recognized.
  */
 export function isReplicatedSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
-  const isBrought =
+  const isBuiltIn =
     (schema.keyspaces.get(name)?.tables.size ?? 0) > (findKeyspace(descriptor, name)?.tables.length ?? 0)
-  return REPLICATED_SYSTEM.has(name) && isBrought
+  return REPLICATED_SYSTEM.has(name) && isBuiltIn
 }
 
-function bringsAlong(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
+function isSystemKeyspace(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
   return (
     isReplicatedSystem(schema, descriptor, name) ||
     (schema.keyspaces.has(name) && !descriptor.keyspaces.some((keyspace) => keyspace.name === name))
@@ -141,9 +141,9 @@ export function withTables(
 ): KeyspaceDescriptor {
   const tables = given.flat()
   for (const { name, nextColumnId } of tables) {
-    if (nextColumnId > MOST_COLUMNS)
+    if (nextColumnId > MAX_COLUMNS)
       throw new InvalidRequestError(
-        `Table '${name}' cannot have more than ${MOST_COLUMNS} columns, dropped ones included`,
+        `Table '${name}' cannot have more than ${MAX_COLUMNS} columns, dropped ones included`,
       )
   }
   const names = new Set(tables.map(({ name }) => name))

@@ -25,7 +25,7 @@ type Transform = SchemaPlan["transform"]
 type UserFunction = FunctionDescriptor | AggregateDescriptor
 
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u
-const JAVA_WORDS = new RegExp(
+const JAVA_KEYWORDS = new RegExp(
   `^(?:${[
     "abstract assert boolean break byte case catch char class const continue default do double else enum extends false final finally float for goto if implements import",
     "instanceof int interface long native new null package private protected public return short static strictfp super switch synchronized this throw throws transient true",
@@ -52,7 +52,7 @@ export function createFunction(
     checkArguments(statement, language)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const created = described(statement, language, keyspace)
+    const created = buildDescriptor(statement, language, keyspace)
     // Compile before looking for an existing function, so that an invalid body is an error even with IF NOT EXISTS.
     compile(functions.scripts, created)
     const existing = findFunction(keyspace.functions ?? [], name, created.argumentTypes)
@@ -103,7 +103,7 @@ function checkArguments(statement: CreateFunctionStatement, language: ScriptLang
   }
   for (const { type } of statement.arguments) refuseFrozen(type, "Argument")
   refuseFrozen(statement.returnType, "Return type")
-  const odd = names.find((name) => !IDENTIFIER.test(name) || (language === "java" && JAVA_WORDS.test(name)))
+  const odd = names.find((name) => !IDENTIFIER.test(name) || (language === "java" && JAVA_KEYWORDS.test(name)))
   if (odd !== undefined)
     throw new InvalidRequestError(
       `The argument name "${odd}" is not a valid identifier in ${language === "java" ? "Java" : "JavaScript"}`,
@@ -116,7 +116,7 @@ export function refuseFrozen(type: TypeNode, what: string): void {
   throw new InvalidRequestError(`${what} '${text}' cannot be frozen; remove frozen<> modifier from '${text}'`)
 }
 
-function described(
+function buildDescriptor(
   statement: CreateFunctionStatement,
   language: ScriptLanguage,
   keyspace: KeyspaceDescriptor,
@@ -197,7 +197,7 @@ function uses(aggregate: AggregateDescriptor, dropped: FunctionDescriptor): bool
   return aggregate.finalFunction === dropped.name && signature === signatureOf([aggregate.stateType])
 }
 
-interface Dropping {
+interface DropTarget {
   readonly name: string
   readonly ifExists: boolean
   readonly argumentTypes: readonly TypeNode[] | null
@@ -209,19 +209,19 @@ interface Dropping {
  */
 export function findDropped<T extends UserFunction>(
   kind: "FUNCTION" | "AGGREGATE",
-  { name, ifExists, argumentTypes }: Dropping,
+  { name, ifExists, argumentTypes }: DropTarget,
   keyspace: KeyspaceDescriptor | null,
   keyspaceName: string,
   all: (keyspace: KeyspaceDescriptor) => readonly T[],
 ): { readonly keyspace: KeyspaceDescriptor; readonly dropped: T; readonly written: string } | null {
   const written = `${keyspaceName}.${name}${argumentTypes === null ? "" : `(${argumentTypes.map(typeNodeText).join(", ")})`}`
-  const dropped = keyspace === null ? null : onlyOne(kind, name, argumentTypes, keyspace, all(keyspace))
+  const dropped = keyspace === null ? null : findOverload(kind, name, argumentTypes, keyspace, all(keyspace))
   if (keyspace !== null && dropped !== null) return { keyspace, dropped, written }
   if (ifExists) return null
   throw new InvalidRequestError(`${kind === "FUNCTION" ? "Function" : "Aggregate"} '${written}' doesn't exist`)
 }
 
-function onlyOne<T extends UserFunction>(
+function findOverload<T extends UserFunction>(
   kind: string,
   name: string,
   argumentTypes: readonly TypeNode[] | null,

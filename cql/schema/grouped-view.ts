@@ -16,7 +16,7 @@ import { bareColumns, compileHaving, hasAggregate, havingOf } from "../select/se
 import { SelectableCompiler } from "../select/selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
-import { TIMELESS, refusalOf } from "../select/computation.ts"
+import { DETERMINISTIC_CONTEXT, rejectionOf } from "../select/computation.ts"
 import {
   columnNode,
   columnsIn,
@@ -94,11 +94,11 @@ export function withGroups(
     ...computed.map(({ selectable }) => selectable),
     ...having.flatMap(({ operand, values }) => [operand, ...values]),
   ]) {
-    checkRepeatable(node, userFunctions)
+    checkDeterministic(node, userFunctions)
     const bare = bareColumns(node).find((name) => !keys.has(name))
     if (bare !== undefined) throw notAggregated(bare, table)
   }
-  const context = { schema, keyspace: null, table, variables: new BindVariables(), functions: TIMELESS }
+  const context = { schema, keyspace: null, table, variables: new BindVariables(), functions: DETERMINISTIC_CONTEXT }
   const compiler = new SelectableCompiler(table, context)
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
   const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => ({
@@ -204,11 +204,11 @@ function named(selectors: readonly Selector[]): Selector[] {
   return selectors.map((selector) => ({ ...selector, alias: selectorName(selector) }))
 }
 
-function checkRepeatable(node: Selectable, userFunctions: readonly string[]): void {
+function checkDeterministic(node: Selectable, userFunctions: readonly string[]): void {
   for (const each of nodesIn(node)) {
     // writetime() and ttl() are allowed here, because view entries keep the timestamps and TTLs of the base cells.
     const refusal =
-      each.kind === "cellAttribute" ? null : refusalOf(each, `(got ${expressionCql(node)})`, userFunctions)
+      each.kind === "cellAttribute" ? null : rejectionOf(each, `(got ${expressionCql(node)})`, userFunctions)
     if (refusal !== null) throw new InvalidRequestError(refusal)
   }
 }

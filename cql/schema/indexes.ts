@@ -29,7 +29,7 @@ type Transform = SchemaPlan["transform"]
 const LEGACY_CLASS = "legacy_local_table"
 const KNOWN_PROPERTIES = new Set(["options"])
 /** The maximum length of the name of a column with a custom index. */
-const LONGEST_NAME = 48
+const MAX_COLUMN_NAME_LENGTH = 48
 
 export function createIndex(statement: CreateIndexStatement, session: string | null): Transform {
   const keyspaceName = keyspaceOf(statement.table, statement.index?.keyspace ?? session)
@@ -113,9 +113,9 @@ function checkSeveral(targets: readonly Target[], isCustom: boolean): void {
 function checkName(column: string): void {
   if (!/^\w+$/.test(column))
     throw new InvalidRequestError(`Column '${column}' contains non-alphanumeric-underscore characters`)
-  if (column.length > LONGEST_NAME)
+  if (column.length > MAX_COLUMN_NAME_LENGTH)
     throw new InvalidRequestError(
-      `Column '${column}' is longer than the permissible name length of ${LONGEST_NAME} characters`,
+      `Column '${column}' is longer than the permissible name length of ${MAX_COLUMN_NAME_LENGTH} characters`,
     )
 }
 

@@ -56,7 +56,7 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   }
   const outputs = new Outputs(statement, scope, pairs)
   const partitionKey = statement.primaryKey.partitionKey.map((name) => {
-    const output = outputs.inKey(name)
+    const output = outputs.resolveKeyColumn(name)
     const pair = pairOf.get(columnNameOf(output))
     return { ...output, ...(pair ?? refuse("must have the joined columns as its partition key")) }
   })
@@ -67,7 +67,7 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
     ...new Set(columnsIn(expression).map((name) => scope.named(name).side)),
   ]
   const clustering = statement.primaryKey.clustering.map((name, index) => {
-    const output = outputs.inKey(name)
+    const output = outputs.resolveKeyColumn(name)
     const [side = "left", other] = sidesOf(output)
     if (other !== undefined) refuse(`cannot have ${output.name}, which is computed from both tables`)
     return { ...output, side, descending: statement.clusteringOrder[index]?.descending }
@@ -81,7 +81,7 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   if (clustering.some(({ side }, index) => side === "left" && clustering[index - 1]?.side === "right")) {
     refuse("must have the columns of the left table before those of the right one; swap the tables for the other order")
   }
-  const ordered = statement.clusteringOrder.map(({ column }) => outputs.inKey(column).name)
+  const ordered = statement.clusteringOrder.map(({ column }) => outputs.resolveKeyColumn(column).name)
   if (ordered.length > 0 && JSON.stringify(ordered) !== JSON.stringify(clustering.map(({ name }) => name))) {
     throw new InvalidRequestError("Clustering key columns must exactly match columns in CLUSTERING ORDER BY directive")
   }
@@ -128,7 +128,7 @@ class Outputs {
    * Resolves a name in PRIMARY KEY, which refers to a column of the view or of one of the tables. A table column that
    * is not selected yet is added to the outputs.
    */
-  inKey(written: string): Output {
+  resolveKeyColumn(written: string): Output {
     const own = this.#byName.get(written)
     if (own !== undefined) return own
     const column = this.#scope.find(written)

@@ -57,7 +57,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       "Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column",
     )
   }
-  const isRightStored = !repeatsTable(right, scope.tables.right)
+  const isRightStored = !duplicatesTable(right, scope.tables.right)
   const { columns, origins, apart } = shownColumns(
     scope,
     definition,
@@ -157,7 +157,7 @@ function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output
 /**
  * Returns true if the view has the same key as its table and no filters, so that the table can be read in its place.
  */
-function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
+function duplicatesTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
   const { filters, keyColumns } = view as ViewDescriptor
   return (
     filters.length === 0 &&

@@ -77,7 +77,7 @@ export function alterKeyspace(statement: AlterKeyspaceStatement): Transform {
         ? []
         : [
             ...(system === null ? replicationWarnings(name, replication, cluster) : []),
-            ...(copies(keyspace.replication) < copies(replication) ? [REPAIR] : []),
+            ...(totalReplicationFactor(keyspace.replication) < totalReplicationFactor(replication) ? [REPAIR] : []),
           ]
     if (system !== null && canonicalJson(next) === canonicalJson(system)) return unchanged(descriptor, warnings)
     return changed(withKeyspace(descriptor, next), "UPDATED", "KEYSPACE", name, "", warnings)
@@ -94,7 +94,7 @@ function systemKeyspace(schema: Schema, name: string): KeyspaceDescriptor {
 }
 
 /** Returns the sum of the replication factors of all data centres. */
-function copies({ class: _class, ...factors }: Readonly<Record<string, string>>): number {
+function totalReplicationFactor({ class: _class, ...factors }: Readonly<Record<string, string>>): number {
   return Object.values(factors).reduce((sum, factor) => sum + Number.parseInt(factor, 10), 0)
 }
 

@@ -159,8 +159,8 @@ function check(options: TableOptions): void {
   atLeast("memtable_flush_period_in_ms", options.memtableFlushPeriodInMs, 0)
 }
 
-function atLeast(name: string, value: number, least: number): void {
-  if (value < least) fail(`${name} must be greater than or equal to ${least} (got ${value})`)
+function atLeast(name: string, value: number, min: number): void {
+  if (value < min) fail(`${name} must be greater than or equal to ${min} (got ${value})`)
 }
 
 function fail(message: string): never {

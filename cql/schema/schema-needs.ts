@@ -17,7 +17,7 @@ import {
 } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
-interface Site {
+interface NeedsContext {
   readonly schema: Schema
   readonly descriptor: SchemaDescriptor
   /** The session's keyspace. */
@@ -28,10 +28,10 @@ interface Site {
  * Returns the required permissions. The list is empty if the keyspace does not exist or is not user-modifiable, because
  * the statement then fails anyway.
  */
-export function schemaNeeds(statement: SchemaStatement, site: Site): readonly SchemaNeed[] {
+export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): readonly SchemaNeed[] {
   if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]
-  const keyspace = keyspaceOf(statement) ?? site.keyspace
-  if (keyspace === null || !site.descriptor.keyspaces.some(({ name }) => name === keyspace)) return []
+  const keyspace = keyspaceOf(statement) ?? context.keyspace
+  if (keyspace === null || !context.descriptor.keyspaces.some(({ name }) => name === keyspace)) return []
   const table = (permission: Permission, name: string): SchemaNeed[] => [
     { permission, resource: tableResource(keyspace, name) },
   ]
@@ -57,30 +57,30 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
     case "createView": {
       const from = statement.join === undefined ? [statement.baseTable] : [statement.baseTable, statement.join.table]
       return from
-        .flatMap(({ name }) => baseTables(site.schema, keyspace, name) ?? name)
+        .flatMap(({ name }) => baseTables(context.schema, keyspace, name) ?? name)
         .flatMap((name) => table("ALTER", name))
     }
     case "dropIndex": {
-      const base = indexedTable(site.schema, keyspace, statement.index.name)
+      const base = indexedTable(context.schema, keyspace, statement.index.name)
       return base === null ? [] : table("ALTER", base)
     }
     case "alterView":
     case "dropView":
-      return (baseTables(site.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
+      return (baseTables(context.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
     case "createFunction":
       return functionNeeds(
         statement.function,
         statement.orReplace,
         statement.arguments.map(({ type }) => type),
         keyspace,
-        site,
+        context,
       )
     case "createAggregate":
-      return functionNeeds(statement.aggregate, statement.orReplace, statement.argumentTypes, keyspace, site)
+      return functionNeeds(statement.aggregate, statement.orReplace, statement.argumentTypes, keyspace, context)
     case "dropFunction":
-      return dropNeeds(statement.function, statement.argumentTypes, keyspace, site)
+      return dropNeeds(statement.function, statement.argumentTypes, keyspace, context)
     case "dropAggregate":
-      return dropNeeds(statement.aggregate, statement.argumentTypes, keyspace, site)
+      return dropNeeds(statement.aggregate, statement.argumentTypes, keyspace, context)
     case "createTrigger":
       return [{ superuserFor: "Only superusers are allowed to perform CREATE TRIGGER queries" }]
     case "dropTrigger":
@@ -136,15 +136,20 @@ function functionNeeds(
   orReplace: boolean,
   types: readonly TypeNode[],
   keyspace: string,
-  site: Site,
+  context: NeedsContext,
 ): SchemaNeed[] {
-  const known = orReplace ? matching(name, types, keyspace, site)[0] : undefined
+  const known = orReplace ? matching(name, types, keyspace, context)[0] : undefined
   if (known === undefined) return [{ permission: "CREATE", resource: allFunctionsResource(keyspace) }]
   return [{ permission: "ALTER", resource: functionResource(keyspace, known.name, known.argumentTypes) }]
 }
 
-function dropNeeds(name: FunctionName, types: readonly TypeNode[] | null, keyspace: string, site: Site): SchemaNeed[] {
-  return matching(name, types, keyspace, site).map((each) => ({
+function dropNeeds(
+  name: FunctionName,
+  types: readonly TypeNode[] | null,
+  keyspace: string,
+  context: NeedsContext,
+): SchemaNeed[] {
+  return matching(name, types, keyspace, context).map((each) => ({
     permission: "DROP",
     resource: functionResource(keyspace, each.name, each.argumentTypes),
   }))
@@ -154,7 +159,7 @@ function matching(
   { name }: FunctionName,
   types: readonly TypeNode[] | null,
   keyspaceName: string,
-  { schema }: Site,
+  { schema }: NeedsContext,
 ): UserFunction[] {
   const keyspace = schema.keyspaces.get(keyspaceName)
   if (keyspace === undefined) return []

@@ -35,7 +35,7 @@ export function compileSchemaStatement(
     transform: (schema, descriptor, ...rest) => {
       const outcome = transform(schema, descriptor, ...rest)
       checkGrowth(descriptor, outcome.next)
-      return withoutNothing(outcome, descriptor)
+      return suppressNoOpChange(outcome, descriptor)
     },
   }
 }
@@ -52,7 +52,7 @@ function withoutProperties(statement: SchemaStatement, names: readonly string[])
 }
 
 /** Turns an update that leaves the schema as it was into an outcome without a schema change event. */
-function withoutNothing(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
+function suppressNoOpChange(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
   if (
     outcome.event?.change !== "UPDATED" ||
     outcome.next.nextTableId !== before.nextTableId ||

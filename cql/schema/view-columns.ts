@@ -49,7 +49,7 @@ export class ViewColumns {
     const { columns, written } = this.#selection
     const keyColumns = this.#key.map(({ id }) => id)
     const filtered = new Set(where.filters.map(({ column }) => column))
-    const newKeyColumns = source.evidenceOf(keyColumns)
+    const newKeyColumns = source.contextColumnsOf(keyColumns)
     const evidence = new Set(newKeyColumns)
     const filterColumns = base.regulars.filter(
       (column) => filtered.has(column.id) && !evidence.has(column) && !isMultiCell(column.type),
@@ -58,8 +58,8 @@ export class ViewColumns {
     const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
     const selected = values
       .filter(({ id }) => source.computation(id) === null)
-      .map((column) => this.#hold(column, null))
-    const context = [...newKeyColumns, ...filterColumns].map((column) => this.#hold(column, "context"))
+      .map((column) => this.#addStoredColumn(column, null))
+    const context = [...newKeyColumns, ...filterColumns].map((column) => this.#addStoredColumn(column, "context"))
     const holders = new Map(
       [...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [
         pair.base,
@@ -70,7 +70,7 @@ export class ViewColumns {
       const computation = source.computation(id)
       if (computation === null) continue
       for (const column of source.sourcesOf(id).filter((each) => !holders.has(each.id))) {
-        const pair = this.#hold(column, "source")
+        const pair = this.#addStoredColumn(column, "source")
         selected.push(pair)
         holders.set(pair.base, pair.view)
       }
@@ -89,7 +89,7 @@ export class ViewColumns {
       newKeyColumns: newKeyColumns.map(({ id }) => id),
       selected,
       context,
-      virtual: unselected.map((column) => this.#hold(column, "virtual")),
+      virtual: unselected.map((column) => this.#addStoredColumn(column, "virtual")),
       witness: this.#add({ name: WITNESS_NAME, type: nativeType("boolean"), hidden: "witness" }),
       filters: where.filters,
       ...viewEqualForms(this.columns.slice(0, keyColumns.length), this.#key),
@@ -99,7 +99,7 @@ export class ViewColumns {
   }
 
   /** Adds a view column that stores the cells of a base column, and returns the pair of their ids. */
-  #hold({ id, name, type }: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
+  #addStoredColumn({ id, name, type }: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
     return { base: id, view: this.#add({ name: hidden === null ? name : hiddenName(hidden, name), type, hidden }) }
   }
 

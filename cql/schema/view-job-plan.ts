@@ -75,9 +75,9 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
   }
 }
 
-function positive(name: string, text: string, most: number): number {
+function positive(name: string, text: string, max: number): number {
   const value = Number(text)
-  if (value < 1 || value > most) throw new InvalidRequestError(`${name} must be from 1 to ${most}`)
+  if (value < 1 || value > max) throw new InvalidRequestError(`${name} must be from 1 to ${max}`)
   return value
 }
 

@@ -128,10 +128,10 @@ function buildOption(text: string | undefined): boolean | undefined {
   return text.toLowerCase() === "deferred"
 }
 
-function seconds(name: string, text: string, least: number): number {
+function seconds(name: string, text: string, min: number): number {
   const ms = durationMs(text)
-  if (ms !== null && ms % 1000 === 0 && ms >= least * 1000) return ms / 1000
+  if (ms !== null && ms % 1000 === 0 && ms >= min * 1000) return ms / 1000
   throw new ConfigurationError(
-    `Invalid value '${text}' for ${name}: expected whole seconds, at least ${least}, such as '30s', '1h' or '7d'`,
+    `Invalid value '${text}' for ${name}: expected whole seconds, at least ${min}, such as '30s', '1h' or '7d'`,
   )
 }

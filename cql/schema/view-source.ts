@@ -68,7 +68,7 @@ export class ViewSource {
    * Returns the distinct regular base columns behind the given key or filter columns. A view entry carries their cells
    * as its context. Throws InvalidRequestError if one of them is non-frozen.
    */
-  evidenceOf(ids: readonly ColumnId[]): ColumnSchema[] {
+  contextColumnsOf(ids: readonly ColumnId[]): ColumnSchema[] {
     const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(({ kind }) => kind === "regular")
     const many = sources.find(({ type }) => isMultiCell(type))
     if (many === undefined) return sources

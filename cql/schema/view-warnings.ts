@@ -11,7 +11,7 @@ import { isNativeAggregate } from "../select/select-having.ts"
 import { SelectableCompiler, isTerm } from "../select/selectable.ts"
 import { groupsDefinition } from "../select/view-aggregates.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
-import { TIMELESS } from "../select/computation.ts"
+import { DETERMINISTIC_CONTEXT } from "../select/computation.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression } from "../select/expression-tree.ts"
 import { JoinScope } from "./join-scope.ts"
 
@@ -143,6 +143,12 @@ function widened(node: Selectable, type: string): Selectable {
 }
 
 function typeOf(node: Selectable, table: TableSchema, schema: Schema): string {
-  const context = { schema, keyspace: table.keyspace, table, variables: new BindVariables(), functions: TIMELESS }
+  const context = {
+    schema,
+    keyspace: table.keyspace,
+    table,
+    variables: new BindVariables(),
+    functions: DETERMINISTIC_CONTEXT,
+  }
   return typeName(new SelectableCompiler(table, context).compile(node).type)
 }

@@ -86,7 +86,7 @@ export function viewWhere(
     texts.push(text)
   }
   const open = underOwnNames(selection, keyNames).filter((name) => !restricted.has(name))
-  if (isExtended && !mustStayOpen(relations, selection, source, keyNames)) {
+  if (isExtended && !mustOmitImpliedConditions(relations, selection, source, keyNames)) {
     for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   }
   if (!isExtended && open.length > 0) {
@@ -107,7 +107,7 @@ export function viewWhere(
  * rejects a view with unrestricted key columns, so such a view applies IS NOT NULL outside its key. With the conditions
  * added, its text would define a Cassandra-compatible view, which ignores that condition.
  */
-function mustStayOpen(
+function mustOmitImpliedConditions(
   relations: readonly ViewRelation[],
   { written }: ViewSelection,
   { from }: ViewSource,
@@ -131,13 +131,13 @@ function underOwnNames({ written }: ViewSelection, names: readonly string[]): re
  * or another filter implies it.
  */
 function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[], source: ViewSource): ViewFilter[] {
-  const evidenceOf = (ids: readonly ColumnId[]): ColumnId[] => source.evidenceOf(ids).map(({ id }) => id)
+  const contextIdsOf = (ids: readonly ColumnId[]): ColumnId[] => source.contextColumnsOf(ids).map(({ id }) => id)
   const comparisons = filters.filter(({ operator }) => operator !== "IS NOT NULL")
-  const implied = new Set([...key, ...evidenceOf(key), ...comparisons.map(({ column }) => column)])
+  const implied = new Set([...key, ...contextIdsOf(key), ...comparisons.map(({ column }) => column)])
   const filtered = filters.map(({ column }) => column)
   const isSingleCell = (id: ColumnId): boolean =>
     source.computation(id) !== null || !isMultiCell((source.base.columnById[id] as ColumnSchema).type)
-  const required = new Set([...filtered, ...evidenceOf(filtered.filter(isSingleCell))])
+  const required = new Set([...filtered, ...contextIdsOf(filtered.filter(isSingleCell))])
   return [...comparisons, ...[...required].filter((id) => !implied.has(id)).map(notNull)]
 }
 

@@ -171,13 +171,13 @@ function buildOrCorrect(input: ViewInput): TableDescriptor {
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
     const statement = correctedView(input.statement, resolveTable(input.base))
-    const correct = worksAsView({ ...input, statement })
+    const correct = tryBuildView({ ...input, statement })
     throw correct === null ? error : new InvalidRequestError(`${error.message}. Try: ${viewText(statement, correct)}`)
   }
 }
 
 /** Returns the view's descriptor, or null if the statement is rejected. */
-function worksAsView(input: ViewInput): ViewDescriptor | null {
+function tryBuildView(input: ViewInput): ViewDescriptor | null {
   try {
     return buildView(input).view
   } catch (error) {
@@ -285,7 +285,7 @@ function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSourc
       `Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`,
     )
   }
-  const added = source.evidenceOf(key).map(({ name }) => name)
+  const added = source.contextColumnsOf(key).map(({ name }) => name)
   if (added.length > maxAdded) {
     const most = maxAdded === 1 ? "one non-primary key column" : `${maxAdded} non-primary key columns`
     throw new InvalidRequestError(

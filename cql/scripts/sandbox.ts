@@ -33,11 +33,11 @@ import { type Shape, type Wire, WireError, fromWire, isPlain, shapeOf, toWire } 
 import { asBuffer } from "../../data/bytes.ts"
 
 const STACK_BYTES = 256 * 1024
-const MAX_KEPT = 256
+const MAX_CACHED_SCRIPTS = 256
 /**
  * The limit on the total length of the cached definitions. The most recently used one is kept regardless of its size.
  */
-const MAX_KEPT_CHARACTERS = 4 << 20
+const MAX_CACHED_CHARACTERS = 4 << 20
 /** The time limit for parsing a body. The limit for a call applies instead if it is higher. */
 const LOAD_TIMEOUT_MS = 1000
 
@@ -50,7 +50,7 @@ export interface SandboxDeps extends BudgetDeps {
 }
 
 /** One QuickJS instance, with the functions that are loaded into it. */
-interface World {
+interface Engine {
   readonly context: QuickJSContext
   /**
    * The function that wraps a body for the host, per language. The prelude provides the JavaScript one; the Java
@@ -70,7 +70,7 @@ export class ScriptSandbox implements ScriptHost {
   /** An LRU cache of scripts, keyed by definition. The most recently used one is last. */
   readonly #scripts = new Map<string, LoadedScript>()
   #keptCharacters = 0
-  #world: World | null = null
+  #engine: Engine | null = null
   #javaParser: JavaParser | null = null
 
   constructor(deps: SandboxDeps) {
@@ -95,7 +95,11 @@ export class ScriptSandbox implements ScriptHost {
     if (!this.#scripts.delete(key)) this.#keptCharacters += key.length
     this.#scripts.set(key, script)
     for (const [oldestKey, oldest] of this.#scripts) {
-      if (oldest === script || (this.#scripts.size <= MAX_KEPT && this.#keptCharacters <= MAX_KEPT_CHARACTERS)) return
+      if (
+        oldest === script ||
+        (this.#scripts.size <= MAX_CACHED_SCRIPTS && this.#keptCharacters <= MAX_CACHED_CHARACTERS)
+      )
+        return
       this.#scripts.delete(oldestKey)
       this.#keptCharacters -= oldestKey.length
       // A statement plan that still references the evicted script reloads it on its next call.
@@ -121,12 +125,12 @@ export class ScriptSandbox implements ScriptHost {
 
   /** Runs work that uses the engine, and discards an engine that was stopped or has trapped. Throws ScriptError. */
   #guarded<T>(work: () => T): T {
-    const isUsed = this.#world !== null
+    const isUsed = this.#engine !== null
     try {
       return work()
     } catch (error) {
       if (error instanceof ScriptError && !(error instanceof EngineStopped)) throw error
-      this.#world = null
+      this.#engine = null
       if (!(error instanceof EngineStopped)) throw internalError(error)
       if (error.reason === "memory" && isUsed) return this.#guarded(work)
       throw error
@@ -135,7 +139,7 @@ export class ScriptSandbox implements ScriptHost {
 
   #call(script: LoadedScript, args: readonly (Uint8Array | null)[]): unknown {
     const handle = this.#loaded(script)
-    const { context } = this.#world as World
+    const { context } = this.#engine as Engine
     const budget = this.#budget
     return budget.call(this.#deps.limits.failTimeoutMs, () => script.call(context, handle, args, budget.refuel))
   }
@@ -145,11 +149,11 @@ export class ScriptSandbox implements ScriptHost {
    * valid JavaScript.
    */
   #loaded(script: LoadedScript): QuickJSHandle {
-    const known = this.#world?.handles.get(script)
+    const known = this.#engine?.handles.get(script)
     if (known !== undefined) return known
     // The prelude and the Java runtime are trusted code, and need no time limit.
     const make = this.#budget.separately(Infinity, () => this.#makerOf(script.language))
-    const { context, handles } = this.#world as World
+    const { context, handles } = this.#engine as Engine
     const limitMs = Math.max(LOAD_TIMEOUT_MS, this.#deps.limits.failTimeoutMs)
     const handle = this.#budget.separately(limitMs, () => script.wrapped(context, make))
     handles.set(script, handle)
@@ -157,21 +161,21 @@ export class ScriptSandbox implements ScriptHost {
   }
 
   #unload(script: LoadedScript): void {
-    const handle = this.#world?.handles.get(script)
-    this.#world?.handles.delete(script)
+    const handle = this.#engine?.handles.get(script)
+    this.#engine?.handles.delete(script)
     this.#budget.separately(Infinity, () => handle?.dispose())
   }
 
   /** Returns the function that wraps bodies of this language. Creates an engine if there is none. */
   #makerOf(language: ScriptLanguage): QuickJSHandle {
-    this.#world ??= this.#newWorld()
-    const { context, make } = this.#world
+    this.#engine ??= this.#newEngine()
+    const { context, make } = this.#engine
     const maker = make.get(language) ?? evaluated(context, JAVA_RUNTIME)
     make.set(language, maker)
     return maker
   }
 
-  #newWorld(): World {
+  #newEngine(): Engine {
     const runtime = this.#deps.load(this.#deps.limits.memoryBytes, this.#budget).newRuntime()
     runtime.setMaxStackSize(STACK_BYTES)
     const context = runtime.newContext()

@@ -8,7 +8,7 @@ import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { isNative, mayChange } from "../functions/registry.ts"
+import { isNative, isNonDeterministic } from "../functions/registry.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { isEvaluationFailure } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
@@ -25,7 +25,7 @@ const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
 /**
  * A function context that rejects any use of the clock or of randomness, for expressions that must be deterministic.
  */
-export const TIMELESS: TermContext["functions"] = { nowMicros: notConstant, randomBytes: notConstant }
+export const DETERMINISTIC_CONTEXT: TermContext["functions"] = { nowMicros: notConstant, randomBytes: notConstant }
 
 /**
  * Converts an expression over the columns of `table` to its stored form, in which the source columns are named s0, s1
@@ -56,8 +56,8 @@ export function expressionOf({ text, sources }: Computation, source: (id: Column
 export function checkedType(node: Selectable, table: TableSchema, userFunctions: readonly string[]): CqlType {
   const got = `(got ${expressionCql(node)})`
   for (const each of nodesIn(node)) {
-    const refusal = refusalOf(each, got, userFunctions)
-    if (refusal !== null) throw new InvalidRequestError(refusal)
+    const rejection = rejectionOf(each, got, userFunctions)
+    if (rejection !== null) throw new InvalidRequestError(rejection)
   }
   const { compiler, expression } = compile(node, table)
   if (compiler.aggregates.length > 0) {
@@ -69,7 +69,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
 }
 
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
-export function refusalOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
+export function rejectionOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
   if (node.kind === "cellAttribute") {
@@ -79,7 +79,8 @@ export function refusalOf(node: Selectable, got: string, userFunctions: readonly
     return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
   }
   if (node.kind !== "function") return null
-  if (mayChange(node.name)) return `Materialized views cannot call non-deterministic functions ${got}: ${store}`
+  if (isNonDeterministic(node.name))
+    return `Materialized views cannot call non-deterministic functions ${got}: ${store}`
   const { keyspace, name } = node.name
   const isOfUser = keyspace === null ? userFunctions.includes(name) && !isNative(name) : keyspace !== "system"
   return isOfUser ? `Materialized views cannot call user-defined functions ${got}: ${store}` : null
@@ -134,7 +135,7 @@ function compile(
     keyspace: table.keyspace,
     table: null,
     variables: new BindVariables(),
-    functions: TIMELESS,
+    functions: DETERMINISTIC_CONTEXT,
   }
   const compiler = new SelectableCompiler(table, context)
   const expression = compiler.compile(node)

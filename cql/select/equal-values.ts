@@ -13,18 +13,18 @@ import type { CompiledTerm } from "../terms/term.ts"
 const MAX_SIZE = 0xffff
 /** The overhead of each component of a composite key: a u16 size before it and a zero byte after it. */
 const KEY_OVERHEAD = 3
-const LARGEST_SIZED = 64
+const MAX_REUSED_SIZE = 64
 
 /**
  * Keeps one reusable buffer of each small size, which saves a request an allocation (about 100 ns) for each temporary
  * key.
  */
 export class SizedBuffers {
-  readonly #buffers = new Array<Buffer | null>(LARGEST_SIZED + 1).fill(null)
+  readonly #buffers = new Array<Buffer | null>(MAX_REUSED_SIZE + 1).fill(null)
 
   /** Returns a buffer that the next call with the same size may reuse. */
   get(size: number): Buffer {
-    if (size > LARGEST_SIZED) return Buffer.allocUnsafe(size)
+    if (size > MAX_REUSED_SIZE) return Buffer.allocUnsafe(size)
     return (this.#buffers[size] ??= Buffer.allocUnsafeSlow(size))
   }
 }

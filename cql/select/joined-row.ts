@@ -21,7 +21,7 @@ export function joinTables(left: TableSchema, schema: Schema): JoinTables | null
   return join === undefined ? null : { join, left, right: schema.tableById(join.right) as TableSchema }
 }
 
-const TIMELESS = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
+const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
 /**
  * Builds the joined row. `right` is null if a LEFT JOIN found no match. REQUIRES: the rows are merged, live and from
@@ -41,11 +41,17 @@ export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row
         kind === "clustering"
           ? decodeClustering(row.clustering)
           : partitionKeyValues(tables[side], writtenPartitionKey(tables[side], key, row.clustering))
-      cells.push({ column: shown, path: null, kind: CELL_KIND.plain, ...TIMELESS, value: values[position] as Buffer })
+      cells.push({
+        column: shown,
+        path: null,
+        kind: CELL_KIND.plain,
+        ...NO_TIMESTAMP,
+        value: values[position] as Buffer,
+      })
     }
   }
   const clustering = joinedClustering(tables, left.clustering, right?.clustering ?? null)
-  return { isStatic: false, clustering, marker: TIMELESS, deletion: null, complexDeletions: [], cells }
+  return { isStatic: false, clustering, marker: NO_TIMESTAMP, deletion: null, complexDeletions: [], cells }
 }
 
 /**

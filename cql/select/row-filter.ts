@@ -62,13 +62,13 @@ export function compileFilter(
   switch (restriction.kind) {
     case "eq":
       return (values) => {
-        const tuple = own(restriction.tuple(values, true))
+        const tuple = copyTuple(restriction.tuple(values, true))
         return (row) => compareRow(row, operands, tuple) === 0
       }
     case "in":
       return (values) => {
         const comparators = operands.map(({ compare }) => compare)
-        const tuples = new SortedTuples(restriction.tuples(values, true).map(own), comparators)
+        const tuples = new SortedTuples(restriction.tuples(values, true).map(copyTuple), comparators)
         return (row) => tuples.search((tuple) => compareRow(row, operands, tuple)) >= 0
       }
     case "slice":
@@ -105,11 +105,11 @@ interface BoundLimit {
 }
 
 function bindLimit(limit: Limit | null, values: BoundValues): BoundLimit | null {
-  return limit === null ? null : { inclusive: limit.inclusive, tuple: own(limit.tuple(values, true)) }
+  return limit === null ? null : { inclusive: limit.inclusive, tuple: copyTuple(limit.tuple(values, true)) }
 }
 
 /** Copies bound values, because the filter outlives the request's buffer. */
-function own(tuple: readonly Buffer[]): readonly Buffer[] {
+function copyTuple(tuple: readonly Buffer[]): readonly Buffer[] {
   return tuple.map((value) => Buffer.from(value))
 }
 

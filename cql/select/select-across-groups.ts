@@ -16,7 +16,7 @@ import { columnNamed } from "./select-restriction.ts"
 import { type Selection, bindTerms, compileSelection } from "./selection.ts"
 
 /** The largest LIMIT of a ranking. At most twice as many groups are held in memory. */
-const MOST_RANKED = 10_000
+const MAX_RANKED = 10_000
 
 /** One group's values for `AcrossGroups.columns`. */
 type Group = readonly (Buffer | null)[]
@@ -105,9 +105,9 @@ function totals({ aggregates, expressions }: Selection, scope: Scope): GroupColl
 }
 
 function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: number): GroupCollector {
-  if (limit > MOST_RANKED) {
+  if (limit > MAX_RANKED) {
     throw new InvalidRequestError(
-      `Ordering groups by other than their clustering columns needs a LIMIT of at most ${MOST_RANKED}`,
+      `Ordering groups by other than their clustering columns needs a LIMIT of at most ${MAX_RANKED}`,
     )
   }
   const best: Group[] = []

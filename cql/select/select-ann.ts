@@ -3,10 +3,10 @@
 // clause, only the candidates that the replicas report are read (coordinator/indexes/nearest-reads.ts).
 //
 // Drawback: with a WHERE clause, every row that matches it is read.
-import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
+import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"
-import { type Similarity, WantedVector } from "../../data/vector-similarity.ts"
+import { type Similarity, QueryVector } from "../../data/vector-similarity.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
@@ -79,15 +79,15 @@ interface NearRow {
  * twice as many rows as needed.
  */
 export class NearestRows {
-  out = new ByteWriter(1024, MOST_ANSWER_BYTES)
+  out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
   readonly #max: number
-  readonly wanted: WantedVector
+  readonly wanted: QueryVector
   #rows: NearRow[] = []
   /** The similarity of the farthest row kept, once `max` rows have been kept. */
   #worst = Number.NEGATIVE_INFINITY
   #found = 0
 
-  constructor(wanted: WantedVector, max: number) {
+  constructor(wanted: QueryVector, max: number) {
     this.#max = max
     this.wanted = wanted
   }
@@ -97,7 +97,7 @@ export class NearestRows {
    * a tie, the earlier row wins.
    */
   isNear(vector: Buffer | null): boolean {
-    const similarity = vector === null ? null : this.wanted.to(vector)
+    const similarity = vector === null ? null : this.wanted.similarityTo(vector)
     if (similarity === null || similarity <= this.#worst) return false
     this.#found = similarity
     return true
@@ -128,10 +128,10 @@ export class NearestRows {
 }
 
 /** Binds the query vector. Throws InvalidRequestError. */
-export function wantedVector({ index, column, vector }: AnnOrder, values: BoundValues): WantedVector {
+export function wantedVector({ index, column, vector }: AnnOrder, values: BoundValues): QueryVector {
   assert(column.type.kind === "vector", "a vector column")
   const similarity = (index.descriptor.options["similarity_function"] ?? "cosine").toLowerCase() as Similarity
-  const wanted = new WantedVector(filterValue(vector, column, values), column.type.dimension, similarity)
+  const wanted = new QueryVector(filterValue(vector, column, values), column.type.dimension, similarity)
   if (similarity === "cosine" && wanted.length === 0)
     throw new InvalidRequestError("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
   return wanted

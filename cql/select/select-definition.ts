@@ -5,7 +5,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import type { EqualValues } from "./equal-values.ts"
 import type { FilterSource } from "./row-filter.ts"
-import type { SlowRows } from "./pace.ts"
+import type { SlowRows } from "./adaptive-batch-size.ts"
 import type { Expression } from "./select-expression.ts"
 import type { WhereClause } from "./select-where.ts"
 import type { AcrossGroups } from "./select-across-groups.ts"
@@ -57,7 +57,7 @@ export interface SelectDefinition {
    * For a view with GROUP BY, the index of each selected aggregate among the partial aggregates that replicas cache.
    * Null if the aggregates must be computed from rows.
    */
-  readonly figureIndexes: readonly number[] | null
+  readonly aggregateIndexes: readonly number[] | null
   /**
    * Set if the query ranks or totals the groups of a view. `selection` then produces the input of that step rather than
    * the result.

@@ -57,7 +57,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly #equalSlices: readonly ClusteringSlice[] = [this.#equalSlice]
   #out: ByteWriter | null = null
   /** The maximum number of rows in this response, given the page size, LIMIT and PER PARTITION LIMIT. */
-  #most = 0
+  #maxRows = 0
   #limit = NO_LIMIT
   #perPartitionLimit = NO_LIMIT
   #takenBefore = 0
@@ -125,11 +125,11 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
       this.after = state.clustering
     }
     const page = options.pageSize > 0 ? options.pageSize : NO_LIMIT
-    this.#most = Math.min(page, this.#limit, this.#perPartitionLimit - this.#takenBefore)
+    this.#maxRows = Math.min(page, this.#limit, this.#perPartitionLimit - this.#takenBefore)
     murmur3Token(key, 0, key.length)
     this.tokenHigh = tokenHigh
     this.tokenLow = tokenLow
-    return this.#most > 0
+    return this.#maxRows > 0
   }
 
   #bindSlices(values: BoundValues): readonly ClusteringSlice[] {
@@ -153,10 +153,10 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     this.#projector.row(bytes, at, this.nowSeconds, this.#out as ByteWriter)
     this.#lastBytes = bytes
     this.#lastAt = at
-    return ++this.count < this.#most
+    return ++this.count < this.#maxRows
   }
 
-  answersAlone(bytes: Buffer, at: number): boolean {
+  isSufficientAlone(bytes: Buffer, at: number): boolean {
     return this.#visibility === null && this.#projector.isWhole(bytes, at)
   }
 
@@ -167,7 +167,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     this.#lastBytes = NO_BYTES
     this.#out = null
     if (
-      count < this.#most ||
+      count < this.#maxRows ||
       count === 0 ||
       this.isOneRow ||
       count >= this.#limit ||

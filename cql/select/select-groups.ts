@@ -19,7 +19,7 @@ import type { RowValues, Scope } from "./select-expression.ts"
 import { writeRow } from "./select-output.ts"
 import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
-import type { GroupFigures } from "./view-aggregates.ts"
+import type { GroupAggregates } from "./view-aggregates.ts"
 
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
@@ -90,7 +90,7 @@ export class Groups {
   readonly #keepsLast: boolean
   readonly #scope: Scope
   readonly #groupFilter: GroupFilter | null
-  readonly #figureIndexes: readonly number[]
+  readonly #aggregateIndexes: readonly number[]
   readonly #computed = new ComputedValues()
   readonly #across: AcrossGroups | null
   /** If set, completed groups go to this collector instead of the page. */
@@ -116,12 +116,12 @@ export class Groups {
   takenOfPartition = 0
 
   constructor(definition: SelectDefinition, sortColumns: number) {
-    const { table, selection, grouping, groupFilter, figureIndexes, across, reversed } = definition
+    const { table, selection, grouping, groupFilter, aggregateIndexes, across, reversed } = definition
     this.#keepsLast = reversed && table.view?.groups !== undefined && showsWrittenKey(table)
     this.#table = table
     this.#across = across
     this.#selection = selection
-    this.#figureIndexes = figureIndexes ?? []
+    this.#aggregateIndexes = aggregateIndexes ?? []
     this.#groupFilter = groupFilter
     this.#columns = grouping?.clusteringColumns ?? -1
     this.#last = grouping?.last ?? null
@@ -167,7 +167,7 @@ export class Groups {
    * `aggregates` is given, the row only identifies its group, and the aggregates cover all rows of the group, including
    * those already added.
    */
-  row(bytes: Buffer, from: number, out: ByteWriter, figures: GroupFigures | null): boolean {
+  row(bytes: Buffer, from: number, out: ByteWriter, aggregates: GroupAggregates | null): boolean {
     const start = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
     if (this.#columns >= 0 && !this.#continues(bytes, start, end)) {
@@ -177,8 +177,8 @@ export class Groups {
     }
     if (this.#columns >= 0 && !this.#open) return true
     this.#reader.row(bytes, from, this.#scope.nowSeconds)
-    if (figures === null) this.#add()
-    else this.#take(figures)
+    if (aggregates === null) this.#add()
+    else this.#setAggregates(aggregates)
     return true
   }
 
@@ -242,9 +242,9 @@ export class Groups {
     this.#hasFirst = true
   }
 
-  #take({ rows, states }: GroupFigures): void {
+  #setAggregates({ rows, states }: GroupAggregates): void {
     this.#keepFirst()
-    this.#figureIndexes.forEach((kept, index) => {
+    this.#aggregateIndexes.forEach((kept, index) => {
       const state = this.#scope.aggregates[index] as Accumulator
       state.reset()
       state.merge(states[kept] as Accumulator, 1)

@@ -132,7 +132,7 @@ export function likeSearch(restriction: LikeRestriction, values: BoundValues): I
 function termSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   const start = termPrefix(term)
   if (form === "matches") return { start, startInclusive: true, end: start, endInclusive: true }
-  const next = behindPrefix(term)
+  const next = prefixSuccessor(term)
   return {
     start,
     startInclusive: true,
@@ -147,12 +147,12 @@ function partSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   // An indexed substring shorter than PART_BYTES is the end of its term, so a suffix needs only an exact lookup.
   if (form === "suffix" || part.length === PART_BYTES)
     return { start, startInclusive: true, end: start, endInclusive: true }
-  const next = behindPrefix(part)
+  const next = prefixSuccessor(part)
   return { start, startInclusive: true, end: next === null ? PARTS : partPrefix(next), endInclusive: next === null }
 }
 
 /** Returns the smallest byte string that sorts after everything starting with `prefix`, or null if there is none. */
-function behindPrefix(prefix: Buffer): Buffer | null {
+function prefixSuccessor(prefix: Buffer): Buffer | null {
   let size = prefix.length
   while (size > 0 && prefix[size - 1] === 0xff) size--
   if (size === 0) return null

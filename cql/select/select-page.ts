@@ -1,6 +1,6 @@
 // Builds one result page: applies filters, limits and projection or aggregation, and sorts the rows if they are not
 // read in result order.
-import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
+import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
@@ -12,7 +12,7 @@ import { type RowOutput, rowOutput } from "./select-output.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
-import type { GroupFigures } from "./view-aggregates.ts"
+import type { GroupAggregates } from "./view-aggregates.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
@@ -31,7 +31,7 @@ export class Page {
   readonly #vectorReader: RowReader | null
   #nearest: NearestRows | null = null
   #predicates: readonly RowPredicate[] = []
-  #out = new ByteWriter(1024, MOST_ANSWER_BYTES)
+  #out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
   #sorted: SortedRow[] = []
   #nowSeconds = 0
   #max = 0
@@ -54,7 +54,7 @@ export class Page {
   /** Starts a page of at most `max` rows. */
   start(values: BoundValues, nowSeconds: number, max: number, perPartitionLimit: number): void {
     const { filters, selection, distinct, ann } = this.#definition
-    if (this.#out.buffer.length > KEPT_BYTES) this.#out = new ByteWriter(1024, MOST_ANSWER_BYTES)
+    if (this.#out.buffer.length > KEPT_BYTES) this.#out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
     this.#out.reset()
     this.#sorted = []
     this.#nowSeconds = nowSeconds
@@ -129,13 +129,13 @@ export class Page {
   }
 
   /** Adds a row. Returns false if it belongs to the next page. For `aggregates`, see Groups.row. */
-  row(bytes: Buffer, from: number, figures: GroupFigures | null = null): boolean {
+  row(bytes: Buffer, from: number, aggregates: GroupAggregates | null = null): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
       if (!this.#passes(this.#filterReader)) return true
     }
     if (this.#nearest !== null) return this.#nearRow(this.#nearest, bytes, from)
-    if (this.#groups !== null) return this.#groups.row(bytes, from, this.#out, figures)
+    if (this.#groups !== null) return this.#groups.row(bytes, from, this.#out, aggregates)
     if (this.#taken >= this.#perPartitionLimit) return true
     const start = this.#out.length
     this.#output.row(bytes, from, this.#out)

@@ -25,14 +25,14 @@ import { EmptyKeyError, InvalidRequestError, ProtocolError } from "../errors.ts"
 import type { Select } from "../plan.ts"
 import type { BoundValues, QueryOptions } from "../request.ts"
 import { topKWarnings } from "./select-ann.ts"
-import { Pace } from "./pace.ts"
+import { AdaptiveBatchSize } from "./adaptive-batch-size.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import { FigureChoice } from "./select-figures.ts"
+import { AggregateReadPlanner } from "./select-partial-aggregates.ts"
 import { boundLimit } from "./select-limit.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
-import type { FiguresSink, GroupFigures } from "./view-aggregates.ts"
+import type { AggregatesSink, GroupAggregates } from "./view-aggregates.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -42,16 +42,16 @@ const SHORT = 32
 
 type Target = { readonly kind: "key"; readonly key: Buffer } | { readonly kind: "range"; readonly range: TokenRange }
 
-export class SelectRun implements Select, FiguresSink {
+export class SelectRun implements Select, AggregatesSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
   readonly #definition: SelectDefinition
   readonly #release: (run: SelectRun) => void
   readonly #page: Page
   /** Set only if rows are expensive to process. */
-  readonly #pace: Pace | null
+  readonly #batchSize: AdaptiveBatchSize | null
   /** Set only if the query can request groups' aggregates instead of reading all their rows. */
-  #figures: FigureChoice | null = null
+  #aggregatePlanner: AggregateReadPlanner | null = null
   #nowSeconds = 0
   #targets: Target[] = []
   #target = 0
@@ -97,7 +97,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
-    this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows)
+    this.#batchSize = definition.slowRows === null ? null : new AdaptiveBatchSize(definition.slowRows)
   }
 
   /** The memory that an idle run retains: its last response and the largest row that it read. */
@@ -112,7 +112,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#stopped = false
     this.#isPaused = false
     this.#hasPosition = false
-    this.#pace?.start()
+    this.#batchSize?.start()
     this.#resuming = options.pagingState === null ? null : decodePagingState(definition.table.id, options.pagingState)
     this.#limit = boundLimit(definition.limit, "limit", values)
     this.#perPartitionLimit = boundLimit(definition.perPartitionLimit, "per partition limit", values)
@@ -136,10 +136,10 @@ export class SelectRun implements Select, FiguresSink {
     }
     this.#slices = this.#bindSlices(values)
     if (this.#slices?.length === 0) this.#targets = []
-    this.#figures =
-      definition.figureIndexes === null
+    this.#aggregatePlanner =
+      definition.aggregateIndexes === null
         ? null
-        : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
+        : new AggregateReadPlanner(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
@@ -223,9 +223,9 @@ export class SelectRun implements Select, FiguresSink {
     const after = this.#hasPosition
       ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() }
       : null
-    const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
+    const group = this.#aggregatePlanner?.next(target.kind === "key" ? target.key : null, after) ?? null
     if (group !== null) {
-      this.#command = (this.#figures as FigureChoice).command(group, this.#nowSeconds)
+      this.#command = (this.#aggregatePlanner as AggregateReadPlanner).command(group, this.#nowSeconds)
       return this.#command
     }
     this.#counted = 0
@@ -239,7 +239,12 @@ export class SelectRun implements Select, FiguresSink {
           ? { kind: "partition", token: tokenOf(target.key), key: target.key }
           : { kind: "range", range: target.range },
       slices: this.#slices,
-      limit: Math.min(this.#page.wanted, maxRows, this.#pace?.rows ?? NO_LIMIT, this.#figures?.rows ?? NO_LIMIT),
+      limit: Math.min(
+        this.#page.wanted,
+        maxRows,
+        this.#batchSize?.rows ?? NO_LIMIT,
+        this.#aggregatePlanner?.rows ?? NO_LIMIT,
+      ),
       perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
       index: this.#index,
       // Push the ANN search down only when the whole table is read. The nearest rows of a part of it may be different
@@ -254,13 +259,14 @@ export class SelectRun implements Select, FiguresSink {
 
   /** Moves to the next target if the completed command has exhausted the current one. */
   #finishCommand(command: ReadCommand): void {
-    this.#pace?.next()
+    this.#batchSize?.next()
     const wasPaused = this.#isPaused
     if (wasPaused) this.#stopped = this.#isPaused = false
-    if (this.#stopped || command.figures !== undefined || this.#figures?.isSeekingFirstRow === true) return
+    if (this.#stopped || command.aggregateLevel !== undefined || this.#aggregatePlanner?.isSeekingFirstRow === true)
+      return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
     const isCutShort = wasPaused || this.#counted >= command.limit
-    if (isCutShort && this.#hasPosition && !partitionFinished) this.#figures?.rowsRanOut()
+    if (isCutShort && this.#hasPosition && !partitionFinished) this.#aggregatePlanner?.onRowLimit()
     else this.#nextTarget()
   }
 
@@ -269,18 +275,18 @@ export class SelectRun implements Select, FiguresSink {
     this.#hasPosition = false
   }
 
-  figures(figures: GroupFigures | null): void {
-    if (figures === null) {
-      this.#figures = null
+  aggregates(aggregates: GroupAggregates | null): void {
+    if (aggregates === null) {
+      this.#aggregatePlanner = null
       return
     }
-    const choice = this.#figures as FigureChoice
-    const { token, key, prefix } = choice.answered(figures)
+    const choice = this.#aggregatePlanner as AggregateReadPlanner
+    const { token, key, prefix } = choice.onAggregates(aggregates)
     // If the group's rows were deleted after some of them had been read, passing on the empty aggregates removes it
     // from the page.
-    if (figures.rows > 0 || this.#hasPosition) {
+    if (aggregates.rows > 0 || this.#hasPosition) {
       this.partition(token, key, null)
-      this.#stopped = !this.#page.row(choice.groupRow(), 0, figures)
+      this.#stopped = !this.#page.row(choice.groupRow(), 0, aggregates)
       if (this.#stopped) return
       this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
     }
@@ -304,7 +310,7 @@ export class SelectRun implements Select, FiguresSink {
 
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (this.#stopped) return false
-    this.#pace?.row()
+    this.#batchSize?.row()
     if (to - from > this.#largestRowBytes) this.#largestRowBytes = to - from
     const bytes = Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength)
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) {
@@ -314,8 +320,8 @@ export class SelectRun implements Select, FiguresSink {
       return true
     }
     if (!live) return true
-    if (this.#figures?.isSeekingFirstRow === true) {
-      this.#figures.foundFirstRow(bytes, from)
+    if (this.#aggregatePlanner?.isSeekingFirstRow === true) {
+      this.#aggregatePlanner.foundFirstRow(bytes, from)
       return true
     }
     this.#counted++
@@ -351,23 +357,23 @@ export class SelectRun implements Select, FiguresSink {
   /** Stops the command if the page is full or the command has run too long. Called after a row has been taken. */
   #stopIfDue(): void {
     if (this.#page.full) this.#stopped = true
-    else if (this.#pace?.isOverdue === true) this.#stopped = this.#isPaused = true
+    else if (this.#batchSize?.isOverdue === true) this.#stopped = this.#isPaused = true
   }
 
   result(): ReturnType<Select["result"]> {
     const page = this.#page
     const count = page.finish(!this.#stopped)
     const pagingState = this.#stopped
-      ? this.#state(count)
+      ? this.#pagingState(count)
       : count >= this.#pageSize
-        ? this.#stateOfNothing(count)
+        ? this.#emptyPageState(count)
         : null
     const rows = page.rows()
     this.#release(this)
     return { metadata: this.#definition.metadata, count, rows, pagingState, warnings: this.#warnings }
   }
 
-  #state(count: number): Buffer | null {
+  #pagingState(count: number): Buffer | null {
     const left = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
     if (left <= 0) return null
     // The first row of a partition was rejected because it starts a new group. The next page resumes after the previous
@@ -394,7 +400,7 @@ export class SelectRun implements Select, FiguresSink {
    * all rows have been read. If it fills the page, Cassandra sends one more, empty page, unless it knows that nothing
    * could follow.
    */
-  #stateOfNothing(count: number): Buffer | null {
+  #emptyPageState(count: number): Buffer | null {
     const { table, where } = this.#definition
     if (count >= this.#limit) return null
     if (where.keys !== null) {

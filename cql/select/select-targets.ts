@@ -1,7 +1,7 @@
 // Computes what a SELECT reads from its bound values: partition keys or a token range, and the slices of each
 // partition.
 import { Buffer } from "../../runtime/pure.ts"
-import { namedPartition } from "../../data/key-forms.ts"
+import { normalizePartitionKey } from "../../data/key-forms.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { ColumnSchema, KeyForms, TableSchema } from "../../data/schema.ts"
@@ -49,7 +49,7 @@ export function boundKeys(
     checkProduct(tuples.length, options.length, "partition key")
     tuples = combinations(tuples, options, (tuple, option) => [...tuple, option])
   }
-  const keys = tuples.map((tuple) => checkedKey(namedPartition(forms, tuple)))
+  const keys = tuples.map((tuple) => checkedKey(normalizePartitionKey(forms, tuple)))
   if (token === null) return keys
   return keys.filter((key) => {
     const { high, low } = tokenOf(key)

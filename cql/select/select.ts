@@ -20,10 +20,10 @@ import { SelectPlan } from "./select-plan.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { checkTopK, compileAnn } from "./select-ann.ts"
 import { analyzed, indexesFor } from "./select-index.ts"
-import type { SlowRows } from "./pace.ts"
+import type { SlowRows } from "./adaptive-batch-size.ts"
 import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
-import { figureIndexes } from "./view-aggregates.ts"
+import { aggregateIndexes } from "./view-aggregates.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { joinTables } from "./joined-row.ts"
@@ -69,7 +69,7 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
       filters,
       filterColumns,
       groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
-      figureIndexes: groups === null || distinct ? null : figureIndexes(table, selection, context),
+      aggregateIndexes: groups === null || distinct ? null : aggregateIndexes(table, selection, context),
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
       equalKey:

@@ -3,7 +3,7 @@
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { partitionPoint } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
-import { asWritten, isCounterType } from "../../data/counters.ts"
+import { withClientTimestamp, isCounterType } from "../../data/counters.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
@@ -175,7 +175,7 @@ function counterAttribute(attribute: Attribute, name: string, slot: number): Exp
   return {
     type: attributeType(attribute),
     name,
-    evaluate: ({ row }) => (attribute === "ttl" ? null : latest(row.cells(slot).map(asWritten))),
+    evaluate: ({ row }) => (attribute === "ttl" ? null : latest(row.cells(slot).map(withClientTimestamp))),
   }
 }
 

@@ -174,9 +174,9 @@ function sendPartition(command: ReadCommand, partition: Partition, left: number,
     const out = new ByteWriter()
     out.bytes(Buffer.from("xyz"))
     out.bytes(rowBytes(row))
-    const goesOn = sink.row(out.view(), 3, out.length, isLiveHere(row))
+    const shouldContinue = sink.row(out.view(), 3, out.length, isLiveHere(row))
     out.view().fill(0xee)
-    return goesOn
+    return shouldContinue
   }
   if (partition.staticRow !== null) send(partition.staticRow)
   let count = 0

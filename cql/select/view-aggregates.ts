@@ -8,13 +8,13 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { parseStored } from "../language/parse.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { TIMELESS } from "./computation.ts"
+import { DETERMINISTIC_CONTEXT } from "./computation.ts"
 import { expressionCql, nodesIn } from "./expression-tree.ts"
 import { bareColumns, havingOf } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
 /** The row count and aggregate states of a whole group, obtained without reading its rows. */
-export interface GroupFigures {
+export interface GroupAggregates {
   readonly rows: number
   /** One state for each aggregate of `viewAggregates`. */
   readonly states: readonly Accumulator[]
@@ -24,8 +24,8 @@ export interface GroupFigures {
  * Receives the response to a command that requests a group's aggregates. Null means that they are unavailable, and the
  * group's rows must be read.
  */
-export interface FiguresSink {
-  figures(figures: GroupFigures | null): void
+export interface AggregatesSink {
+  aggregates(aggregates: GroupAggregates | null): void
 }
 
 interface GroupsDefinition {
@@ -66,7 +66,13 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
  * Accumulators. REQUIRES: the view has groups.
  */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
-  const context = { schema, keyspace: null, table: view, variables: new BindVariables(), functions: TIMELESS }
+  const context = {
+    schema,
+    keyspace: null,
+    table: view,
+    variables: new BindVariables(),
+    functions: DETERMINISTIC_CONTEXT,
+  }
   const { statement, having } = groupsDefinition(view)
   return compileSelection(
     view,
@@ -80,7 +86,7 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
  * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`. Returns null if partial
  * aggregates cannot serve the query or would be no faster than reading rows. REQUIRES: the view has groups.
  */
-export function figureIndexes(
+export function aggregateIndexes(
   view: TableSchema,
   asked: Selection,
   { schema, hidesMasked }: CompileContext,

@@ -12,7 +12,7 @@ export class BindVariables {
   /** The receiver of each marker under its own name, even if the marker is named differently. */
   readonly #targets: ColumnSpecification[] = []
   /** True if a constant in the statement is the time of compilation: the timestamp literal 'now'. */
-  hasMoment = false
+  usesCompileTime = false
   readonly userFunctions: { readonly keyspace: string; readonly name: string }[] = []
 
   /** Records the receiver of a marker, and returns the marker's index in the bound values. */

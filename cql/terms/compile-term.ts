@@ -70,7 +70,7 @@ function compileConstant(constant: Constant, receiver: ColumnSpecification, cont
     )
   }
   const now = (): number => {
-    context.variables.hasMoment = true
+    context.variables.usesCompileTime = true
     return context.functions.nowMicros()
   }
   if (constant.type !== "hex" && hasTextForm(receiver.type)) return valueOfText(receiver.type, constant.text, now)

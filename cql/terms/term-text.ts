@@ -21,7 +21,7 @@ export function termCql(term: Term): string {
 
 type Fields = Extract<Term, { readonly kind: "udt" }>["fields"]
 
-interface Manner {
+interface TextStyle {
   readonly quote: (string: string) => string
   readonly fields: (fields: Fields) => Fields
 }
@@ -29,11 +29,11 @@ interface Manner {
 const plainQuotes = (string: string): string => `'${string}'`
 const asGiven = (fields: Fields): Fields => fields
 
-function textOf(term: Term, manner: Manner): string {
-  const text = (part: Term): string => textOf(part, manner)
+function textOf(term: Term, style: TextStyle): string {
+  const text = (part: Term): string => textOf(part, style)
   switch (term.kind) {
     case "constant":
-      return term.type === "string" ? manner.quote(term.text) : term.text
+      return term.type === "string" ? style.quote(term.text) : term.text
     case "null":
       return "NULL"
     case "marker":
@@ -45,7 +45,7 @@ function textOf(term: Term, manner: Manner): string {
     case "map":
       return `{${term.entries.map(({ key, value }) => `${text(key)}: ${text(value)}`).join(", ")}}`
     case "udt":
-      return `{${manner
+      return `{${style
         .fields(term.fields)
         .map(({ name, value }) => `${name}: ${text(value)}`)
         .join(", ")}}`

@@ -4,7 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
 import { findOperation } from "../functions/operations.ts"
-import { isFamily, resolveFunction } from "../functions/registry.ts"
+import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
 import { userFunctionsOf } from "../functions/user-functions.ts"
 import type { FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
 import { type Assignable, preferredType, testConstant } from "../values/literals.ts"
@@ -57,7 +57,7 @@ function testCall(term: FunctionNode<Term>, type: CqlType, context: TermContext)
     const returnType = functionReturnType(term, type, context)
     if (returnType === null) return "weak"
     const test = testType(returnType, type)
-    return test === "exact" && isFamily(term.name) ? "weak" : test
+    return test === "exact" && hasFunctionFactory(term.name) ? "weak" : test
   } catch (error) {
     if (error instanceof InvalidRequestError) return "weak"
     throw error

@@ -25,13 +25,13 @@ const DATE_WITH_ZONE = /^\d{4}-\d{2}-\d{2}\D/
 export function parseTimestamp(text: string): bigint | null {
   const date = DATE.exec(text.trim())
   if (date !== null) {
-    const days = lastOfMonth(Number(date[1]), Number(date[2]), Number(date[3]))
+    const days = clampedDays(Number(date[1]), Number(date[2]), Number(date[3]))
     return days === null ? null : BigInt(days) * BigInt(MS_PER_DAY)
   }
   const match = TIMESTAMP.exec(text.trim())
   if (match === null || Number(match[1]) === 0) return null
   if (match[4] === undefined && !DATE_WITH_ZONE.test(text.trim())) return null
-  const days = lastOfMonth(Number(match[1]), Number(match[2]), Number(match[3]))
+  const days = clampedDays(Number(match[1]), Number(match[2]), Number(match[3]))
   const hours = Number(match[4] ?? 0)
   const minutes = Number(match[5] ?? 0)
   const seconds = Number(match[6] ?? 0)
@@ -44,7 +44,7 @@ export function parseTimestamp(text: string): bigint | null {
   return resolved === null ? null : BigInt(resolved)
 }
 
-function lastOfMonth(year: number, month: number, day: number): number | null {
+function clampedDays(year: number, month: number, day: number): number | null {
   return day > 31 ? null : daysFromDate(year, month, Math.min(day, daysInMonth(year, month)))
 }
 

@@ -65,7 +65,7 @@ class ClassResolver {
     const simple = name.startsWith(CLASS_PREFIX) ? name.slice(CLASS_PREFIX.length) : name
     const native = NATIVES.get(simple)
     if (native !== undefined) return native
-    const parts = (least: number, most: number): CqlType[] => this.#parts(simple, given, least, most)
+    const parts = (min: number, max: number): CqlType[] => this.#parts(simple, given, min, max)
     switch (simple) {
       case "FrozenType":
         return this.#freeze(parts(1, 1)[0] as CqlType)
@@ -128,8 +128,8 @@ class ClassResolver {
   }
 
   /** Resolves the arguments of the class `simple`, which takes between `min` and `max` of them. */
-  #parts(simple: string, given: ClassNode["arguments"], least: number, most: number): CqlType[] {
-    if (given === null || given.length < least || given.length > most) return this.#invalidDefinition(simple)
+  #parts(simple: string, given: ClassNode["arguments"], min: number, max: number): CqlType[] {
+    if (given === null || given.length < min || given.length > max) return this.#invalidDefinition(simple)
     return given.map(({ type }) => this.resolve(type))
   }
 

@@ -39,12 +39,12 @@ const SIZES: Readonly<Record<Exclude<IntegerName, "varint">, number>> = {
  * Limits on numeric literals (in digits) and on operands (in bytes). Computing with or printing a number of millions of
  * digits would block the event loop for seconds. Larger numbers can only be stored and returned.
  */
-const MOST_DIGITS = 100_000
-const MOST_BYTES = 64 * 1024
+const MAX_DIGITS = 100_000
+const MAX_BYTES = 64 * 1024
 
 /** Throws InvalidRequestError when a serialised number is too large to calculate with. */
 export function checkNumberSize(bytes: Uint8Array): void {
-  if (bytes.length > MOST_BYTES)
+  if (bytes.length > MAX_BYTES)
     throw new InvalidRequestError(
       `A number of ${bytes.length} bytes is too large to calculate with or to be written out`,
     )
@@ -61,8 +61,8 @@ export function decodeInteger(bytes: Uint8Array): bigint {
  * optional sign.
  */
 export function parseInteger(text: string): bigint {
-  if (text.length > MOST_DIGITS)
-    throw new InvalidRequestError(`A number may have at most ${MOST_DIGITS} digits, not ${text.length}`)
+  if (text.length > MAX_DIGITS)
+    throw new InvalidRequestError(`A number may have at most ${MAX_DIGITS} digits, not ${text.length}`)
   return BigInt(text)
 }
 

@@ -6,32 +6,32 @@ export class ByClustering<Thing> {
   readonly #compare: TableSchema["compareClustering"]
   /** The keys in ascending order. `#values` is a parallel array. */
   readonly #clusterings: Uint8Array[] = []
-  readonly #things: Thing[] = []
+  readonly #values: Thing[] = []
 
   constructor(table: TableSchema) {
     this.#compare = table.compareClustering
   }
 
-  get things(): readonly Thing[] {
-    return this.#things
+  get values(): readonly Thing[] {
+    return this.#values
   }
 
   get(clustering: Uint8Array): Thing | null {
-    const at = this.#firstFrom(clustering)
-    return this.#isAt(at, clustering) ? (this.#things[at] as Thing) : null
+    const at = this.#lowerBound(clustering)
+    return this.#isAt(at, clustering) ? (this.#values[at] as Thing) : null
   }
 
   /** Inserts or replaces a value. This takes constant time if keys are inserted in ascending order. */
-  set(clustering: Uint8Array, thing: Thing): void {
-    const at = this.#firstFrom(clustering)
-    if (at === this.#things.length) {
+  set(clustering: Uint8Array, value: Thing): void {
+    const at = this.#lowerBound(clustering)
+    if (at === this.#values.length) {
       this.#clusterings.push(clustering)
-      this.#things.push(thing)
+      this.#values.push(value)
       return
     }
     const isKnown = this.#isAt(at, clustering)
     this.#clusterings.splice(at, isKnown ? 1 : 0, clustering)
-    this.#things.splice(at, isKnown ? 1 : 0, thing)
+    this.#values.splice(at, isKnown ? 1 : 0, value)
   }
 
   #isAt(at: number, clustering: Uint8Array): boolean {
@@ -39,7 +39,7 @@ export class ByClustering<Thing> {
   }
 
   /** Returns the index of the first key that is greater than or equal to `clustering`. */
-  #firstFrom(clustering: Uint8Array): number {
+  #lowerBound(clustering: Uint8Array): number {
     let low = 0
     let high = this.#clusterings.length
     if (high > 0 && this.#order(high - 1, clustering) < 0) return high

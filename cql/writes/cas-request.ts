@@ -88,7 +88,7 @@ export class BoundCas implements CasRequest {
 
   read(): PriorRead {
     this.#existing = new ExistingRows(this.table, this.#nowSeconds)
-    const clusterings = [...this.#rows.things.map(({ clustering }) => clustering as Uint8Array), ...this.#alsoRead]
+    const clusterings = [...this.#rows.values.map(({ clustering }) => clustering as Uint8Array), ...this.#alsoRead]
     return { command: rowsCommand(this.table, this.key, clusterings, this.#nowSeconds), sink: this.#existing }
   }
 
@@ -99,7 +99,7 @@ export class BoundCas implements CasRequest {
   applies(): boolean {
     const existing = this.#existing
     if (this.#statics !== null && !holds(this.#statics, existing.statics)) return false
-    for (const conditions of this.#rows.things)
+    for (const conditions of this.#rows.values)
       if (!holds(conditions, existing.at(conditions.clustering as Uint8Array))) return false
     return true
   }
@@ -130,7 +130,7 @@ export class BoundCas implements CasRequest {
     applied: boolean,
     hidesMasked = false,
   ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
-    const flag = flagMetadata(this.table)
+    const flag = appliedMetadata(this.table)
     const shown = applied ? [] : this.#shownRows()
     if (shown.length === 0) return { metadata: flag, count: 1, rows: applied ? APPLIED : NOT_APPLIED }
     const out = new ByteWriter(256)
@@ -269,7 +269,7 @@ export class BoundCas implements CasRequest {
       ? (): boolean => true
       : (row: ExistingRow): boolean => row.hasMarker
     const shown =
-      this.#rows.things.length === 0
+      this.#rows.values.length === 0
         ? rows.filter(isThere)
         : rows.filter(({ clustering }) => this.#rows.get(clustering) !== null)
     if (shown.length > 0) return shown
@@ -297,16 +297,16 @@ export class BoundCas implements CasRequest {
  * The cached `[applied]` metadata of each table. Hashing and encoding it for every response would cost 5% of a
  * conditional update on a single node.
  */
-const flags = new WeakMap<TableSchema, ResultMetadata>()
+const appliedMetadataCache = new WeakMap<TableSchema, ResultMetadata>()
 
 /** Returns the metadata of a result that has only the `[applied]` column. */
-function flagMetadata(table: TableSchema): ResultMetadata {
-  const known = flags.get(table)
+function appliedMetadata(table: TableSchema): ResultMetadata {
+  const known = appliedMetadataCache.get(table)
   if (known !== undefined) return known
   const metadata = resultMetadata([
     { keyspace: table.keyspace, table: table.name, name: "[applied]", type: nativeType("boolean") },
   ])
-  flags.set(table, metadata)
+  appliedMetadataCache.set(table, metadata)
   return metadata
 }
 

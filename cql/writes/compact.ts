@@ -54,7 +54,7 @@ function freeName(taken: ReadonlySet<string>, base: string, from: number): strin
  * Returns the value column of empty type that Cassandra adds to a compact table with only key columns, or null for any
  * other table. The schema tables list this column, and DROP COMPACT STORAGE makes it an ordinary one.
  */
-export function columnOfNothing({ compact, columns, nextColumnId }: TableDescriptor): ColumnDescriptor | null {
+export function emptyValueColumn({ compact, columns, nextColumnId }: TableDescriptor): ColumnDescriptor | null {
   if (compact !== true || columns.some(({ position }) => position < 0)) return null
   const name = freeName(new Set(columns.map((column) => column.name)), "value", 0)
   return { id: nextColumnId, name, type: EMPTY, kind: "regular", position: -1, reversed: false, hidden: null }
@@ -65,7 +65,7 @@ export function dropCompactStorage(table: TableDescriptor): TableDescriptor {
   const { compact, ...rest } = table
   if (compact !== true) throw new InvalidRequestError("Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE")
   const columns = table.columns.map((column) => (column.hidden === "compact" ? { ...column, hidden: null } : column))
-  const nothing = columnOfNothing(table)
+  const nothing = emptyValueColumn(table)
   return nothing === null
     ? { ...rest, columns }
     : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, nothing] }

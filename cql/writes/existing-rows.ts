@@ -136,10 +136,10 @@ export class ExistingRows implements RowSink {
 
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    this.#saw(row.marker)
-    this.#saw(row.deletion)
-    for (const { deletion } of row.complexDeletions) this.#saw(deletion)
-    for (const cell of row.cells) this.#saw(cell)
+    this.#trackTimestamp(row.marker)
+    this.#trackTimestamp(row.deletion)
+    for (const { deletion } of row.complexDeletions) this.#trackTimestamp(deletion)
+    for (const cell of row.cells) this.#trackTimestamp(cell)
     if (!live) return true
     const existing = new ExistingRow(row, this.#nowSeconds)
     if (row.isStatic) this.statics = existing
@@ -147,21 +147,21 @@ export class ExistingRows implements RowSink {
     return true
   }
   partition(_token: Token, _key: Uint8Array, deletion: Deletion | null): void {
-    this.#saw(deletion)
+    this.#trackTimestamp(deletion)
   }
   rangeTombstone({ deletion }: RangeTombstone): void {
-    this.#saw(deletion)
+    this.#trackTimestamp(deletion)
   }
   partitionEnd(): void {}
 
-  #saw(written: { readonly timestampHigh: number; readonly timestampLow: number } | null): void {
+  #trackTimestamp(written: { readonly timestampHigh: number; readonly timestampLow: number } | null): void {
     if (written !== null)
       this.newestMicros = Math.max(this.newestMicros, toNumber(written.timestampHigh, written.timestampLow))
   }
 
   /** The live rows, in clustering order. */
   get rows(): readonly ExistingRow[] {
-    return this.#rows.things
+    return this.#rows.values
   }
 
   /** Returns the live row with this encoded clustering, or null if there is none. */
@@ -214,7 +214,7 @@ export function rowsCommand(
 ): ReadCommand {
   const distinct = new ByClustering<Uint8Array>(table)
   for (const clustering of clusterings) distinct.set(clustering, clustering)
-  const slices = distinct.things.map((clustering) => ({
+  const slices = distinct.values.map((clustering) => ({
     start: clustering,
     startInclusive: true,
     end: clustering,

@@ -73,7 +73,7 @@ class JsonSource {
   #text = ""
   #columns: ReadonlyMap<string, Buffer | null> | null = null
   /** True if a value depends on the current time ('now'), in which case the cached object cannot be reused. */
-  #hasMoment = false
+  #usesCurrentTime = false
 
   constructor(table: TableSchema, term: CompiledTerm, functions: FunctionContext) {
     this.#table = table
@@ -89,14 +89,14 @@ class JsonSource {
   /** Returns the column's value, or undefined if the object omits the column. */
   value(column: ColumnSchema, values: BoundValues): Buffer | null | undefined {
     const value = this.#columnsOf(this.#term.value(values)).get(column.name)
-    return this.#hasMoment && value !== undefined ? drawnOnce(values, column, () => value) : value
+    return this.#usesCurrentTime && value !== undefined ? drawnOnce(values, column, () => value) : value
   }
 
   #columnsOf(bytes: TermValue): ReadonlyMap<string, Buffer | null> {
     if (bytes === null) throw new InvalidRequestError("Got null for INSERT JSON values")
     if (bytes === UNSET) throw new InvalidRequestError("Invalid unset value for INSERT JSON")
     const text = bytes.toString("utf8")
-    if (this.#columns === null || text !== this.#text || this.#hasMoment) {
+    if (this.#columns === null || text !== this.#text || this.#usesCurrentTime) {
       this.#columns = this.#parse(text)
       this.#text = text
     }
@@ -110,7 +110,7 @@ class JsonSource {
       throw new InvalidRequestError(`Could not decode JSON string as a map. (String was: ${text})`)
     const given = foldNames(json as ReadonlyMap<string, JsonValue>)
     const columns = new Map<string, Buffer | null>()
-    this.#hasMoment = false
+    this.#usesCurrentTime = false
     for (const column of this.#table.columns) {
       const value = given.get(column.name)
       if (value !== undefined) columns.set(column.name, this.#encode(column, value))
@@ -124,7 +124,7 @@ class JsonSource {
 
   #encode(column: ColumnSchema, json: JsonValue): Buffer | null {
     const nowMicros = (): number => {
-      this.#hasMoment = true
+      this.#usesCurrentTime = true
       return this.#functions.nowMicros()
     }
     try {

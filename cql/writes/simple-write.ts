@@ -125,7 +125,7 @@ export class SimpleWrite {
       const from = offsets[check.marker] as number
       const problem = check.operations.validate(buffer, from, from + length)
       if (problem !== null) throw new InvalidRequestError(problem)
-      if (check.form !== null && !isFormed(check.form, buffer.subarray(from, from + length))) return false
+      if (check.form !== null && !isCanonical(check.form, buffer.subarray(from, from + length))) return false
     }
     return true
   }
@@ -201,7 +201,7 @@ export class SimpleWrite {
 /**
  * Returns true if the value is already canonical, such as a set or map that the client has sorted, as most clients do.
  */
-function isFormed(form: ToCanonicalForm, bytes: Buffer): boolean {
+function isCanonical(form: ToCanonicalForm, bytes: Buffer): boolean {
   return form(bytes) === bytes
 }
 
@@ -238,7 +238,7 @@ function writeColumns(writer: MutationWriter, columns: Columns, values: BoundVal
   const first = columns.firstMarker
   const last = first + columns.sources.length - 1
   // A row encodes values as the frame does, so contiguous ones are copied at once. For five values this saves 0.3 us.
-  if (first >= 0 && lieTogether(values, first, last)) {
+  if (first >= 0 && areContiguous(values, first, last)) {
     writer.values(
       values.buffer,
       (values.offsets[first] as number) - 4,
@@ -252,7 +252,7 @@ function writeColumns(writer: MutationWriter, columns: Columns, values: BoundVal
  * Returns true if the values are adjacent in the frame, separated only by their length prefixes. Values that were bound
  * by name may not be. REQUIRES: none is null.
  */
-function lieTogether(values: BoundValues, first: number, last: number): boolean {
+function areContiguous(values: BoundValues, first: number, last: number): boolean {
   const { offsets, lengths } = values
   for (let marker = first; marker < last; marker++) {
     if ((offsets[marker] as number) + (lengths[marker] as number) + 4 !== offsets[marker + 1]) return false

@@ -14,7 +14,7 @@ import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/ro
 import type { TableSchema } from "../../data/schema.ts"
 import type { EncodeContext, PriorRead, PriorRows, WritePlan } from "../plan.ts"
 import type { ColumnSpecification } from "../metadata.ts"
-import { ownValues } from "../own-values.ts"
+import { copyBoundValues } from "../copy-bound-values.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "./compact.ts"
 import { orderValues } from "../terms/bind-variables.ts"
@@ -112,7 +112,7 @@ export class ModificationPlan implements WritePlan {
    * reused.
    */
   ownValues(values: BoundValues): BoundValues {
-    return ownValues(orderValues(values, this.#variables))
+    return copyBoundValues(orderValues(values, this.#variables))
   }
 
   encode(values: BoundValues, context: EncodeContext, prior?: PriorRows): number {

@@ -20,7 +20,7 @@ const CONFIRM_TIMEOUT_MS = 30_000
  * description of what was aborted.
  */
 export async function abortMovement(parts: MemberParts): Promise<string> {
-  await parts.metadata.reachedNewest()
+  await parts.metadata.catchUpToLatest()
   if (parts.metadata.current().move?.step !== "copy" && parts.mover.abortRebuild()) return "rebuild"
   return abort(parts, () => true, "No range movement is in progress")
 }
@@ -75,7 +75,7 @@ export async function abortRemoval(parts: MemberParts, name: string | null): Pro
 
 /** Aborts a replication change, which restores the keyspace's previous replication options. */
 export async function abortReplication(parts: MemberParts): Promise<string> {
-  await parts.metadata.reachedNewest()
+  await parts.metadata.catchUpToLatest()
   return abort(parts, ({ kind }) => kind === "replication", "No replication change is in progress")
 }
 
@@ -102,7 +102,7 @@ async function abortOfNode(
   name: string | null,
   refusal: string,
 ): Promise<string> {
-  await parts.metadata.reachedNewest()
+  await parts.metadata.catchUpToLatest()
   const member = name === null ? null : await memberNamed(parts, name)
   const isMeant = (move: Move): boolean => move.kind === kind && move.node === (member?.node ?? move.node)
   return abort(parts, isMeant, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
@@ -156,7 +156,7 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
  * replacement is chosen.
  */
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const named = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
     [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name),
   )

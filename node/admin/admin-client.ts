@@ -12,9 +12,9 @@ export interface Target {
 export type Parameters = readonly (readonly [string, string])[]
 
 /** Sends an operation to the node that the command line selected, and resolves with the JSON response. */
-export type Ask = (verb: string, parameters: Parameters) => Promise<Record<string, unknown>>
+export type Requester = (verb: string, parameters: Parameters) => Promise<Record<string, unknown>>
 
-export interface PrintingAsk extends Ask {
+export interface PrintingRequester extends Requester {
   /** Prints human-readable text. Does nothing when --format is given. */
   print(text: string): void
 }

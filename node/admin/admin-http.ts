@@ -22,11 +22,11 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http"
 import { createServer } from "../../runtime/real/http.ts"
 import type { Log } from "../support/log.ts"
 import type { KeyPlace, NodeWatch } from "./node-watch.ts"
-import { answerPage } from "./page-http.ts"
+import { servePage } from "./page-http.ts"
 import { loggedActivity } from "../system-tables/activity-rows.ts"
 import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
-import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
+import { type OperationResponse, OPERATIONS, type OperationParts } from "./operations.ts"
 
 /** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
@@ -59,7 +59,7 @@ export interface AdminState {
   readonly testing: TestingState | null
   readonly operations: OperationParts
   /** Runs one of the operations in controls.ts. Resolves with null if the verb is unknown. */
-  control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
+  control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<OperationResponse | null>
   metrics(): Iterable<string>
 }
 
@@ -67,7 +67,7 @@ export interface AdminState {
 export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
   const server = createServer((request, response) => {
     try {
-      answer(request, response, state, log)
+      handleRequest(request, response, state, log)
     } catch (error) {
       send(response, 400, { error: (error as Error).message })
     }
@@ -81,12 +81,12 @@ export function startAdminHttp(address: string, port: number, state: AdminState,
   })
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+function handleRequest(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
   const url = new URL(request.url ?? "/", "http://localhost")
   // Requests under /cluster/ are forwarded to the process that runs the local cluster, which checks their origin itself
   // (local-control.ts).
   const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
-  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, url.pathname, state)
+  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : rejectionOf(request, url.pathname, state)
   if (refusal !== null) return send(response, 403, { error: refusal })
   switch (url.pathname) {
     case "/ready":
@@ -103,18 +103,18 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
       })
     }
     case "/faults":
-      return takeFaults(request, response, state, log)
+      return handleFaults(request, response, state, log)
     case "/fault":
-      return takeFaultQuery(url, request, response, state, log)
+      return handleFaultQuery(url, request, response, state, log)
     default:
-      if (state.testing !== null && answerTesting(url, request, response, state.testing)) return
-      if (url.pathname.startsWith("/operations/")) return operate(url, request, response, state, log)
+      if (state.testing !== null && handleTestingRoute(url, request, response, state.testing)) return
+      if (url.pathname.startsWith("/operations/")) return handleOperation(url, request, response, state, log)
       return send(response, 404, { error: `known paths: ${KNOWN_PATHS}` })
   }
 }
 
 /** Checks a request's origin, address and token. Returns the reason for rejecting it, or null if it is allowed. */
-function refusalOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
+function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
   // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
   // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
@@ -148,7 +148,13 @@ function isOwnName(host: string): boolean {
   return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase()
 }
 
-function operate(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+function handleOperation(
+  url: URL,
+  request: IncomingMessage,
+  response: ServerResponse,
+  state: AdminState,
+  log: Log,
+): void {
   const verb = url.pathname.slice("/operations/".length)
   const operation = Object.hasOwn(OPERATIONS, verb) ? OPERATIONS[verb] : undefined
   if (request.method !== "POST") return send(response, 405, { error: "POST" })
@@ -178,7 +184,12 @@ function operate(url: URL, request: IncomingMessage, response: ServerResponse, s
 }
 
 /** Serves the GET routes and the cluster page of a node started with --testing. Returns false if no route matches. */
-function answerTesting(url: URL, request: IncomingMessage, response: ServerResponse, testing: TestingState): boolean {
+function handleTestingRoute(
+  url: URL,
+  request: IncomingMessage,
+  response: ServerResponse,
+  testing: TestingState,
+): boolean {
   if (url.pathname === "/watch") send(response, 200, testing.watch())
   else if (url.pathname === "/replicas")
     send(
@@ -189,11 +200,11 @@ function answerTesting(url: URL, request: IncomingMessage, response: ServerRespo
         url.searchParams.get("text") ?? url.searchParams.getAll("key"),
       ),
     )
-  else return answerPage(request, response, url.pathname, testing.dataDirectory)
+  else return servePage(request, response, url.pathname, testing.dataDirectory)
   return true
 }
 
-function takeFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {
+function handleFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {
   if (testing === null) return send(response, 403, { error: NOT_TESTING })
   if (request.method !== "PUT") return send(response, 405, { error: "PUT" })
   text(request)
@@ -205,7 +216,7 @@ function takeFaults(request: IncomingMessage, response: ServerResponse, { testin
     .catch((error: unknown) => send(response, 400, { error: (error as Error).message }))
 }
 
-function takeFaultQuery(
+function handleFaultQuery(
   url: URL,
   request: IncomingMessage,
   response: ServerResponse,

@@ -8,19 +8,19 @@ import type { NodeBackup } from "./backup-manifest.ts"
 import { type BackupRing, backupRing } from "./backup-ring.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
-import { type Controls, storageOf, wholeNumber, withAllData } from "./control.ts"
+import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
 
 /**
  * The node resumes serving clients after this time even without a release, because the backup command may have died.
  * Most drivers have a longer request timeout.
  */
-const LONGEST_HOLD_MS = 8000
+const MAX_HOLD_MS = 8000
 const PIECE_BYTES = 1024 * 1024
 
 /** The backup for which each node is currently holding (pausing) its clients, with the timer that ends the hold. */
 const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly timer: Timer }>()
 
-export const BACKUP_CONTROLS: Controls = withAllData({
+export const BACKUP_CONTROLS: Controls = requiringAdminToken({
   backuphold: async (node, parameters) => {
     const {
       protocol,
@@ -28,8 +28,8 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     } = node
     checkSnapshotName(parameters.get("tag") ?? "")
     if (HOLDS.has(node)) throw new OperationError("Another backup is being taken")
-    checkSettled(node, parameters)
-    HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(LONGEST_HOLD_MS, () => release(node)) })
+    checkNoMovement(node, parameters)
+    HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(MAX_HOLD_MS, () => release(node)) })
     protocol.hold(true)
     while (protocol.hasRequests) {
       await clock.sleep(1)
@@ -38,12 +38,12 @@ export const BACKUP_CONTROLS: Controls = withAllData({
   },
   backupsnapshot: async (node, parameters) => {
     checkHeld(node, parameters)
-    checkSettled(node, parameters)
+    checkNoMovement(node, parameters)
     const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
     const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
-    const damaged = stored.find(({ id }) => (node.store.scrub?.filesAside(id) ?? 0) > 0)
+    const damaged = stored.find(({ id }) => (node.store.scrub?.quarantinedFiles(id) ?? 0) > 0)
     if (damaged !== undefined) {
       throw new OperationError(
         `${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`,
@@ -60,7 +60,7 @@ export const BACKUP_CONTROLS: Controls = withAllData({
       .filter(({ name }) => name === tag)
     const members = [...nodes.values()].map(({ hostId }) => hostId)
     const part = { hostId: node.identity.hostId, members, schema, roles, tables }
-    return (ring === null ? part : { ...part, ring: unchanged(ring, node) }) satisfies NodeBackup
+    return (ring === null ? part : { ...part, ring: checkRingUnchanged(ring, node) }) satisfies NodeBackup
   },
   backuprelease: (node, parameters) => {
     checkHeld(node, parameters)
@@ -79,7 +79,7 @@ export const BACKUP_CONTROLS: Controls = withAllData({
   },
 })
 
-function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
+function checkRingUnchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
   if (canonicalJson(ring) === canonicalJson(backupRing(metadata.current()))) return ring
   throw new OperationError("Ownership changed during the snapshot: try again")
 }
@@ -89,7 +89,7 @@ function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
  * deleted. With nodes down the movement may never finish, so a partial backup is allowed, and records the ranges that
  * each node owns.
  */
-function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): void {
+function checkNoMovement({ metadata }: NodeParts, parameters: URLSearchParams): void {
   if (parameters.has("partial")) return
   if (metadata.current().move !== null)
     throw new OperationError("Data is moving between nodes: take the backup when that is done")
@@ -98,7 +98,7 @@ function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): voi
 function checkHeld(node: NodeParts, parameters: URLSearchParams): void {
   if (HOLDS.get(node)?.tag === parameters.get("tag")) return
   throw new OperationError(
-    `Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request is running`,
+    `Clients are not held for longer than ${MAX_HOLD_MS} ms: take the backup when no long request is running`,
   )
 }
 

@@ -36,7 +36,7 @@ export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly str
   const incompleteRanges = keyspaces.flatMap((keyspace) => {
     const kinds = keyspace.ranges.map((range) => kindOf(range, keyspace, members, missing))
     return (Object.keys(GAP_TEXTS) as GapKind[]).flatMap((kind) =>
-      joined(keyspace.ranges.filter((_, index) => kinds[index] === kind)).map((range) => ({
+      mergeAdjacentRanges(keyspace.ranges.filter((_, index) => kinds[index] === kind)).map((range) => ({
         keyspace: keyspace.name,
         kind,
         ...range,
@@ -48,7 +48,7 @@ export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly str
 }
 
 /** Merges adjacent ranges. The input must be in token order. */
-export function joined(ranges: readonly BackupRange[]): BackupRange[] {
+export function mergeAdjacentRanges(ranges: readonly BackupRange[]): BackupRange[] {
   const result: BackupRange[] = []
   for (const { start, end } of ranges) {
     result.push({ start: result.at(-1)?.end === start ? (result.pop() as BackupRange).start : start, end })
@@ -61,7 +61,7 @@ export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): str
   const lines = [`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`]
   for (const ranges of Map.groupBy(incompleteRanges, ({ keyspace, kind }) => `${keyspace} ${kind}`).values()) {
     const { keyspace, kind } = ranges[0] as IncompleteRange
-    const percent = (100 * ranges.reduce((sum, range) => sum + shareOf(range), 0)).toPrecision(3)
+    const percent = (100 * ranges.reduce((sum, range) => sum + ringFractionOf(range), 0)).toPrecision(3)
     lines.push(`warning: keyspace ${keyspace} is incomplete in ${percent}% of the ring: ${GAP_TEXTS[kind]}`)
     pushAll(
       lines,
@@ -90,7 +90,7 @@ function kindOf(
   return dataCenters.some(lacksMajority) ? "localQuorum" : null
 }
 
-function shareOf({ start, end }: BackupRange): number {
+function ringFractionOf({ start, end }: BackupRange): number {
   const width = BigInt.asUintN(64, BigInt(end) - BigInt(start))
   return width === 0n ? 1 : Number(width) / RING_SIZE
 }

@@ -9,11 +9,11 @@ import { tokenOf } from "../../data/token.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { UsageError } from "./member-operations.ts"
 import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
-import { type AnswerReport, type ReportParts } from "./report-parts.ts"
+import { type ReportHandler, type ReportParts } from "./report-parts.ts"
 
 const SNITCH = "org.apache.cassandra.locator.SimpleSnitch"
 
-export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
+export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
   describering: ({ system }, parameters) => {
     const snapshot = system.snapshot()
     const keyspace = keyspaceOf(system, parameters)
@@ -66,7 +66,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
     }
   },
   getendpoints: (parts, parameters) => {
-    const { table, token } = placeOf(parts, parameters)
+    const { table, token } = tableAndTokenOf(parts, parameters)
     const snapshot = parts.system.snapshot()
     const isLocal = snapshot.replication(table.keyspace).kind === "local"
     const replicas = isLocal ? [parts.system.self] : snapshot.placement(table.keyspace, token.high, token.low).read
@@ -74,7 +74,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
     return { token: int64Text(token.high, token.low), endpoints }
   },
   getsstables: (parts, parameters) => {
-    const { table, token } = placeOf(parts, parameters)
+    const { table, token } = tableAndTokenOf(parts, parameters)
     return { sstables: parts.storage.sstablesWith(table.id, token) }
   },
   gossipinfo: ({ system }) => {
@@ -135,7 +135,7 @@ function keyspaceOf(system: SystemSource, parameters: URLSearchParams): Keyspace
  * Resolves the `keyspace`, `table` and `key` parameters to a table and a token. The values of a composite partition key
  * are separated by colons.
  */
-function placeOf(
+function tableAndTokenOf(
   { system, clock }: ReportParts,
   parameters: URLSearchParams,
 ): { readonly table: TableSchema; readonly token: ReturnType<typeof tokenOf> } {

@@ -1,6 +1,6 @@
 // Controls that start, stop and throttle compaction, rewrite SSTables, and rebuild indexes.
 import { OperationError, UsageError } from "./member-operations.ts"
-import type { Answer } from "./operations.ts"
+import type { OperationResponse } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Control, type Controls, storageOf, tableOf, tablesOf, wholeNumber } from "./control.ts"
@@ -75,7 +75,7 @@ function autoCompaction(isEnabled: boolean): Control {
   }
 }
 
-function thresholds(node: NodeParts, parameters: URLSearchParams): Answer {
+function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResponse {
   const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
   if (!("tiers" in options))
     throw new OperationError(`${options.strategy} has no thresholds: it uses scaling_parameters`)

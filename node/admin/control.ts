@@ -3,7 +3,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
-import { type Answer, chosenTables } from "./operations.ts"
+import { type OperationResponse, chosenTables } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 
 /** Handles one admin operation. `body` is the HTTP request body. Throws OperationError or UsageError. */
@@ -11,14 +11,14 @@ export type Control = (
   node: NodeParts,
   parameters: URLSearchParams,
   body: Buffer,
-) => Answer | void | Promise<Answer | void>
+) => OperationResponse | void | Promise<OperationResponse | void>
 export type Controls = Readonly<Record<string, Control>>
 
 /** Parses the parameter `name` as an integer from `min` to `max`. Throws UsageError if it is missing or invalid. */
-export function wholeNumber(parameters: URLSearchParams, name: string, least = 0, most = 2 ** 31 - 1): number {
+export function wholeNumber(parameters: URLSearchParams, name: string, min = 0, max = 2 ** 31 - 1): number {
   const text = parameters.get(name) ?? ""
-  if (!/^\d+$/.test(text) || Number(text) < least || Number(text) > most) {
-    throw new UsageError(`${name}: "${text}" is not a whole number from ${least} to ${most}`)
+  if (!/^\d+$/.test(text) || Number(text) < min || Number(text) > max) {
+    throw new UsageError(`${name}: "${text}" is not a whole number from ${min} to ${max}`)
   }
   return Number(text)
 }
@@ -43,7 +43,7 @@ export function storageOf({ store }: NodeParts): StoreOperations {
  * Guards controls that read or write all data and roles. If clients must log in, these controls require an admin token
  * to be configured, because otherwise any user of the node's machine could bypass authentication.
  */
-export function withAllData(controls: Controls): Controls {
+export function requiringAdminToken(controls: Controls): Controls {
   const guarded =
     (control: Control): Control =>
     (node, ...request) => {

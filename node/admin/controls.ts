@@ -1,5 +1,5 @@
 // The table of all controls (see control.ts), keyed by verb. This module is loaded when the first control is requested.
-import type { Answer } from "./operations.ts"
+import type { OperationResponse } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { BACKUP_CONTROLS } from "./backup-controls.ts"
 import { COMPACTION_CONTROLS } from "./compaction-controls.ts"
@@ -26,6 +26,6 @@ export async function runControl(
   verb: string,
   parameters: URLSearchParams,
   body: Buffer,
-): Promise<Answer | null> {
+): Promise<OperationResponse | null> {
   return Object.hasOwn(CONTROLS, verb) ? ((await CONTROLS[verb]?.(node, parameters, body)) ?? {}) : null
 }

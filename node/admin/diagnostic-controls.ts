@@ -14,7 +14,7 @@ const LEVELS = new Map<string, LogLevel>([
   ["WARN", "WARN"],
   ["ERROR", "ERROR"],
 ])
-const LONGEST_SAMPLE_MS = 600_000
+const MAX_SAMPLE_MS = 600_000
 const MAX_CAPACITY = 1024
 
 export const DIAGNOSTIC_CONTROLS: Controls = {
@@ -26,7 +26,7 @@ export const DIAGNOSTIC_CONTROLS: Controls = {
   },
   toppartitions: async (node, parameters) => {
     const table = tableOf(node, parameters)
-    const durationMs = wholeNumber(parameters, "duration", 1, LONGEST_SAMPLE_MS)
+    const durationMs = wholeNumber(parameters, "duration", 1, MAX_SAMPLE_MS)
     const capacity = parameters.has("s") ? wholeNumber(parameters, "s", 1, MAX_CAPACITY) : 256
     const shown = parameters.has("k") ? wholeNumber(parameters, "k", 1, capacity) : 10
     if (node.local.sample !== null) throw new OperationError("Sampling already in progress")
@@ -73,8 +73,8 @@ class TopKeys {
   /** Returns a counter for a new key. When full, it evicts the least frequent key, whose count the new key inherits. */
   #freeCounter(): { count: number; readonly error: number } {
     if (this.#counters.size < this.#capacity) return { count: 0, error: 0 }
-    const [name, { count }] = [...this.#counters].reduce((least, each) =>
-      each[1].count < least[1].count ? each : least,
+    const [name, { count }] = [...this.#counters].reduce((smallest, each) =>
+      each[1].count < smallest[1].count ? each : smallest,
     )
     this.#counters.delete(name)
     return { count, error: count }

@@ -18,7 +18,7 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 import { type KeyspaceLoss, possibleLosses } from "./possible-losses.ts"
 
 const WAIT_MS = 10_000
-const LOOK_EVERY_MS = 50
+const POLL_MS = 50
 
 export interface RecoveryRequest {
   /** The lost nodes, each given as an address, an address:port or a host id. */
@@ -44,10 +44,14 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   const { metadata, heartbeats, log } = parts
   const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
   if (lost.length === 0) throw new UsageError("Name the nodes that are permanently lost")
-  await until(parts, () => hasNewestMetadata(parts), "This node could not fetch the newest metadata of the survivors")
+  await waitUntil(
+    parts,
+    () => hasNewestMetadata(parts),
+    "This node could not fetch the newest metadata of the survivors",
+  )
   // A leader takes a moment to notice that it has lost its majority.
   const isSettled = (): boolean => metadata.leader === 0 || isMajorityUp(parts)
-  await until(parts, isSettled, "The leader of the metadata log still reaches a majority of the voters")
+  await waitUntil(parts, isSettled, "The leader of the metadata log still reaches a majority of the voters")
   const numbers = new Set(lost.map(({ node }) => node))
   const isForced = needsForce(parts, numbers)
   const snapshot = metadata.current()
@@ -64,7 +68,7 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   if (isForced) {
     log.warn(`Forced recovery of the metadata log at epoch ${snapshot.epoch}, without ${report.lost.join(", ")}`)
     metadata.forceLeadership([...numbers])
-    await until(parts, () => metadata.isLeader, "This node could not write its metadata log")
+    await waitUntil(parts, () => metadata.isLeader, "This node could not write its metadata log")
   }
   try {
     for (const node of numbers) {
@@ -105,7 +109,8 @@ function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
   const { metadata, heartbeats, admission } = parts
   const { voters } = metadata
   const { nodes } = metadata.state()
-  if (admission.refusal !== null) throw new OperationError(`The cluster rejects this node. ${admission.refusal.reason}`)
+  if (admission.rejection !== null)
+    throw new OperationError(`The cluster rejects this node. ${admission.rejection.reason}`)
   const alive = nodes.find(({ node }) => lost.has(node) && heartbeats.isAlive(node))
   if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be marked as lost`)
   if (isMajorityUp(parts)) {
@@ -126,10 +131,10 @@ function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
   return true
 }
 
-async function until({ ports: { clock } }: NodeParts, isDone: () => boolean, failure: string): Promise<void> {
+async function waitUntil({ ports: { clock } }: NodeParts, isDone: () => boolean, failure: string): Promise<void> {
   const deadlineMs = clock.monotonicMs() + WAIT_MS
   while (!isDone()) {
     if (clock.monotonicMs() >= deadlineMs) throw new OperationError(failure)
-    await clock.sleep(LOOK_EVERY_MS)
+    await clock.sleep(POLL_MS)
   }
 }

@@ -100,7 +100,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
     isUp: isAlive(node.node),
     state: stateOf(node),
     loadBytes: loadOf(node.node),
-    owns: shown === null ? null : shareOf(snapshot, shown, node.node),
+    owns: shown === null ? null : ownedFractionOf(snapshot, shown, node.node),
     clockSkewMs: isAlive(node.node) ? (clockSkew?.skewMs(node.node) ?? null) : null,
     isClockSkewed: isAlive(node.node) && clockSkew?.isSkewed(node.node) === true,
   }))
@@ -118,7 +118,7 @@ export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
     .map((node) => (node === undefined ? null : `${node.listenAddress}:${node.listenPort}`))
 }
 
-function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {
+function ownedFractionOf(snapshot: Snapshot, keyspace: string, node: number): number {
   const ranges = snapshot.ranges(keyspace)
   const place = (high: number, low: number): number => high * 2 ** 32 + low
   let owned = 0
@@ -142,7 +142,7 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     await parts.mover.handOver()
     return propose(metadata, { kind: "remove", node: self })
   }
-  await begin(parts, "leave", (snapshot, now) => {
+  await beginOwnMove(parts, "leave", (snapshot, now) => {
     const others = [...snapshot.nodes.values()].filter(
       ({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0,
     )
@@ -246,13 +246,13 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
     )
   if (keyspace !== null && !schema.keyspaces.has(keyspace))
     throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
-  const untilStable = (goesOn: () => boolean): Promise<void> =>
+  const untilStable = (shouldContinue: () => boolean): Promise<void> =>
     waitForMove(parts, {
-      refusal: "The rebuild cannot start during a range movement.",
+      errorPrefix: "The rebuild cannot start during a range movement.",
       deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
       // Ownership is already final in the clean step, but the end of that step would restart the rebuild. So the
       // rebuild starts during the clean step only if the step is stuck.
-      isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
+      isOver: ({ move }, isStuck) => !shouldContinue() || move === null || (move.step === "clean" && isStuck),
     })
   const outcome = await mover.rebuild(keyspace, dataCenter, untilStable).catch((error: unknown) => {
     if (error instanceof OperationError || kindOfError(error) !== "expected") throw error
@@ -274,7 +274,7 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
   if (own === undefined || own.tokens.length === 0) throw new OperationError("This node has not joined the ring.")
   if (own.tokens.length > 1) throw new OperationError("This node has more than one token and cannot be moved thusly.")
   if ((own.nextTokens ?? own.tokens).includes(token)) return token
-  await begin(parts, "tokens", (snapshot, now) => {
+  await beginOwnMove(parts, "tokens", (snapshot, now) => {
     if ([...snapshot.nodes.values()].some((node) => node !== now && node.tokens.includes(token))) {
       throw new OperationError(`target token ${token} is already owned by another node.`)
     }
@@ -288,7 +288,7 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   const own = parts.metadata.current().nodes.get(parts.self)
   if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
   if (own.nextTokens !== undefined) return
-  await begin(parts, "tokens", (_snapshot, now) => {
+  await beginOwnMove(parts, "tokens", (_snapshot, now) => {
     if (now.tokens.length > 0) throw new UsageError("This node has already joined the ring.")
     return { ...now, tokens: parts.newTokens() }
   })
@@ -299,7 +299,7 @@ export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
   const isOver = (snapshot: Snapshot): boolean =>
     [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
   return waitForMove(parts, {
-    refusal: CLEANUP_UNSAFE,
+    errorPrefix: CLEANUP_UNSAFE,
     deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS,
     isOver,
   })
@@ -337,7 +337,7 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
  * Starts a range movement for this node, after waiting for those in progress or queued. `prepare` validates the
  * movement against the cluster's state at that point, and returns the node's future descriptor, or null if it leaves.
  */
-async function begin(
+async function beginOwnMove(
   parts: MemberParts,
   kind: MoveKind,
   prepare: (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null,
@@ -347,7 +347,7 @@ async function begin(
   const isOver = ({ move, nodes }: Snapshot): boolean =>
     !nodes.has(self) || (move === null && ![...nodes.values()].some(({ lost }) => lost === "remove"))
   for (;;) {
-    await waitForMove(parts, { refusal: MOVING, deadlineMs, isOver })
+    await waitForMove(parts, { errorPrefix: MOVING, deadlineMs, isOver })
     const snapshot = metadata.current()
     const own = snapshot.nodes.get(self)
     if (own === undefined && kind === "leave") return

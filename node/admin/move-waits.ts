@@ -28,14 +28,14 @@ export interface WaitParts {
 
 export interface MoveWait {
   /** The first sentence of the error that is thrown if the wait fails. */
-  readonly refusal: string
+  readonly errorPrefix: string
   readonly deadlineMs: number
   /** Whether the wait can end. `isStuck` is true if a node is down or its part of the movement is failing. */
   isOver(snapshot: Snapshot, isStuck: boolean): boolean
 }
 
 /** Polls until `isOver` returns true. Throws OperationError at the deadline, or if the movement stays stuck. */
-export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOver }: MoveWait): Promise<void> {
+export async function waitForMove(parts: WaitParts, { errorPrefix, deadlineMs, isOver }: MoveWait): Promise<void> {
   const { metadata, clock } = parts
   for (let unstuckMs = clock.monotonicMs(); ; await clock.sleep(POLL_MS)) {
     const snapshot = metadata.current()
@@ -45,10 +45,10 @@ export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOve
     if (obstacles.length === 0) unstuckMs = nowMs
     const name = snapshot.move === null ? "removenode" : moveName(snapshot, snapshot.move)
     if (nowMs - unstuckMs >= STUCK_TIMEOUT_MS) {
-      throw new OperationError(`${refusal} The ${name} is stuck: ${obstacles.join("; ")}`)
+      throw new OperationError(`${errorPrefix} The ${name} is stuck: ${obstacles.join("; ")}`)
     }
     if (nowMs >= deadlineMs) {
-      throw new OperationError(`${refusal} The ${name} is still in progress: try again when it has ended`)
+      throw new OperationError(`${errorPrefix} The ${name} is still in progress: try again when it has ended`)
     }
   }
 }

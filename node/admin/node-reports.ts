@@ -3,12 +3,12 @@
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { getHeapStatistics } from "node:v8"
 import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
-import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/figures-rows.ts"
+import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { UsageError } from "./member-operations.ts"
 import { ownVersion } from "../support/own-version.ts"
-import { type AnswerReport, type NodeControls, type Report, type ReportParts } from "./report-parts.ts"
+import { type ReportHandler, type NodeControls, type Report, type ReportParts } from "./report-parts.ts"
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
@@ -21,14 +21,14 @@ const TIMEOUTS: Readonly<Record<string, keyof NodeControls["timeouts"]>> = {
   cascontention: "casContentionMs",
   truncate: "truncateMs",
 }
-const LONGEST_TIMEOUT_MS = 3_600_000
+const MAX_TIMEOUT_MS = 3_600_000
 
-export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
+export const NODE_REPORTS: Readonly<Record<string, ReportHandler>> = {
   version: ({ system }) => ({ releaseVersion: system.releaseVersion, belvedereVersion: ownVersion() }),
   info,
   tpstats: ({ system: { activity } }) => ({
-    pools: activity === null ? [] : threadPoolsRows(activity).map(numbers),
-    dropped: activity === null ? [] : droppedMessagesRows(activity).map(numbers),
+    pools: activity === null ? [] : threadPoolsRows(activity).map(toJsonRow),
+    dropped: activity === null ? [] : droppedMessagesRows(activity).map(toJsonRow),
   }),
   clientstats: ({ system }) => ({
     clients: [...system.clients()].map(
@@ -89,8 +89,8 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     const type = timeoutOf(parameters)
     const text = parameters.get("timeout") ?? ""
     const timeoutMs = Number(text)
-    if (!/^\d+$/.test(text) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS)
-      throw new UsageError(`timeout must be a whole number of milliseconds from 1 to ${LONGEST_TIMEOUT_MS}`)
+    if (!/^\d+$/.test(text) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS)
+      throw new UsageError(`timeout must be a whole number of milliseconds from 1 to ${MAX_TIMEOUT_MS}`)
     controls.timeouts[type] = timeoutMs
     return { type: parameters.get("type"), timeoutMs }
   },
@@ -107,9 +107,7 @@ function info(parts: ReportParts): Report {
   const { system, storage, clock, controls } = parts
   const snapshot = system.snapshot()
   const node = snapshot.nodes.get(system.self)
-  const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) =>
-    storage.sstableFigures(id),
-  )
+  const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) => storage.sstableStats(id))
   const memory = process.memoryUsage()
   return {
     hostId: node?.hostId ?? null,
@@ -129,7 +127,7 @@ function info(parts: ReportParts): Report {
       system.activity === null
         ? []
         : cachesRows(system.activity).map((row) => ({
-            ...numbers(row),
+            ...toJsonRow(row),
             hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"],
           })),
     tokens: node?.tokens ?? [],
@@ -138,7 +136,7 @@ function info(parts: ReportParts): Report {
 }
 
 /** Converts a system table row for JSON, which has no bigint. */
-function numbers(row: SystemRow): Report {
+function toJsonRow(row: SystemRow): Report {
   return Object.fromEntries(
     Object.entries(row).map(([name, value]) => [name, typeof value === "bigint" ? Number(value) : value]),
   )

@@ -4,7 +4,7 @@
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
-import type { LinkFigures } from "../../runtime/real/ws-network.ts"
+import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/select/expression-tree.ts"
 import { overBase } from "../../cql/schema/view-source.ts"
@@ -38,13 +38,13 @@ export function watchNode({
 }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const places = new Map(nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]))
-  const { preparedExecuted, regularExecuted } = executor.figures
-  const links: readonly LinkFigures[] = network.linkFigures?.() ?? []
+  const { preparedExecuted, regularExecuted } = executor.stats
+  const links: readonly LinkStats[] = network.linkStats?.() ?? []
   return {
     requests: preparedExecuted + regularExecuted,
     clients: protocol.connectionCount,
     viewUpdates: views.pending,
-    stoppedBy: failures.stoppedBy ?? admission.refusal?.reason ?? null,
+    stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => places.get(node) as string),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [places.get(node) ?? "", outgoing.sentCount])),

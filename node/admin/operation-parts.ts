@@ -54,7 +54,7 @@ function controlsOf(parts: NodeParts): NodeControls {
   return {
     timeouts: parts.timeouts,
     isBinaryOpen: () => parts.isBinaryOpen,
-    isGossipActive: () => parts.heartbeats.isBeating,
+    isGossipActive: () => parts.heartbeats.isSending,
     openBinary: async () => {
       // Without this check, a node that is draining or whose disk has failed would accept clients again.
       if (!parts.isReady)

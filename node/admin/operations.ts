@@ -4,7 +4,7 @@ import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
-import type { Buffer, Maybe } from "../../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { type SnapshotInfo, checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import { CLUSTER_REPORTS } from "./cluster-reports.ts"
 import { NODE_REPORTS } from "./node-reports.ts"
@@ -17,12 +17,12 @@ export interface OperationParts extends ReportParts, RepairParts, ViewParts {
   readonly members: MemberParts
   nowMicros(): number
   /** Starts a snapshot import; see NodeCoordinator.beginImport. */
-  beginImport(): (mutation: Buffer) => Maybe<boolean>
+  beginImport(): (mutation: Buffer) => MaybePromise<boolean>
 }
 
 /** The result of an operation. Serialized as JSON; property names are part of the admin API. */
-export type Answer = Readonly<Record<string, unknown>>
-type Operation = (parts: OperationParts, parameters: URLSearchParams) => Answer | Promise<Answer>
+export type OperationResponse = Readonly<Record<string, unknown>>
+type Operation = (parts: OperationParts, parameters: URLSearchParams) => OperationResponse | Promise<OperationResponse>
 
 export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...CLUSTER_REPORTS,
@@ -145,7 +145,7 @@ function sourceTable({ storage }: OperationParts, name: string, table: TableSche
   return found.table.id
 }
 
-function describe({ storage }: OperationParts, info: SnapshotInfo): Answer {
+function describe({ storage }: OperationParts, info: SnapshotInfo): OperationResponse {
   const size = info.sstables.reduce((sum, { bytes }) => sum + bytes, 0)
   return {
     name: info.name,

@@ -14,13 +14,13 @@ import type { IncomingMessage, ServerResponse } from "node:http"
 import { dirname } from "node:path"
 import { text } from "node:stream/consumers"
 import { fileURLToPath } from "node:url"
-import { readControlPlace } from "../local/control-place.ts"
+import { readControlEndpoint } from "../local/control-endpoint.ts"
 
 const ALLOWED =
   /^(GET \/cluster\/(watch|copies)(\?.*)?|POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume)))$/
 
 /** Serves the page or forwards one of its requests. Returns false if the request is for neither. */
-export function answerPage(
+export function servePage(
   request: IncomingMessage,
   response: ServerResponse,
   path: string,
@@ -44,7 +44,7 @@ export function answerPage(
 }
 
 async function forward(request: IncomingMessage, response: ServerResponse, dataDirectory: string): Promise<void> {
-  const place = readControlPlace(dirname(dataDirectory))
+  const place = readControlEndpoint(dirname(dataDirectory))
   if (place === null) throw new Error("this node is not part of a local cluster that `belvedere start` runs")
   // Without an Origin header, check the Host header instead: a host name that resolves here by accident or through DNS
   // rebinding must be rejected like a foreign page.

@@ -24,7 +24,7 @@ export function beginRepair(
   const { keyspaces } = schema()
   const name = parameters.get("keyspace")
   if (name === null)
-    return { keyspaces: [...keyspaces.values()].filter(isRepairedUnasked).map((keyspace) => keyspace.name) }
+    return { keyspaces: [...keyspaces.values()].filter(isRepairedByDefault).map((keyspace) => keyspace.name) }
   const keyspace = keyspaces.get(name)
   if (keyspace === undefined || keyspace.virtual) throw new UsageError(`Keyspace [${name}] does not exist.`)
   const range = rangeOf(parameters)
@@ -56,7 +56,7 @@ export function repairProgress(
  * Whether a repair of all keyspaces includes this one. As in Cassandra, system_distributed, which holds the repair
  * history, is repaired only when it is named.
  */
-function isRepairedUnasked({ name, virtual, replication, tables }: KeyspaceSchema): boolean {
+function isRepairedByDefault({ name, virtual, replication, tables }: KeyspaceSchema): boolean {
   return (
     !virtual &&
     name !== "system_distributed" &&

@@ -7,7 +7,7 @@ import { type Controls, wholeNumber } from "./control.ts"
 export const REPLICATION_CONTROLS: Controls = {
   disablegossip: ({ heartbeats }) => void (heartbeats.isSilent = true),
   enablegossip: ({ heartbeats }) => void (heartbeats.isSilent = false),
-  statusgossip: ({ heartbeats }) => ({ isRunning: heartbeats.isBeating }),
+  statusgossip: ({ heartbeats }) => ({ isRunning: heartbeats.isSending }),
   disablehandoff: ({ hints }) => void (hints.isEnabled = false),
   enablehandoff: ({ hints }) => void (hints.isEnabled = true),
   pausehandoff: ({ hints }) => void (hints.isPaused = true),
@@ -45,7 +45,7 @@ export const REPLICATION_CONTROLS: Controls = {
     coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
   },
   reloadlocalschema: async ({ metadata }) => {
-    if (!(await metadata.reachedNewest()))
+    if (!(await metadata.catchUpToLatest()))
       throw new OperationError("Could not reach a majority of the voters to fetch the newest schema")
     return { schemaVersion: metadata.current().schema.version }
   },

@@ -32,4 +32,4 @@ export interface ReportParts {
 }
 
 export type Report = Readonly<Record<string, unknown>>
-export type AnswerReport = (parts: ReportParts, parameters: URLSearchParams) => Report | Promise<Report>
+export type ReportHandler = (parts: ReportParts, parameters: URLSearchParams) => Report | Promise<Report>

@@ -24,7 +24,7 @@ import type { BackupManifest } from "./backup-manifest.ts"
 import { OperationError } from "./member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
-import { type Controls, wholeNumber, withAllData } from "./control.ts"
+import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
 
 /**
  * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
@@ -37,13 +37,13 @@ const RETRY_MS = 500
 
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
-export const RESTORE_CONTROLS: Controls = withAllData({
+export const RESTORE_CONTROLS: Controls = requiringAdminToken({
   // Older releases lack this operation, which is how the restore command detects that they would not check view rules.
   restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL }),
   restoretables: async (node, parameters, body) => {
     const { now, schema, isBegun } = await planOf(node, parameters, body)
     if (isBegun) return
-    if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUsers)) {
+    if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUserKeyspace)) {
       throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
     }
     await change(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
@@ -77,7 +77,7 @@ export const RESTORE_CONTROLS: Controls = withAllData({
     await change(node, {
       kind: "schema",
       expected: now.schemaEpoch,
-      schema: builtAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)),
+      schema: withViewsBuiltAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)),
     })
   },
 })
@@ -91,14 +91,17 @@ async function planOf(
   parameters: URLSearchParams,
   body: Buffer,
 ): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const now = metadata.current()
   const given = JSON.parse(body.toString()) as Definitions
   checkTableIds(given.schema)
   const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
-  const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
-  const users = withViewRules(given.schema, metadata).keyspaces.filter(isUsers)
-  const schema = { ...given.schema, keyspaces: [...own, ...users.map((keyspace) => placed(keyspace, now, factor))] }
+  const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
+  const users = withViewRules(given.schema, metadata).keyspaces.filter(isUserKeyspace)
+  const schema = {
+    ...given.schema,
+    keyspaces: [...own, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
+  }
   return {
     now,
     schema,
@@ -132,7 +135,7 @@ function checkTableIds({ keyspaces }: SchemaDescriptor): void {
 }
 
 /** Applies --replication-factor to a keyspace, and checks that the cluster has enough nodes for its replication. */
-function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
+function withReplicationFactor(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
   const { class: strategy = "", ...before } = keyspace.replication
   const room = new Map(
     strategy.endsWith("SimpleStrategy")
@@ -165,7 +168,7 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
 }
 
 /** Sets the time as of which each periodically refreshed view reflects its base table to the time of its new build. */
-function builtAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
+function withViewsBuiltAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
   const dated = (table: TableDescriptor): TableDescriptor =>
     table.view === null || isImmediate(table)
       ? table
@@ -186,7 +189,7 @@ function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
   ])
 }
 
-function isUsers({ name }: KeyspaceDescriptor): boolean {
+function isUserKeyspace({ name }: KeyspaceDescriptor): boolean {
   return !systemKeyspaces().some((system) => system.name === name)
 }
 

@@ -29,8 +29,8 @@ interface RingParts extends Pick<ReportParts, "system"> {
   readonly members: MemberParts
 }
 
-type Answer = Readonly<Record<string, unknown>>
-type RingOperation = (parts: RingParts, parameters: URLSearchParams) => Answer | Promise<Answer>
+type RingResponse = Readonly<Record<string, unknown>>
+type RingOperation = (parts: RingParts, parameters: URLSearchParams) => RingResponse | Promise<RingResponse>
 
 export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
   status: ({ members }, parameters) =>

@@ -71,7 +71,7 @@ async function replaceGroup(node: NodeParts, name: string, by: readonly CidrGrou
     metadata,
     ports: { clock },
   } = node
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const { roles, rolesEpoch } = metadata.current()
   const cidrGroups = [...groupsOf(node).filter((group) => group.name !== name), ...by]
   try {

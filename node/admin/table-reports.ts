@@ -1,19 +1,19 @@
 // Reports on the sizes and latencies of this node's tables: nodetool tablestats, tablehistograms and proxyhistograms.
 import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
-import type { TableFigures } from "../../coordinator/requests/timed-store.ts"
+import type { TableActivityStats } from "../../coordinator/requests/timed-store.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { UsageError } from "./member-operations.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
-import { storedTablesOf } from "../system-tables/figures-rows.ts"
-import { type AnswerReport, type Report, type ReportParts } from "./report-parts.ts"
+import { storedTablesOf } from "../system-tables/stats-rows.ts"
+import { type ReportHandler, type Report, type ReportParts } from "./report-parts.ts"
 
-const NOTHING = { reads: [], writes: [], sstables: [], rows: [], tombstones: [] }
+const NO_HISTOGRAMS = { reads: [], writes: [], sstables: [], rows: [], tombstones: [] }
 
-export const TABLE_REPORTS: Readonly<Record<string, AnswerReport>> = {
+export const TABLE_REPORTS: Readonly<Record<string, ReportHandler>> = {
   tablestats: (parts, parameters) => {
-    const keyspaces = chosen(parts.system, parameters.getAll("name"), parameters.has("ignore"))
+    const keyspaces = selectTables(parts.system, parameters.getAll("name"), parameters.has("ignore"))
     return {
       tables: [...parts.system.snapshot().schema.keyspaces.values()].reduce(
         (sum, keyspace) => sum + storedTablesOf([keyspace]).length,
@@ -24,7 +24,7 @@ export const TABLE_REPORTS: Readonly<Record<string, AnswerReport>> = {
   },
   tablehistograms: (parts, parameters) => {
     const names = parameters.getAll("name")
-    const tables = chosen(parts.system, names, false).flatMap((each) => each.tables)
+    const tables = selectTables(parts.system, names, false).flatMap((each) => each.tables)
     return { tables: tables.map((table) => tableHistograms(parts, table)) }
   },
   proxyhistograms: ({ system }) => {
@@ -51,7 +51,7 @@ interface Chosen {
  * Selects tables by `names`, each a keyspace or keyspace.table. An empty list selects all tables. `isInverted` selects
  * those that are not named.
  */
-function chosen(system: SystemSource, names: readonly string[], isInverted: boolean): Chosen[] {
+function selectTables(system: SystemSource, names: readonly string[], isInverted: boolean): Chosen[] {
   const keyspaces = [...system.snapshot().schema.keyspaces.values()].filter(({ virtual }) => !virtual)
   for (const name of names) {
     const [keyspace = "", table] = name.split(".")
@@ -86,7 +86,7 @@ function keyspaceStats(parts: ReportParts, keyspace: KeyspaceSchema, tables: rea
 
 function tableStats({ system, storage }: ReportParts, table: TableSchema): Report {
   const { memtableRows, memtableBytes } = system.stats(table.id)
-  const sstables = storage.sstableFigures(table.id)
+  const sstables = storage.sstableStats(table.id)
   const sum = (value: (sstable: (typeof sstables)[number]) => number): number =>
     sstables.reduce((total, sstable) => total + value(sstable), 0)
   const snapshots = storage.listSnapshots().filter((info) => info.table.id === table.id)
@@ -142,9 +142,9 @@ interface TableHistograms {
 
 /** Returns a table's local histograms. Range scans count as reads, as they do in Cassandra. */
 function histogramsOf(activity: NodeActivity | null, { id }: TableSchema): TableHistograms {
-  const figures: TableFigures | null = activity?.local.of(id) ?? null
-  if (figures === null) return NOTHING
-  const { latencies, rows, tombstones, sstables } = figures
+  const stats: TableActivityStats | null = activity?.local.of(id) ?? null
+  if (stats === null) return NO_HISTOGRAMS
+  const { latencies, rows, tombstones, sstables } = stats
   return {
     reads: [latencies[OPERATION.read], latencies[OPERATION.scan]],
     writes: [latencies[OPERATION.write]],

@@ -21,10 +21,10 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
   viewrepair: begin("repair"),
   viewstatus: async ({ viewJobs }) => ({ rows: await viewJobs.viewStatuses() }),
   viewjobs: async ({ viewJobs }) => ({ rows: await viewJobs.jobStatuses() }),
-  viewpause: steer((jobs, id) => jobs.control(id, { isPaused: true })),
-  viewresume: steer((jobs, id) => jobs.control(id, { isPaused: false })),
-  viewrate: steer((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
-  viewcancel: steer((jobs, id) => jobs.cancel(id)),
+  viewpause: jobControl((jobs, id) => jobs.control(id, { isPaused: true })),
+  viewresume: jobControl((jobs, id) => jobs.control(id, { isPaused: false })),
+  viewrate: jobControl((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
+  viewcancel: jobControl((jobs, id) => jobs.cancel(id)),
   // Every parameter other than `job` is a node number, whose value is how many of that node's findings the client has
   // already received.
   viewprogress: async ({ viewJobs }, parameters) => {
@@ -33,7 +33,7 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
       [...parameters].filter(([name]) => name !== "job").map(([node, count]) => [node, Number(count) || 0]),
     )
     // Fetch the state before the findings: if the job has ended, the findings are then complete.
-    const job = await viewJobs.outcome(id, POLL_MS).catch(refuse)
+    const job = await viewJobs.outcome(id, POLL_MS).catch(rethrowForUser)
     return { job, ...(job.dry_run ? await viewJobs.findings(id, known) : { lines: [], known }) }
   },
 }
@@ -46,13 +46,15 @@ function begin(kind: "verify" | "repair"): Operation {
     if (view?.kind !== "view")
       throw new OperationError(`There is no materialized view '${given}': expected KEYSPACE.VIEW`)
     const isDryRun = kind === "verify" || parameters.has("dry-run")
-    return { job: await viewJobs.begin(view, { kind, isDryRun, rowsPerSecond: rateOf(parameters) }).catch(refuse) }
+    return {
+      job: await viewJobs.begin(view, { kind, isDryRun, rowsPerSecond: rateOf(parameters) }).catch(rethrowForUser),
+    }
   }
 }
 
-function steer(action: (jobs: ViewJobs, id: string, parameters: URLSearchParams) => Promise<void>): Operation {
+function jobControl(action: (jobs: ViewJobs, id: string, parameters: URLSearchParams) => Promise<void>): Operation {
   return ({ viewJobs }, parameters) =>
-    action(viewJobs, parameters.get("job") ?? "", parameters).then(() => ({}), refuse)
+    action(viewJobs, parameters.get("job") ?? "", parameters).then(() => ({}), rethrowForUser)
 }
 
 function rateOf(parameters: URLSearchParams): number {
@@ -62,7 +64,7 @@ function rateOf(parameters: URLSearchParams): number {
   return Number(text)
 }
 
-function refuse(error: unknown): never {
+function rethrowForUser(error: unknown): never {
   if (error instanceof UnavailableError)
     throw new OperationError(`Every replica is needed, and only ${error.alive} of ${error.required} are up`)
   throw error instanceof RequestError || error instanceof MetadataUnavailableError

@@ -15,7 +15,7 @@ import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type AppendFile, type Disk, DiskError } from "../../runtime/disk.ts"
-import { Buffer, type Maybe } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import { syncDirectory } from "../../storage/directory/sync-files.ts"
 import type { Log } from "../support/log.ts"
 import type { StorageSettings } from "../settings/storage-settings.ts"
@@ -63,7 +63,7 @@ export class ChangeLog implements ChangeSink {
     deps.metadata.subscribe((snapshot) => this.#follow(snapshot))
   }
 
-  record(mutation: Buffer): Maybe<void> {
+  record(mutation: Buffer): MaybePromise<void> {
     const captured = keepUpdates(mutation.subarray(0, mutation.readUInt32BE(0)), (table) => this.#tables.has(table))
     if (captured === null) return
     try {

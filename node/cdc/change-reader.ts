@@ -86,7 +86,7 @@ class SegmentReader {
   /** Yields the changes appended since the last call that come after the given record offset and index. */
   *read([afterOffset, afterIndex]: readonly [number, number]): Generator<Change> {
     const base = this.#offset
-    const bytes = this.#rest()
+    const bytes = this.#readUnreadBytes()
     for (let record = recordAt(bytes, 0); record !== "short"; record = recordAt(bytes, this.#offset - base)) {
       const offset = this.#offset
       const end = record === "invalid" ? nextRecordAt(bytes, offset - base) : record.end
@@ -124,7 +124,7 @@ class SegmentReader {
     )
   }
 
-  #rest(): Buffer {
+  #readUnreadBytes(): Buffer {
     try {
       const file = this.#disk.readFile(this.path)
       try {

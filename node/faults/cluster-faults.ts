@@ -4,7 +4,7 @@
 // A starting node gets them on its command line, and a paused node gets them when it resumes. A network partition
 // therefore survives restarts of the nodes on both sides.
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
-import { type Fault, parseFault } from "./fault-words.ts"
+import { type Fault, parseFault } from "./fault-parser.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"
 
 /** A node that faults can be injected into. */
@@ -21,7 +21,7 @@ export interface FaultyNode {
    * Defined for a node that runs in this process. Faults are then passed by this call instead of through the admin
    * port.
    */
-  take?(faults: NodeFaults): void
+  applyFaults?(faults: NodeFaults): void
 }
 
 export interface ListedFault {
@@ -43,7 +43,7 @@ export class ClusterFaults {
    */
   #advancedMs = 0
   /** Serializes updates, so that an older set of faults cannot overtake a newer one. */
-  #telling: Promise<unknown> = Promise.resolve()
+  #sendQueue: Promise<unknown> = Promise.resolve()
 
   /** The caller may add nodes to `nodes` later. */
   constructor(nodes: readonly FaultyNode[]) {
@@ -58,19 +58,19 @@ export class ClusterFaults {
    * Parses a fault command and resolves when the fault is in effect. Throws FaultWordsError for an invalid command. If
    * any node rejects the fault, it is rolled back on all nodes.
    */
-  async add(words: readonly string[]): Promise<ListedFault> {
+  async add(args: readonly string[]): Promise<ListedFault> {
     const fault = parseFault(
-      words,
+      args,
       this.#nodes.map(({ name }) => name),
     )
-    const listed: ListedFault = { number: ++this.#lastNumber, words: words.map(quoted).join(" "), fault }
+    const listed: ListedFault = { number: ++this.#lastNumber, words: args.map(quoted).join(" "), fault }
     if (fault.kind === "advance") this.#advancedMs += fault.ms
     this.#list = [...this.#list, listed]
     try {
-      await this.tellAll()
+      await this.sendToAll()
     } catch (error) {
       this.#list = this.#list.filter((each) => each !== listed)
-      await this.tellAll().catch(() => undefined)
+      await this.sendToAll().catch(() => undefined)
       throw error
     }
     return listed
@@ -85,7 +85,7 @@ export class ClusterFaults {
     this.#list = this.#list.filter((each) => !ending.includes(each))
     const paused = numbers.length === 0 ? this.#nodes.filter(({ isPaused }) => isPaused) : []
     for (const node of paused) node.resume()
-    await this.tellAll()
+    await this.sendToAll()
     return ending.length + paused.length
   }
 
@@ -99,20 +99,20 @@ export class ClusterFaults {
   claim(number: number): boolean {
     const isThere = this.#list.some((each) => each.number === number)
     this.#list = this.#list.filter((each) => each.number !== number)
-    if (isThere) void this.tellAll().catch(() => undefined)
+    if (isThere) void this.sendToAll().catch(() => undefined)
     return isThere
   }
 
-  tellAll(): Promise<void> {
-    return this.#inTurn(async () => void (await Promise.all(this.#nodes.map((node) => this.#tell(node)))))
+  sendToAll(): Promise<void> {
+    return this.#enqueue(async () => void (await Promise.all(this.#nodes.map((node) => this.#sendTo(node)))))
   }
   /**
    * Sends the current faults to a node that has started or resumed. Does nothing if no fault was ever added, because
    * loading `fetch` would delay startup.
    */
-  tell(node: FaultyNode): Promise<void> {
+  sendTo(node: FaultyNode): Promise<void> {
     if (this.#lastNumber === 0) return Promise.resolve()
-    return this.#inTurn(() => this.#tell(node))
+    return this.#enqueue(() => this.#sendTo(node))
   }
 
   /**
@@ -141,14 +141,14 @@ export class ClusterFaults {
     }
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#telling.then(work)
-    this.#telling = done.catch(() => undefined)
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const done = this.#sendQueue.then(work)
+    this.#sendQueue = done.catch(() => undefined)
     return done
   }
 
-  async #tell(node: FaultyNode): Promise<void> {
-    if (node.take !== undefined) return node.take(this.of(node) ?? NO_FAULTS)
+  async #sendTo(node: FaultyNode): Promise<void> {
+    if (node.applyFaults !== undefined) return node.applyFaults(this.of(node) ?? NO_FAULTS)
     if (!node.takesFaults || node.isPaused) return
     const body = JSON.stringify(this.of(node) ?? NO_FAULTS)
     const response = await fetch(`http://${node.address}:${node.adminPort}/faults`, {
@@ -183,7 +183,7 @@ function linkFault(faults: readonly Fault[], from: string, to: string): LinkFaul
       found.delayMs += fault.delayMs
       found.jitterMs += fault.jitterMs
     } else if (fault.kind === "drop" && isLink(fault.link))
-      found.dropShare = 1 - (1 - found.dropShare) * (1 - fault.share)
+      found.dropShare = 1 - (1 - found.dropShare) * (1 - fault.fraction)
   }
   const isWhole =
     !found.losesSent && !found.losesReceived && found.delayMs === 0 && found.jitterMs === 0 && found.dropShare === 0

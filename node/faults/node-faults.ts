@@ -89,9 +89,9 @@ function listOf(value: unknown, what: string): readonly unknown[] {
   if (!Array.isArray(value)) throw new Error(`${what}: expected a list`)
   return value
 }
-function numberOf(value: unknown, what: string, least = 0, most = MAX_MS): number {
-  if (typeof value !== "number" || !(value >= least && value <= most))
-    throw new Error(`${what}: expected a number from ${least} to ${most}`)
+function numberOf(value: unknown, what: string, min = 0, max = MAX_MS): number {
+  if (typeof value !== "number" || !(value >= min && value <= max))
+    throw new Error(`${what}: expected a number from ${min} to ${max}`)
   return value
 }
 function textOf(value: unknown, what: string): string | null {

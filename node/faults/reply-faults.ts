@@ -22,7 +22,7 @@ import {
   type WriteType,
 } from "../../cql/errors.ts"
 import type { Plan, Prepared } from "../../cql/plan.ts"
-import { ownValues } from "../../cql/own-values.ts"
+import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isCounterTable } from "../../data/counters.ts"
@@ -71,7 +71,7 @@ export interface ReplyFaultsParts {
   readonly claim: (id: number) => Promise<boolean>
 }
 
-interface Asked {
+interface RequestSummary {
   readonly texts: readonly string[]
   readonly tables: readonly TableSchema[]
   readonly writeType: WriteType
@@ -105,7 +105,7 @@ export class ReplyFaults implements RequestHandler {
   query(text: string, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.query(text, options, reply)
     const own = ownOptions(options)
-    this.#meet(this.#asked([this.#compiled(text, options, reply)]), own, reply, () =>
+    this.#applyMatchingRule(this.#summarize([this.#compiled(text, options, reply)]), own, reply, () =>
       this.#handler.query(text, own, reply),
     )
   }
@@ -113,7 +113,7 @@ export class ReplyFaults implements RequestHandler {
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.execute(id, resultMetadataId, options, reply)
     const own = ownOptions(options)
-    this.#meet(this.#asked([this.#prepared(id)]), own, reply, () =>
+    this.#applyMatchingRule(this.#summarize([this.#prepared(id)]), own, reply, () =>
       this.#handler.execute(id, resultMetadataId, own, reply),
     )
   }
@@ -124,14 +124,14 @@ export class ReplyFaults implements RequestHandler {
     const ownEntries = entries.map(({ query, preparedId, values }) => ({
       query,
       preparedId,
-      values: ownValues(values),
+      values: copyBoundValues(values),
     }))
-    const asked = this.#asked(
+    const asked = this.#summarize(
       entries.map(({ query, preparedId }) =>
         query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
       ),
     )
-    this.#meet({ ...asked, writeType: writeTypeOfBatch(type) }, own, reply, () =>
+    this.#applyMatchingRule({ ...asked, writeType: writeTypeOfBatch(type) }, own, reply, () =>
       this.#handler.batch(type, ownEntries, own, reply),
     )
   }
@@ -150,7 +150,7 @@ export class ReplyFaults implements RequestHandler {
     return null
   }
 
-  #asked(statements: readonly (Prepared | null)[]): Asked {
+  #summarize(statements: readonly (Prepared | null)[]): RequestSummary {
     const known = statements.filter((statement) => statement !== null)
     const [first] = known
     return {
@@ -160,13 +160,19 @@ export class ReplyFaults implements RequestHandler {
     }
   }
 
-  #meet(asked: Asked, options: QueryOptions, reply: Reply, run: () => void): void {
-    const rule = this.#rules?.find((each) => fits(each, asked, options.consistency))
+  #applyMatchingRule(asked: RequestSummary, options: QueryOptions, reply: Reply, run: () => void): void {
+    const rule = this.#rules?.find((each) => ruleMatches(each, asked, options.consistency))
     if (rule === undefined) return run()
-    this.#answer(rule, asked, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
+    this.#applyRule(rule, asked, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
   }
 
-  async #answer(rule: ReplyRule, asked: Asked, options: QueryOptions, reply: Reply, run: () => void): Promise<void> {
+  async #applyRule(
+    rule: ReplyRule,
+    asked: RequestSummary,
+    options: QueryOptions,
+    reply: Reply,
+    run: () => void,
+  ): Promise<void> {
     if (rule.isOnce && !(await this.#parts.claim(rule.id))) return run()
     if (rule.delayMs > 0) await this.#parts.clock.sleep(rule.delayMs)
     if (rule.error === null) return run()
@@ -176,7 +182,7 @@ export class ReplyFaults implements RequestHandler {
   /** Builds the error as if exactly one acknowledgement had been missing. */
   #errorOf(
     name: (typeof REPLY_ERRORS)[number],
-    { tables, writeType }: Asked,
+    { tables, writeType }: RequestSummary,
     { consistency }: QueryOptions,
   ): RequestError {
     const keyspace = tables[0]?.keyspace
@@ -207,9 +213,9 @@ export class ReplyFaults implements RequestHandler {
   }
 }
 
-function fits(
+function ruleMatches(
   { table, statement, consistency: level }: ReplyRule,
-  { tables, texts }: Asked,
+  { tables, texts }: RequestSummary,
   consistency: Consistency,
 ): boolean {
   // System tables match only if the rule names them, so that drivers can still connect.

@@ -7,7 +7,7 @@ import { maxOf } from "../../data/arrays.ts"
 import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
-import { type Layout, placeWords } from "../members/local-layout.ts"
+import { type Layout, placementArgs } from "../members/local-layout.ts"
 
 export interface LocalClusterOptions {
   /**
@@ -95,7 +95,7 @@ export class LocalCluster {
     const node: LocalNode = new LocalNode({
       node: index + 1,
       ...place,
-      words: () => [
+      args: () => [
         "--data",
         place.dataDirectory,
         "--address",
@@ -113,16 +113,16 @@ export class LocalCluster {
         ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
         ...(this.#replacing.has(node) ? ["--replace", `${place.address}:${place.listenPort}`] : []),
         ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
-        ...(options.layout === undefined ? [] : placeWords(options.layout, index)),
+        ...(options.layout === undefined ? [] : placementArgs(options.layout, index)),
         "--cluster-name",
         options.clusterName ?? DEFAULTS.clusterName,
-        ...(options.testing === false ? [] : this.#testingWords(node)),
+        ...(options.testing === false ? [] : this.#testingArgs(node)),
         ...(options.nodeArguments ?? []),
       ],
       onLine: (line) => options.output?.(index + 1, line),
       onEnd: (end) => options.onEnd?.(node, end),
       // A fault may have been added since the node's command line was built.
-      onReady: () => void this.faults.tell(node).catch(() => undefined),
+      onReady: () => void this.faults.sendTo(node).catch(() => undefined),
       onClaim: (id) => this.faults.claim(id),
     })
     this.#nodes.push(node)
@@ -130,7 +130,7 @@ export class LocalCluster {
     return node
   }
 
-  #testingWords(node: LocalNode): readonly string[] {
+  #testingArgs(node: LocalNode): readonly string[] {
     const faults = this.faults.of(node)
     return faults === null ? ["--testing"] : ["--testing", "--faults", JSON.stringify(faults)]
   }

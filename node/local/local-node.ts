@@ -35,7 +35,7 @@ export interface LocalNodeSettings {
   readonly adminPort: number
   readonly dataDirectory: string
   /** Returns the arguments that follow `belvedere node`. Called at each start. */
-  readonly words: () => readonly string[]
+  readonly args: () => readonly string[]
   readonly onLine: (line: string) => void
   readonly onEnd: (end: NodeEnd) => void
   /** Called when the node starts serving clients. */
@@ -45,9 +45,9 @@ export interface LocalNodeSettings {
 }
 
 /** A message from the node process on its IPC channel. Serialized as JSON. */
-export type NodeWord = { readonly ready: true } | { readonly claim: number }
+export type NodeIpcMessage = { readonly ready: true } | { readonly claim: number }
 /** The parent's response to a `claim` message. Serialized as JSON. */
-export interface ClaimAnswer {
+export interface ClaimResponse {
   readonly claim: number
   readonly isGranted: boolean
 }
@@ -112,12 +112,12 @@ export class LocalNode {
    * process exits first; in the last case the error includes its last output lines. `extraArgs` are added to the
    * command line of this start only.
    */
-  async start(extraWords: readonly string[] = []): Promise<void> {
+  async start(extraArgs: readonly string[] = []): Promise<void> {
     if (this.#state === "stopping") await this.#run?.gone
     if (this.#isRetired) throw new Error("the cluster is being stopped")
     if (this.#state === "running") throw new Error(`${this.name} is already running`)
-    if (this.#run !== null && extraWords.length > 0) throw new Error(`${this.name} is already starting: stop it first`)
-    this.#run ??= this.#spawn(extraWords)
+    if (this.#run !== null && extraArgs.length > 0) throw new Error(`${this.name} is already starting: stop it first`)
+    this.#run ??= this.#spawn(extraArgs)
     const { ready } = this.#run
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
@@ -167,9 +167,9 @@ export class LocalNode {
     this.#isRetired = true
   }
 
-  #spawn(extraWords: readonly string[]): Run {
-    const words = [LAUNCHER, "node", ...this.#settings.words(), ...extraWords]
-    const child = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "pipe", "ipc"] })
+  #spawn(extraArgs: readonly string[]): Run {
+    const args = [LAUNCHER, "node", ...this.#settings.args(), ...extraArgs]
+    const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe", "ipc"] })
     this.#state = "starting"
     const lastLines: string[] = []
     const onLine = (line: string): void => {
@@ -194,10 +194,10 @@ export class LocalNode {
       })
     })
     const ready = new Promise<void>((resolve, reject) => {
-      child.on("message", (word: NodeWord) => {
-        if ("claim" in word) {
+      child.on("message", (message: NodeIpcMessage) => {
+        if ("claim" in message) {
           child.send(
-            { claim: word.claim, isGranted: this.#settings.onClaim(word.claim) } satisfies ClaimAnswer,
+            { claim: message.claim, isGranted: this.#settings.onClaim(message.claim) } satisfies ClaimResponse,
             () => undefined,
           )
           return

@@ -17,13 +17,13 @@ const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 export const LEFT = `This node has left the cluster, or was marked as lost, and cannot rejoin with its old data. ${REPLACE}`
 
 /** A peer's report that this node's data is stale: the verdict, and the peer that gave it. */
-export interface Accusation extends Verdict {
+export interface StaleDataReport extends Verdict {
   /** The reporting peer's address and port. */
   readonly by: string
 }
 
 /** Why this node must not serve, and what can be done about it. */
-export interface Refusal {
+export interface Rejection {
   readonly why: Staleness
   readonly reason: string
   /**
@@ -50,30 +50,30 @@ export class Admission {
   /** Called after each verdict, and when one is withdrawn. */
   onChange: () => void = () => undefined
   readonly #options: AdmissionOptions
-  readonly #accusations = new Map<string, Accusation & { readonly atMs: number }>()
+  readonly #reports = new Map<string, StaleDataReport & { readonly atMs: number }>()
 
   constructor(options: AdmissionOptions) {
     this.#options = options
   }
 
   /** The rejection for the most severe report, or null if the node may serve. */
-  get refusal(): Refusal | null {
-    const [gravest] = [...this.#accusations.values()].sort(
+  get rejection(): Rejection | null {
+    const [gravest] = [...this.#reports.values()].sort(
       (a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs,
     )
-    return gravest === undefined ? null : this.#refusalFor(gravest)
+    return gravest === undefined ? null : this.#rejectionFor(gravest)
   }
 
   /** Processes the verdict in a peer's hello. `own` is this node's verdict on that peer. */
-  heard(hello: Hello, own: Verdict | null): void {
+  onHello(hello: Hello, own: Verdict | null): void {
     const { verdict, endpoint: by } = hello
     const { run } = this.#options
     if (hello.admittedRun === run) this.#withdraw(by)
-    else if (verdict?.run === run && this.#isCredible(hello, verdict, own)) this.accuse({ ...verdict, by })
+    else if (verdict?.run === run && this.#isCredible(hello, verdict, own)) this.addReport({ ...verdict, by })
   }
 
-  accuse(accusation: Accusation): void {
-    this.#accusations.set(accusation.by, { ...accusation, atMs: this.#options.clock.monotonicMs() })
+  addReport(report: StaleDataReport): void {
+    this.#reports.set(report.by, { ...report, atMs: this.#options.clock.monotonicMs() })
     this.onChange()
   }
 
@@ -91,8 +91,8 @@ export class Admission {
    * Only an "old" report can be withdrawn. That happens when the peer concludes that the whole cluster was restored.
    */
   #withdraw(by: string): void {
-    if (this.#accusations.get(by)?.why !== "old") return
-    this.#accusations.delete(by)
+    if (this.#reports.get(by)?.why !== "old") return
+    this.#reports.delete(by)
     this.onChange()
   }
 
@@ -113,7 +113,7 @@ export class Admission {
     return (voters - own.length || endOf(history).timeline - endOf(metadata.history()).timeline) > 0
   }
 
-  #refusalFor({ why, by, areOthersUp, atMs }: Accusation & { readonly atMs: number }): Refusal {
+  #rejectionFor({ why, by, areOthersUp, atMs }: StaleDataReport & { readonly atMs: number }): Rejection {
     const { self, metadata, clock, onStaleData } = this.#options
     const cause = causeOf(why, by)
     if (onStaleData() === "replace") return { why, remedy: "replace", reason: cause }

@@ -3,19 +3,19 @@ import type { JoinNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, decodeControl } from "../metadata/control-message.ts"
 import { parseEndpoint } from "../settings/config.ts"
 
-const QUESTION_TIMEOUT_MS = 5000
+const REQUEST_TIMEOUT_MS = 5000
 
 /** Resolves with the response, or with a string that explains the failure. Never rejects. */
 export async function askByAddress(
   network: JoinNetwork,
   target: string,
   defaultPort: number,
-  question: Uint8Array,
+  request: Uint8Array,
 ): Promise<ControlMessage | string> {
   try {
     const { address, port } = parseEndpoint(target, defaultPort)
     return (
-      decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ??
+      decodeControl(await network.requestByAddress(address, port, request, REQUEST_TIMEOUT_MS)) ??
       `${target} sent an invalid response`
     )
   } catch (error) {

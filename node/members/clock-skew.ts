@@ -14,7 +14,7 @@ import type { Log } from "../support/log.ts"
 
 /** A skew of at least this size is logged, and shown by nodetool status. */
 export const SKEW_WARNING_MS = 2000
-const ANSWER = 1
+const RESPONSE = 1
 const TOLERANCE_MS = 250
 const ASK_AGAIN_MS = 2000
 
@@ -62,7 +62,7 @@ export class ClockSkew {
   /**
    * Called with the wall time in a peer's heartbeat. Starts a new measurement if that time disagrees with the last one.
    */
-  heard(node: number, wallMicros: number): void {
+  onHeartbeat(node: number, wallMicros: number): void {
     const { clock, router } = this.#options
     const nowMs = clock.monotonicMs()
     const measurement = this.#measurements.get(node)
@@ -96,8 +96,8 @@ export class ClockSkew {
     const { clock, router } = this.#options
     const reader = new ByteReader(bytes, at)
     const askedMicros = readMicros(reader)
-    if ((flags & ANSWER) === 0) {
-      const out = router.begin(VERB.clock, ANSWER, 0)
+    if ((flags & RESPONSE) === 0) {
+      const out = router.begin(VERB.clock, RESPONSE, 0)
       writeMicros(out, askedMicros)
       writeMicros(out, clock.nowMicros())
       router.send(from, LANE.control)

@@ -105,7 +105,7 @@ function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
   const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []
-  const tell = (
+  const addEvent = (
     change: TopologyEvent["change"],
     { nativeAddress: address, nativePort: port }: NodeDescriptor,
   ): void => {
@@ -113,10 +113,10 @@ export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent
   }
   for (const [address, node] of now) {
     const known = old.get(address)
-    if (known?.node !== node.node) tell("NEW_NODE", node)
-    else if (known !== node && known.tokens.join() !== node.tokens.join()) tell("MOVED_NODE", node)
+    if (known?.node !== node.node) addEvent("NEW_NODE", node)
+    else if (known !== node && known.tokens.join() !== node.tokens.join()) addEvent("MOVED_NODE", node)
   }
-  for (const [address, node] of old) if (!now.has(address)) tell("REMOVED_NODE", node)
+  for (const [address, node] of old) if (!now.has(address)) addEvent("REMOVED_NODE", node)
   return events
 }
 

@@ -19,7 +19,7 @@ test("phi grows with silence and a heartbeat resets it", () => {
 test("silence while the observing node was paused does not count", () => {
   const detector = new FailureDetector(8, 200)
   for (let nowMs = 0; nowMs <= 2000; nowMs += 200) detector.heartbeat(2, nowMs)
-  detector.forgive(10_000)
+  detector.discountPause(10_000)
   expect(detector.isAlive(2, 2000 + 10_000 + 3600)).toBe(true)
   expect(detector.isAlive(2, 2000 + 10_000 + 3800)).toBe(false)
 })

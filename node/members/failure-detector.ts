@@ -28,7 +28,7 @@ export class FailureDetector {
    * Records a heartbeat. If `mayHaveQuiesced`, the sender may have slowed its heartbeats on purpose, so the interval is
    * not sampled.
    */
-  heartbeat(node: number, nowMs: number, mayHaveRested = false): void {
+  heartbeat(node: number, nowMs: number, mayHaveQuiesced = false): void {
     const known = this.#arrivals.get(node)
     if (known === undefined) {
       this.#arrivals.set(node, { intervalsMs: [], sumMs: 0, lastMs: nowMs })
@@ -37,7 +37,7 @@ export class FailureDetector {
     const intervalMs = Math.max(0, nowMs - known.lastMs)
     known.lastMs = nowMs
     // A very long gap is an outage, not a sample of the normal heartbeat interval.
-    if (mayHaveRested || intervalMs > this.#expectedIntervalMs * 10) return
+    if (mayHaveQuiesced || intervalMs > this.#expectedIntervalMs * 10) return
     known.intervalsMs.push(intervalMs)
     known.sumMs += intervalMs
     if (known.intervalsMs.length > WINDOW) known.sumMs -= known.intervalsMs.shift() as number
@@ -47,7 +47,7 @@ export class FailureDetector {
    * Called after this process was paused. The peers' heartbeats are still waiting to be read, so the pause must not
    * count as their silence.
    */
-  forgive(pauseMs: number): void {
+  discountPause(pauseMs: number): void {
     for (const arrivals of this.#arrivals.values()) arrivals.lastMs += pauseMs
   }
 

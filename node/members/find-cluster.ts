@@ -19,7 +19,7 @@ import type { NodeNetwork } from "../../runtime/network.ts"
 import { decodeControl, encodeControl } from "../metadata/control-message.ts"
 import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
-import { type JoinAnswer, askToJoin, readQuestion } from "./join.ts"
+import { type JoinResponse, askToJoin, readJoinRequest } from "./join.ts"
 import type { Log } from "../support/log.ts"
 import {
   JoinRefusedError,
@@ -35,12 +35,12 @@ import type { NodePorts } from "../ports.ts"
  * How long to wait for members to dial this address. A member redials a missing peer at least every two seconds, and an
  * attempt times out after as long.
  */
-const PATIENCE_MS = 3000
+const DISCOVERY_WAIT_MS = 3000
 const RETRY_MS = 50
-const FIRST_WORD_MS = 2000
-const NEXT_WORD_MS = 30_000
+const FIRST_PROGRESS_LOG_MS = 2000
+const PROGRESS_LOG_INTERVAL_MS = 30_000
 /** Limits the addresses that are polled, because any unauthenticated connection can add one. */
-const MAX_ASKED = 100
+const MAX_POLLED_ADDRESSES = 100
 
 /** Creates or joins a cluster, and makes the membership durable. Throws JoinRefusedError. */
 export async function findMembership(
@@ -87,8 +87,8 @@ async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<M
 }
 
 /** The latest response from an address, and when its request was sent. */
-interface Word {
-  readonly answer: JoinAnswer
+interface LatestResponse {
+  readonly answer: JoinResponse
   readonly askedMs: number
 }
 
@@ -100,9 +100,9 @@ class ClusterSearch {
   readonly #log: Log
   #isFirst: boolean
   /** When the wait for members to dial in ended; Infinity until then. The node creates no cluster before that. */
-  #patientAtMs = Infinity
+  #waitEndedAtMs = Infinity
   /** The addresses being polled, each with its latest response, or null if there is none yet. */
-  readonly #asked = new Map<string, Word | null>()
+  readonly #asked = new Map<string, LatestResponse | null>()
   #isDone = false
   #settle: { readonly resolve: (membership: Membership) => void; readonly reject: (error: Error) => void } | null = null
 
@@ -116,19 +116,19 @@ class ClusterSearch {
   }
 
   run(): Promise<Membership> {
-    this.#network.onAnonymous((bytes, reply) => this.#answer(bytes, reply))
-    this.#network.onDialled((address, port) => this.#askStranger(address, port))
+    this.#network.onAnonymous((bytes, reply) => this.#respond(bytes, reply))
+    this.#network.onDialled((address, port) => this.#pollUntrustedAddress(address, port))
     return new Promise((resolve, reject) => {
       this.#settle = { resolve, reject }
-      for (const seed of this.#config.seeds) this.#ask(seed)
-      if (this.#isFirst) this.#bePatient()
-      this.#ports.clock.after(FIRST_WORD_MS, () => this.#sayWhatIsMissing())
+      for (const seed of this.#config.seeds) this.#startPolling(seed)
+      if (this.#isFirst) this.#startDiscoveryWait()
+      this.#ports.clock.after(FIRST_PROGRESS_LOG_MS, () => this.#logProgress())
     })
   }
 
-  #bePatient(): void {
-    this.#ports.clock.after(PATIENCE_MS, () => {
-      this.#patientAtMs = this.#ports.clock.monotonicMs()
+  #startDiscoveryWait(): void {
+    this.#ports.clock.after(DISCOVERY_WAIT_MS, () => {
+      this.#waitEndedAtMs = this.#ports.clock.monotonicMs()
       this.#beginIfAlone()
     })
   }
@@ -137,7 +137,7 @@ class ClusterSearch {
    * Called when `target` turns out to be this node. Polling continues, because the name may also resolve to other
    * nodes.
    */
-  #metSelf(target: string): void {
+  #onReachedSelf(target: string): void {
     const {
       seeds: [first = "", ...others],
       broadcastAddress,
@@ -146,7 +146,7 @@ class ClusterSearch {
     if (this.#isFirst || target !== this.#targetOf(first)) return
     this.#config = { ...this.#config, seeds: [`${broadcastAddress}:${listenPort}`, ...others] }
     this.#isFirst = isFirstSeed(this.#config)
-    this.#bePatient()
+    this.#startDiscoveryWait()
   }
 
   #targetOf(text: string): string {
@@ -155,40 +155,45 @@ class ClusterSearch {
   }
 
   /** Responds to a request from another node while this node is not yet a member. */
-  #answer(bytes: Buffer, reply: (bytes: Uint8Array) => void): void {
-    const question = readQuestion(bytes)
+  #respond(bytes: Buffer, reply: (bytes: Uint8Array) => void): void {
+    const question = readJoinRequest(bytes)
     if (question === null) {
       // A starting member waits for the response to its membership check, so reply instead of letting it time out.
       if (decodeControl(bytes)?.[0] === "member?") reply(encodeControl(["later", "not a member yet"]))
       return
     }
     // Register the requester before responding, so that this node cannot create a cluster without consulting it.
-    if (question.isFirst) this.#askStranger(question.node.listenAddress, question.node.listenPort)
+    if (question.isFirst) this.#pollUntrustedAddress(question.node.listenAddress, question.node.listenPort)
     reply(encodeControl(this.#isDone ? ["later", "it is about to join"] : ["empty", this.#isFirst, this.#hostId]))
   }
 
   /** Polls an address supplied by an unauthenticated connection, if the address is valid. */
-  #askStranger(address: string, port: number): void {
-    if (address !== "" && port > 0 && port < 65_536) this.#ask(`${address}:${port}`)
+  #pollUntrustedAddress(address: string, port: number): void {
+    if (address !== "" && port > 0 && port < 65_536) this.#startPolling(`${address}:${port}`)
   }
 
   /** Starts polling an address, unless it is this node's or already polled. Throws if parseEndpoint rejects it. */
-  #ask(text: string): void {
+  #startPolling(text: string): void {
     const target = this.#targetOf(text)
-    if (this.#isDone || this.#asked.has(target) || this.#asked.size >= MAX_ASKED || isOwnAddress(this.#config, target))
+    if (
+      this.#isDone ||
+      this.#asked.has(target) ||
+      this.#asked.size >= MAX_POLLED_ADDRESSES ||
+      isOwnAddress(this.#config, target)
+    )
       return
     this.#asked.set(target, null)
-    void this.#askOn(target)
+    void this.#pollUntilDone(target)
   }
 
-  async #askOn(target: string): Promise<void> {
+  async #pollUntilDone(target: string): Promise<void> {
     const { clock } = this.#ports
     while (!this.#isDone) {
       const askedMs = clock.monotonicMs()
       const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
       this.#asked.set(target, { answer, askedMs })
-      if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#metSelf(target)
+      if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#onReachedSelf(target)
       if (answer.kind === "welcome") this.#finish(answer.membership)
       else if (answer.kind === "refused") this.#refused(answer.reason)
       else this.#beginIfAlone()
@@ -197,13 +202,13 @@ class ClusterSearch {
   }
 
   #beginIfAlone(): void {
-    if (this.#isDone || !this.#isFirst || this.#patientAtMs === Infinity) return
+    if (this.#isDone || !this.#isFirst || this.#waitEndedAtMs === Infinity) return
     // Earlier responses may be out of date, so only requests sent after the wait ended count.
-    const isEmpty = (word: Word | null): boolean =>
-      word !== null &&
-      word.answer.kind === "empty" &&
-      word.askedMs >= this.#patientAtMs &&
-      !(word.answer.isFirst && word.answer.hostId < this.#hostId)
+    const isEmpty = (latest: LatestResponse | null): boolean =>
+      latest !== null &&
+      latest.answer.kind === "empty" &&
+      latest.askedMs >= this.#waitEndedAtMs &&
+      !(latest.answer.isFirst && latest.answer.hostId < this.#hostId)
     if (![...this.#asked.values()].every(isEmpty)) return
     this.#log.info("No member was found: this node starts a new cluster")
     this.#finish(beginCluster(this.#config, this.#hostId, this.#ports.random))
@@ -219,21 +224,21 @@ class ClusterSearch {
     this.#settle?.reject(new JoinRefusedError(reason))
   }
 
-  #sayWhatIsMissing(): void {
+  #logProgress(): void {
     if (this.#isDone) return
     const missing = [...this.#asked].map(
-      ([target, word]) => `${target} (${word === null ? "no response yet" : wordText(word.answer)})`,
+      ([target, latest]) => `${target} (${latest === null ? "no response yet" : responseText(latest.answer)})`,
     )
     if (missing.length > 0) {
       this.#log.info(
         `JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". This node starts a new cluster once all of them report that they are empty, or with --begin" : ""}`,
       )
     }
-    this.#ports.clock.after(NEXT_WORD_MS, () => this.#sayWhatIsMissing())
+    this.#ports.clock.after(PROGRESS_LOG_INTERVAL_MS, () => this.#logProgress())
   }
 }
 
-function wordText(answer: JoinAnswer): string {
+function responseText(answer: JoinResponse): string {
   if (answer.kind === "empty") return "also empty"
   return answer.kind === "welcome" ? "a member" : answer.reason
 }

@@ -38,14 +38,14 @@ class Bench {
     const heartbeats = new Heartbeats(router, clock, () => [2], {
       up: (node) => this.heard.push(`${node} up`),
       down: (node) => this.heard.push(`${node} down`),
-      heard: () => undefined,
-      timeHeard: () => undefined,
+      onHeartbeat: () => undefined,
+      onPeerTime: () => undefined,
       storesAgain: () => undefined,
       admits: () => true,
       isAdmitted: () => true,
       stamp: () => ({ run: 1, age: 0, term: 0, timeline: 0 }),
       canStore: () => true,
-      pulse: () => ({ term: 0, leader: 0, index: 0 }),
+      raftHeartbeat: () => ({ term: 0, leader: 0, index: 0 }),
       hasWork: () => false,
     })
     router.start()

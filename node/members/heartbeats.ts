@@ -19,20 +19,20 @@ import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
-import { BEAT_MS, type Clock, RESTING_BEAT_MS, type Timer } from "../../runtime/clock.ts"
+import { CLOCK_TICK_MS, type Clock, IDLE_TICK_MS, type Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { readMicros, writeMicros } from "./clock-skew.ts"
 import { FailureDetector } from "./failure-detector.ts"
-import type { RaftPulse } from "../raft/raft-messages.ts"
-import { Rest } from "./rest.ts"
+import type { RaftHeartbeat } from "../raft/raft-messages.ts"
+import { Quiescence } from "./quiescence.ts"
 
-export const HEARTBEAT_INTERVAL_MS = BEAT_MS
+export const HEARTBEAT_INTERVAL_MS = CLOCK_TICK_MS
 const PHI_CONVICT_THRESHOLD = 8
-const CALM = 1
+const IDLE = 1
 const CANNOT_STORE = 2
 /** A peer that is silent for longer than this is not merely quiesced, so this node becomes active again. */
-const OVERDUE_MS = 1.5 * RESTING_BEAT_MS
+const OVERDUE_MS = 1.5 * IDLE_TICK_MS
 
 /** Identifies the process that sent a heartbeat, the state of its disk and its metadata history. */
 export interface PeerStamp {
@@ -47,8 +47,8 @@ export interface PeerStamp {
 export interface HeartbeatEvents {
   up(node: number): void
   down(node: number): void
-  heard(node: number, epoch: number, pulse: RaftPulse): void
-  timeHeard(node: number, wallMicros: number): void
+  onHeartbeat(node: number, epoch: number, raftHeartbeat: RaftHeartbeat): void
+  onPeerTime(node: number, wallMicros: number): void
   storesAgain(node: number): void
   /** Checks a heartbeat's sender (peer-checks.ts). A heartbeat that is not admitted has no effect. */
   admits(message: Message, stamp: PeerStamp): boolean
@@ -56,13 +56,13 @@ export interface HeartbeatEvents {
   /** Returns this node's own stamp for outgoing heartbeats. */
   stamp(): Omit<PeerStamp, "level">
   canStore(): boolean
-  pulse(): RaftPulse
+  raftHeartbeat(): RaftHeartbeat
   /** Whether this node has background work that the slower ticks of quiescence would delay. */
   hasWork(): boolean
 }
 
 export class Heartbeats implements Liveness {
-  readonly rest: Rest
+  readonly quiescence: Quiescence
   readonly #router: MessageRouter
   readonly #clock: Clock
   readonly #peers: () => readonly number[]
@@ -81,7 +81,7 @@ export class Heartbeats implements Liveness {
   /** Set by `nodetool disablegossip`: no heartbeats are sent, so peers mark this node as down. */
   isSilent = false
   #timer: Timer | null = null
-  #lastPulse: RaftPulse | null = null
+  #lastRaftHeartbeat: RaftHeartbeat | null = null
 
   /** `peers` returns all current members except this node. */
   constructor(router: MessageRouter, clock: Clock, peers: () => readonly number[], events: HeartbeatEvents) {
@@ -89,17 +89,17 @@ export class Heartbeats implements Liveness {
     this.#clock = clock
     this.#peers = peers
     this.#events = events
-    this.rest = new Rest(clock, () => {
-      if (this.isBeating) this.beat()
+    this.quiescence = new Quiescence(clock, () => {
+      if (this.isSending) this.sendHeartbeats()
     })
-    router.onWork(this.rest.stir)
+    router.onWork(this.quiescence.markActive)
     router.handle(VERB.heartbeat, (message) => this.#receive(message))
     router.onLink((peer, up) => {
       if (up) this.#linked.add(peer)
       else this.#linked.delete(peer)
-      this.rest.stir()
-      if (up) this.beat()
-      this.judge(peer)
+      this.quiescence.markActive()
+      if (up) this.sendHeartbeats()
+      this.updateLiveness(peer)
     })
   }
 
@@ -108,7 +108,11 @@ export class Heartbeats implements Liveness {
     const events = this.#events
     const payload = new ByteReader(message.bytes, message.at)
     const optional = (name: string): number => (payload.remaining >= 4 ? payload.uint32(name) : 0)
-    const pulse = { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") }
+    const raftHeartbeat = {
+      term: payload.uint32("term"),
+      leader: payload.uint32("leader"),
+      index: payload.uint32("index"),
+    }
     if (payload.remaining >= 4) this.#loads.set(from, payload.uint32("load"))
     const age = optional("age")
     const disk = payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious
@@ -124,14 +128,14 @@ export class Heartbeats implements Liveness {
     )
       return
     this.#levels.set(from, level)
-    this.#detector.heartbeat(from, this.#clock.monotonicMs(), this.rest.isPeerCalm(from))
-    events.heard(from, message.epoch, pulse)
-    if (payload.remaining >= 8) events.timeHeard(from, readMicros(payload))
+    this.#detector.heartbeat(from, this.#clock.monotonicMs(), this.quiescence.isPeerIdle(from))
+    events.onHeartbeat(from, message.epoch, raftHeartbeat)
+    if (payload.remaining >= 8) events.onPeerTime(from, readMicros(payload))
     this.noteDisk(from, disk)
     if ((flags & CANNOT_STORE) !== 0) this.#notStoring.add(from)
     else if (this.#notStoring.delete(from)) events.storesAgain(from)
-    this.judge(from)
-    this.rest.heard(from, (flags & CALM) !== 0)
+    this.updateLiveness(from)
+    this.quiescence.onHeartbeat(from, (flags & IDLE) !== 0)
   }
 
   start(): void {
@@ -141,24 +145,24 @@ export class Heartbeats implements Liveness {
 
   #tick(lateMs: number): void {
     // Timers run before sockets are read, so a process that was paused would otherwise mark every peer as down.
-    if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
+    if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.discountPause(lateMs)
     const peers = this.#peers()
     const nowMs = this.#clock.monotonicMs()
     const isMissed = (peer: number): boolean =>
       !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS
-    if (this.#events.hasWork() || peers.some(isMissed)) this.rest.stir()
-    this.rest.tick(peers)
-    this.beat()
-    for (const peer of peers) this.judge(peer)
+    if (this.#events.hasWork() || peers.some(isMissed)) this.quiescence.markActive()
+    this.quiescence.tick(peers)
+    this.sendHeartbeats()
+    for (const peer of peers) this.updateLiveness(peer)
   }
 
   stop(): void {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timer = null
-    this.rest.stir()
+    this.quiescence.markActive()
   }
 
-  get isBeating(): boolean {
+  get isSending(): boolean {
     return this.#timer !== null && !this.isSilent
   }
 
@@ -166,13 +170,14 @@ export class Heartbeats implements Liveness {
    * Sends a heartbeat to all peers now. It is also called after an epoch is applied, so that peers learn of it
    * immediately.
    */
-  beat(): void {
+  sendHeartbeats(): void {
     if (this.isSilent) return
-    const last = this.#lastPulse
-    const { term, leader, index } = (this.#lastPulse = this.#events.pulse())
-    if (leader === 0 || leader !== last?.leader || term !== last.term || index !== last.index) this.rest.stir()
+    const last = this.#lastRaftHeartbeat
+    const { term, leader, index } = (this.#lastRaftHeartbeat = this.#events.raftHeartbeat())
+    if (leader === 0 || leader !== last?.leader || term !== last.term || index !== last.index)
+      this.quiescence.markActive()
     const stamp = this.#events.stamp()
-    const flags = (this.rest.isCalm ? CALM : 0) | (this.#events.canStore() ? 0 : CANNOT_STORE)
+    const flags = (this.quiescence.isIdle ? IDLE : 0) | (this.#events.canStore() ? 0 : CANNOT_STORE)
     const out = this.#router.begin(VERB.heartbeat, flags, 0)
     out.uint32(term)
     out.uint32(leader)
@@ -219,7 +224,7 @@ export class Heartbeats implements Liveness {
   }
 
   /** Marks the peer as up or down, if that has changed. */
-  judge(peer: number): void {
+  updateLiveness(peer: number): void {
     const isLinked = this.#linked.has(peer) && this.#events.isAdmitted(peer)
     const alive = isLinked && this.#detector.isAlive(peer, this.#clock.monotonicMs())
     if (alive === this.#alive.has(peer)) return

@@ -80,6 +80,6 @@ export function runOf({ runs }: Hello): DiskRun {
 }
 
 /** Returns this node's hello with its verdict on the peer attached. A null verdict admits the peer. */
-export function answerTo(peer: Hello, own: Hello, verdict: Verdict | null): Hello {
+export function helloWithVerdict(peer: Hello, own: Hello, verdict: Verdict | null): Hello {
   return verdict === null ? { ...own, admittedRun: runOf(peer).id } : { ...own, verdict }
 }

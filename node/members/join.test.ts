@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import type { JoinNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { encodeControl } from "../metadata/control-message.ts"
-import { askToJoin, readQuestion } from "./join.ts"
+import { askToJoin, readJoinRequest } from "./join.ts"
 import { describeSelf } from "./membership.ts"
 
 const CONFIG = {
@@ -74,12 +74,13 @@ test("a join request survives a round trip, and nothing else is parsed as one", 
   const { network, questions } = networkOf({})
   await askToJoin({ config: CONFIG, hostId: "own", network }, "10.0.0.2")
   const [question] = questions as [Buffer]
-  expect(readQuestion(question)).toMatchObject({
+  expect(readJoinRequest(question)).toMatchObject({
     tokens: 16,
     isFirst: true,
     node: { hostId: "own", listenAddress: "10.0.0.1", listenPort: 7000 },
   })
-  for (let length = 0; length < question.length; length++) expect(readQuestion(question.subarray(0, length))).toBeNull()
+  for (let length = 0; length < question.length; length++)
+    expect(readJoinRequest(question.subarray(0, length))).toBeNull()
   for (const wrong of [
     ["join"],
     ["join", "null", 16, true],
@@ -87,12 +88,14 @@ test("a join request survives a round trip, and nothing else is parsed as one", 
     ["join", "{}", 16, true],
     ["leave", "{}", 16, true],
   ])
-    expect(readQuestion(encodeControl(wrong))).toBeNull()
+    expect(readJoinRequest(encodeControl(wrong))).toBeNull()
 })
 
 test("a join request with a malformed descriptor or too many tokens is ignored", () => {
   const read = (fields: object, tokens = 16): unknown =>
-    readQuestion(encodeControl(["join", JSON.stringify({ ...describeSelf(CONFIG, "own"), ...fields }), tokens, true]))
+    readJoinRequest(
+      encodeControl(["join", JSON.stringify({ ...describeSelf(CONFIG, "own"), ...fields }), tokens, true]),
+    )
   expect(read({})).not.toBeNull()
   expect(read({}, 2 ** 30)).toBeNull()
   const wrong = [

@@ -29,7 +29,7 @@ import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "../support/log.ts"
-import { type Witness, memberAnswer } from "./member-question.ts"
+import { type MemberCheckParts, memberResponse } from "./member-request.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
@@ -39,7 +39,7 @@ const MAX_HOPS = 3
 const MAX_TOKENS = 256
 const MOVING: ControlMessage = ["later", "a range movement is already in progress: one node joins or leaves at a time"]
 
-export interface JoinQuestion {
+export interface JoinRequest {
   readonly node: NodeDescriptor
   readonly tokens: number
   readonly isFirst: boolean
@@ -47,7 +47,7 @@ export interface JoinQuestion {
   readonly hasJoined: boolean
 }
 
-export type JoinAnswer =
+export type JoinResponse =
   | { readonly kind: "welcome"; readonly membership: Membership }
   | { readonly kind: "refused"; readonly reason: string }
   | { readonly kind: "empty"; readonly isFirst: boolean; readonly hostId: string }
@@ -55,7 +55,7 @@ export type JoinAnswer =
   | { readonly kind: "later"; readonly reason: string }
   | { readonly kind: "silent"; readonly reason: string }
 
-export interface Asker {
+export interface JoinRequester {
   readonly config: NodeConfig
   readonly hostId: string
   readonly network: JoinNetwork
@@ -65,9 +65,9 @@ export interface Asker {
 
 /** Sends a join request to `target`, following redirects to the leader. Never rejects. */
 export async function askToJoin(
-  { config, hostId, network, hasJoined = false }: Asker,
+  { config, hostId, network, hasJoined = false }: JoinRequester,
   target: string,
-): Promise<JoinAnswer> {
+): Promise<JoinResponse> {
   const tokens = config.joinRing === false ? 0 : config.tokensPerNode
   const question = encodeControl([
     "join",
@@ -94,7 +94,7 @@ export async function askToJoin(
   return { kind: "later", reason: "too many redirects while looking for the metadata leader" }
 }
 
-function welcome(self: number, text: string): JoinAnswer {
+function welcome(self: number, text: string): JoinResponse {
   try {
     return { kind: "welcome", membership: { self, state: JSON.parse(text) as MetadataState } }
   } catch (error) {
@@ -103,7 +103,7 @@ function welcome(self: number, text: string): JoinAnswer {
 }
 
 /** Parses and validates untrusted bytes. Returns null if they are not a valid join request. */
-export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
+export function readJoinRequest(bytes: Uint8Array): JoinRequest | null {
   const control = decodeControl(bytes)
   if (control === null || control[0] !== "join") return null
   const [, text, tokens, isFirst, replaced, hasJoined] = control
@@ -135,8 +135,8 @@ function isDescriptor(node: NodeDescriptor): boolean {
 }
 
 /** The parts of a member that serve join requests. */
-export interface Host extends Witness {
-  readonly admission: Pick<Admission, "refusal">
+export interface JoinResponder extends MemberCheckParts {
+  readonly admission: Pick<Admission, "rejection">
   readonly self: number
   readonly config: NodeConfig
   readonly network: NodeNetwork
@@ -147,16 +147,16 @@ export interface Host extends Witness {
 }
 
 /** Starts serving join requests and membership checks (member-request.ts) on the internode port. */
-export function answerJoins(host: Host): void {
+export function serveJoinRequests(host: JoinResponder): void {
   // Join requests are handled one at a time, so that no two nodes get the same number or tokens.
   let queue: Promise<void> = Promise.resolve()
   host.network.onAnonymous((bytes, reply) => {
     const [kind, hostId, hello] = decodeControl(bytes) ?? []
     if (kind === "member?") {
-      reply(encodeControl(memberAnswer(host, hostId, hello)))
+      reply(encodeControl(memberResponse(host, hostId, hello)))
       return
     }
-    const question = readQuestion(bytes)
+    const question = readJoinRequest(bytes)
     if (question === null) return
     queue = queue.then(async () => {
       try {
@@ -182,7 +182,10 @@ interface JoinMatches {
   readonly rival: NodeDescriptor | undefined
 }
 
-function matchMembers({ self, config, network, metadata }: Host, { node: asked, replaced }: JoinQuestion): JoinMatches {
+function matchMembers(
+  { self, config, network, metadata }: JoinResponder,
+  { node: asked, replaced }: JoinRequest,
+): JoinMatches {
   // Use the address at which each member was last seen, which the metadata may not have recorded yet.
   const nodes = [...metadata.current().nodes.values()].map((node): NodeDescriptor => {
     const heard =
@@ -213,7 +216,10 @@ function matchMembers({ self, config, network, metadata }: Host, { node: asked, 
 }
 
 /** The response of a node that is not the metadata leader. */
-function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, rival }: JoinMatches): ControlMessage {
+function respondAsFollower(
+  { self, metadata, heartbeats }: JoinResponder,
+  { nodes, known, rival }: JoinMatches,
+): ControlMessage {
   // A node with a lost disk may have restarted at its old address. If there is no majority without it, no leader will
   // ever be elected to reject it, so reject it here.
   const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
@@ -223,7 +229,7 @@ function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, 
     !heartbeats.isAlive(rival.node) &&
     votersUp * 2 <= metadata.voters.length
   )
-    return ["refused", takenBy(rival)]
+    return ["refused", addressTakenMessage(rival)]
   const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
   return leader === undefined
     ? ["later", "the cluster has no metadata leader at the moment"]
@@ -231,13 +237,13 @@ function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, 
 }
 
 /** Decides on a join request. On the leader, it proposes the metadata change that adds or updates the member. */
-async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
+async function admit(host: JoinResponder, question: JoinRequest): Promise<ControlMessage> {
   const { metadata, heartbeats, ports, log } = host
   const { node: asked, tokens, replaced } = question
   const matches = matchMembers(host, question)
   const { nodes, known, dead, rival } = matches
-  if (host.admission.refusal !== null) return ["later", "the cluster rejects this seed's data as stale"]
-  if (!metadata.isLeader) return answerAsFollower(host, matches)
+  if (host.admission.rejection !== null) return ["later", "the cluster rejects this seed's data as stale"]
+  if (!metadata.isLeader) return respondAsFollower(host, matches)
   const tooOld = whyTooOld(metadata.state().schema, asked.featureLevel ?? FEATURE_LEVEL.none)
   if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
   if (known === undefined && question.hasJoined)
@@ -245,10 +251,13 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   if (known?.lost !== undefined) return ["refused", "This node was marked as lost, and cannot rejoin with its old data"]
   // The rival is an earlier attempt to replace the same node, and its disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
-    return isAltering(metadata.state()) ? moveIn(host, question, nodes, dead) : giveUp(host, rival)
+    return isAltering(metadata.state())
+      ? admitWithStreaming(host, question, nodes, dead)
+      : makeWayForReplacement(host, rival)
   }
   // Members that start together may have been given each other's old addresses.
-  if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node))) return ["refused", takenBy(rival)]
+  if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node)))
+    return ["refused", addressTakenMessage(rival)]
   if (known !== undefined) {
     const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
     const isThere =
@@ -259,7 +268,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   const hasData = metadata.state().schema.keyspaces.length > 0
   if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node))
     await metadata.propose({ kind: "remove", node: dead.node })
-  else if (replaced !== "" || (hasData && tokens > 0)) return moveIn(host, question, nodes, dead)
+  else if (replaced !== "" || (hasData && tokens > 0)) return admitWithStreaming(host, question, nodes, dead)
   // The nodes of a new cluster join in any order and may ask for any free number. Once there are keyspaces, numbers are
   // never reused.
   const isWishFree =
@@ -277,9 +286,9 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
 }
 
 /** Admits a node that must stream data before it serves, by starting a bootstrap or replacement move. */
-async function moveIn(
-  host: Host,
-  { node: asked, tokens, replaced }: JoinQuestion,
+async function admitWithStreaming(
+  host: JoinResponder,
+  { node: asked, tokens, replaced }: JoinRequest,
   nodes: readonly NodeDescriptor[],
   dead: NodeDescriptor | undefined,
 ): Promise<ControlMessage> {
@@ -298,7 +307,8 @@ async function moveIn(
   const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
   const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
   if (obstacle !== null) return ["later", obstacle]
-  if (altering === null && !mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
+  if (altering === null && !mayBegin(state, dead, asked))
+    return dead === undefined ? MOVING : makeWayForReplacement(host, dead)
   const cleanup = altering === null ? whyNotDuringCleanup(host, dead) : null
   if (cleanup !== null) return ["later", cleanup]
   const isWishFree = asked.node > state.lastNode
@@ -324,7 +334,7 @@ async function moveIn(
 }
 
 /** Returns why a new node's move cannot take over the cleanup in progress, or null if it can or there is no cleanup. */
-function whyNotDuringCleanup({ metadata }: Host, dead: NodeDescriptor | undefined): string | null {
+function whyNotDuringCleanup({ metadata }: JoinResponder, dead: NodeDescriptor | undefined): string | null {
   const { move, nodes } = metadata.current()
   if (move === null) return null
   const outdated = dead === undefined ? metadata.outdatedMember(FEATURE_LEVEL.operations) : null
@@ -340,7 +350,7 @@ function isAltering({ move }: MetadataState): boolean {
 }
 
 /** Returns why the dead node cannot be replaced as a part of the ALTER KEYSPACE move, or null if it can. */
-function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): string | null {
+function whyNotInMove({ metadata, heartbeats }: JoinResponder, dead: NodeDescriptor): string | null {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
   if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
   const heir = metadata
@@ -354,7 +364,10 @@ function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): str
  * move is the dead node's removal, it is aborted. Otherwise the node is marked as lost, so that the move stops waiting
  * for it.
  */
-async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor): Promise<ControlMessage> {
+async function makeWayForReplacement(
+  { metadata }: JoinResponder,
+  { node, state, lost }: NodeDescriptor,
+): Promise<ControlMessage> {
   const { move } = metadata.state()
   const isBeingRemoved = move?.kind === "remove" && move.node === node && move.step === "copy"
   if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) {
@@ -365,7 +378,7 @@ async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor)
   return MOVING
 }
 
-function takenBy({ listenAddress, listenPort, hostId }: NodeDescriptor): string {
+function addressTakenMessage({ listenAddress, listenPort, hostId }: NodeDescriptor): string {
   return (
     `A node with address ${listenAddress}:${listenPort} already exists, with host id ${hostId}. Is this that node, with an empty disk? ` +
     `Start it with the data directory it had or, if that is lost, with --replace ${listenAddress}`

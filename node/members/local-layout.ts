@@ -14,7 +14,7 @@ export interface Layout {
  * Returns the layout to use, and saves it if it has changed. Each value defaults to the saved one, and then to 1.
  * Throws an Error if an existing cluster has a different layout.
  */
-export function settleLayout(directory: string, given: Partial<Layout>, isNew: boolean): Layout {
+export function resolveLayout(directory: string, given: Partial<Layout>, isNew: boolean): Layout {
   const path = `${directory}/layout.json`
   const saved = existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Layout) : { dataCenters: 1, racks: 1 }
   const { dataCenters = saved.dataCenters, racks = saved.racks } = given
@@ -28,7 +28,7 @@ export function settleLayout(directory: string, given: Partial<Layout>, isNew: b
 }
 
 /** Returns the --data-center and --rack arguments for the node at the zero-based `index`. */
-export function placeWords({ dataCenters, racks }: Layout, index: number): string[] {
+export function placementArgs({ dataCenters, racks }: Layout, index: number): string[] {
   return [
     ...(dataCenters === 1 ? [] : ["--data-center", `datacenter${(index % dataCenters) + 1}`]),
     ...(racks === 1 ? [] : ["--rack", `rack${(Math.floor(index / dataCenters) % racks) + 1}`]),

@@ -91,7 +91,7 @@ export class JoinRefusedError extends Error {
  */
 export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor {
   return {
-    node: config.wishedNumber ?? 0,
+    node: config.preferredNodeNumber ?? 0,
     hostId,
     state: "normal",
     dataCenter: config.dataCenter,
@@ -127,7 +127,7 @@ export function isFirstSeed(config: NodeConfig): boolean {
 
 /** Creates a new cluster with this node as its only member and voter. */
 export function beginCluster(config: NodeConfig, hostId: string, random: Random): Membership {
-  const self = config.wishedNumber ?? 1
+  const self = config.preferredNodeNumber ?? 1
   const node = { ...describeSelf(config, hostId), node: self, tokens: allocateTokens([], config.tokensPerNode, random) }
   return {
     self,

@@ -17,7 +17,7 @@ import { contradicts } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Absences } from "./absences.ts"
 import type { PeerStamp } from "./heartbeats.ts"
-import { type Hello, type Verdict, answerTo, parseHello, runOf } from "./hello.ts"
+import { type Hello, type Verdict, helloWithVerdict, parseHello, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
 
@@ -33,7 +33,7 @@ export interface PeerChecksOptions {
   readonly absences: Absences
   ownHello(): Hello
   /** Called for each peer's hello, with or without a verdict on this node. `own` is this node's verdict on the peer. */
-  heard(hello: Hello, own: Verdict | null): void
+  onHello(hello: Hello, own: Verdict | null): void
   /** A peer of an older release was admitted without a check. */
   admittedUnchecked(node: number): void
   /** A previously admitted peer is no longer admitted. */
@@ -80,7 +80,7 @@ export class PeerChecks {
    */
   admitsHeartbeat({ from, bytes, epoch }: Message, { level, run, age, term, timeline }: PeerStamp): boolean {
     const { metadata, ages, admittedUnchecked } = this.#options
-    if (this.#shutsOut(from, level)) return false
+    if (this.#rejectIfTooOld(from, level)) return false
     const checked = this.#checked.get(from)
     if (level === FEATURE_LEVEL.none) {
       if (this.#checked.delete(from) || !this.#admitted.has(from)) {
@@ -119,7 +119,7 @@ export class PeerChecks {
     }
   }
 
-  #shutsOut(node: number, level: number): boolean {
+  #rejectIfTooOld(node: number, level: number): boolean {
     const { metadata, tooOld } = this.#options
     const reason = whyTooOld(metadata.state().schema, level)
     if (reason === null) {
@@ -133,7 +133,7 @@ export class PeerChecks {
   }
 
   #receive({ from, flags, bytes, at }: Message): void {
-    const { ages, absences, heard } = this.#options
+    const { ages, absences, onHello } = this.#options
     const hello = parseHello(bytes.toString("utf8", at))
     if (hello === null) return
     const before = this.#checked.get(from)
@@ -148,7 +148,7 @@ export class PeerChecks {
     }
     const verdict = this.#judge(from, { ...hello, isKept: false })
     if ((flags & WANTS_REPLY) !== 0 || verdict?.why !== before?.verdict?.why) this.#sendHello(from, 0)
-    heard(hello, verdict)
+    onHello(hello, verdict)
   }
 
   #judge(node: number, hello: Hello): Verdict | null {
@@ -197,7 +197,7 @@ export class PeerChecks {
   #sendHello(node: number, flags = WANTS_REPLY): void {
     const { router, ownHello } = this.#options
     const checked = this.#checked.get(node)
-    const hello = checked === undefined ? ownHello() : answerTo(checked.hello, ownHello(), checked.verdict)
+    const hello = checked === undefined ? ownHello() : helloWithVerdict(checked.hello, ownHello(), checked.verdict)
     router.begin(VERB.hello, flags, 0).bytes(Buffer.from(JSON.stringify(hello)))
     router.send(node, LANE.control)
   }

@@ -1,5 +1,5 @@
 // Decides from a peer's hello whether the peer's data directory is stale. hello.ts lists the kinds of staleness.
-import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
+import { maxAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { Log } from "../support/log.ts"
 import { haveDiverged } from "../metadata/history.ts"
@@ -10,7 +10,7 @@ import { type Hello, type Staleness, type Verdict, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import { whyIrreplaceable } from "./self-replacement.ts"
 
-const REFUSALS: Readonly<Record<Staleness, string>> = {
+const REJECTION_REASONS: Readonly<Record<Staleness, string>> = {
   left: "it was removed from the cluster",
   diverged: "its metadata log has diverged from this node's",
   old: "its data directory is an old copy",
@@ -53,7 +53,7 @@ export class PeerJudge {
       // These two can be harmless, so they are not warnings: a decommissioned node may still be running, and a delayed
       // hello from a process that has exited looks like one from an old copy.
       log[why === "left" || why === "old" ? "info" : "warn"](
-        `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is rejected: ${REFUSALS[why]}`,
+        `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is rejected: ${REJECTION_REASONS[why]}`,
       )
     }
     const areOthersUp =
@@ -69,7 +69,7 @@ export class PeerJudge {
     const snapshot = this.#options.metadata.current()
     const seconds = this.#options.absences.secondsOf(node)
     const isOwner = (snapshot.nodes.get(node)?.tokens.length ?? 0) > 0
-    return seconds > 0 && isOwner && seconds > longestAbsenceSeconds(snapshot)
+    return seconds > 0 && isOwner && seconds > maxAbsenceSeconds(snapshot)
   }
 
   #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {

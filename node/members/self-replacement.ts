@@ -42,8 +42,10 @@ export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], 
   if (voters.includes(self) && voters.length < 3) return "the others have no majority without it"
   const isAlone = (name: string): boolean =>
     snapshot.ranges(name).some(({ placement: { read } }) => read.length === 1 && read[0] === self)
-  const lone = snapshot.schemaDescriptor.keyspaces.find(({ name, tables }) => tables.length > 0 && isAlone(name))
-  return lone === undefined ? null : `it is the only replica of a part of keyspace ${lone.name}`
+  const unreplicated = snapshot.schemaDescriptor.keyspaces.find(
+    ({ name, tables }) => tables.length > 0 && isAlone(name),
+  )
+  return unreplicated === undefined ? null : `it is the only replica of a part of keyspace ${unreplicated.name}`
 }
 
 /** Step 1: writes the note, and rejects with SupersededError once it is durable. */

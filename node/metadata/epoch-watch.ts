@@ -3,7 +3,7 @@
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 
 interface Waiter {
   readonly epoch: Epoch
@@ -52,7 +52,7 @@ export class EpochWatch {
    * Resolves when this node has applied the epoch, and returns no promise if it already has. Rejects with
    * MetadataUnavailableError at the deadline.
    */
-  waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
+  waitFor(epoch: Epoch, deadlineMs: number): MaybePromise<void> {
     if (this.#epoch >= epoch) return undefined
     return new Promise((resolve, reject) => {
       const timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () => {

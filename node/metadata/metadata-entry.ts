@@ -40,7 +40,7 @@ export function applyEntry(state: MetadataState, entry: LogEntry<Proposal>): Met
   if (data === null) return unchanged
   const proposer = state.proposers[data.by]
   if (proposer !== undefined && isSettled(proposer, data)) return unchanged
-  const next = data.change === null ? null : made(base, data.change)
+  const next = data.change === null ? null : tryApplyChange(base, data.change)
   const outcome = next !== null ? index : data.change === null ? OUTCOME.void : OUTCOME.refused
   return { ...(next ?? unchanged), proposers: { ...state.proposers, [data.by]: withOutcome(proposer, data, outcome) } }
 }
@@ -67,7 +67,7 @@ function isSettled({ run, open, outcomes }: Proposer, proposal: Proposal): boole
   return proposal.number < open || outcomes[proposal.number] !== undefined
 }
 
-function made(state: MetadataState, change: Change): MetadataState | null {
+function tryApplyChange(state: MetadataState, change: Change): MetadataState | null {
   try {
     return applyChange(state, change)
   } catch (error) {

@@ -18,7 +18,7 @@
 // | leaderless | catching up failed, and no peer has reported a newer epoch | run, since data needs no leader       |
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 
 const LEASE_MS = 3000
 /** How long the leader assumes that a lease lasts. It exceeds LEASE_MS because clocks may run at different rates. */
@@ -29,7 +29,7 @@ const RENEWAL_MS = 1000
  * send one at every peer's heartbeat.
  */
 const RENEWAL_RETRY_MS = 300
-const PATIENCE_MS = 4000
+const CATCH_UP_TIMEOUT_MS = 4000
 /**
  * A running node that receives no heartbeat for this long, a little over three intervals, is cut off and stops waiting.
  */
@@ -44,12 +44,12 @@ export interface MetadataLeaseDeps {
   /** Returns the current leader, or 0 if none is known. */
   readonly leader: () => number
   /** Whether this node is the cluster's only member. */
-  readonly isOnly: () => boolean
-  readonly isAnybodyUp: () => boolean
+  readonly isOnlyMember: () => boolean
+  readonly isAnyPeerUp: () => boolean
   /** Asks the leader, which may be this node, for its commit index. The response is passed to `onResponse`. */
-  readonly ask: (leader: number, question: number) => void
+  readonly ask: (leader: number, requestId: number) => void
   /** Resolves when this node has applied the epoch, and rejects at the deadline. */
-  readonly waitFor: (epoch: Epoch, deadlineMs: number) => Maybe<void>
+  readonly waitFor: (epoch: Epoch, deadlineMs: number) => MaybePromise<void>
 }
 
 export class MetadataLease {
@@ -63,14 +63,14 @@ export class MetadataLease {
   /** When the last heartbeat from any peer arrived. */
   #heardMs = -Infinity
   #isLeaderless = false
-  #question = 0
+  #requestId = 0
   #lastAskedMs = -Infinity
   /** When the first request after the last answered one was sent, or Infinity if there is none. */
   #waitsSinceMs = Infinity
   /** The send time of each request that may still be answered, by request id. */
   readonly #askedMs = new Map<number, number>()
   /** Only a response to this request or a later one counts for the current catch-up. It sets `#newest`. */
-  #from = 0
+  #firstCatchUpRequestId = 0
   #newest: Epoch | null = null
   #wake: () => void = () => undefined
   #running: Promise<boolean> | null = null
@@ -82,7 +82,7 @@ export class MetadataLease {
 
   /** Records a lease for the node. REQUIRES: a majority has just confirmed that this node is the leader of the term. */
   grant(node: number, term: number): void {
-    this.#lead(term)
+    this.#enterTerm(term)
     this.#grantedMs.set(node, this.#deps.clock.monotonicMs())
   }
   /**
@@ -90,10 +90,10 @@ export class MetadataLease {
    * leader.
    */
   mayBeLeased(node: number, term: number): boolean {
-    this.#lead(term)
+    this.#enterTerm(term)
     return this.#deps.clock.monotonicMs() - (this.#grantedMs.get(node) ?? this.#ledSinceMs) <= GRANTED_MS
   }
-  #lead(term: number): void {
+  #enterTerm(term: number): void {
     if (term === this.#term) return
     this.#term = term
     this.#ledSinceMs = this.#deps.clock.monotonicMs()
@@ -101,33 +101,33 @@ export class MetadataLease {
   }
 
   isInDoubt(nowMs: number): boolean {
-    return nowMs > this.#endMs && !this.#isLeaderless && !this.#deps.isOnly()
+    return nowMs > this.#endMs && !this.#isLeaderless && !this.#deps.isOnlyMember()
   }
 
   /**
    * Whether a renewal is overdue, because links are slow or lose messages. The node must not quiesce then, since
    * heartbeats trigger the retries.
    */
-  get isAnswerOverdue(): boolean {
+  get isRenewalOverdue(): boolean {
     return this.#deps.clock.monotonicMs() - this.#waitsSinceMs > OVERDUE_MS
   }
 
   /** Called for each heartbeat from a peer, before the peer is marked as up. Renews the lease if that is due. */
-  heard(epoch: Epoch): void {
+  onHeartbeat(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
     if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS && this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS)
       this.#ask()
   }
 
-  answered(question: number, epoch: Epoch): void {
-    const askedMs = this.#askedMs.get(question)
+  onResponse(requestId: number, epoch: Epoch): void {
+    const askedMs = this.#askedMs.get(requestId)
     if (askedMs === undefined) return
-    this.#waitsSinceMs = this.#askedMs.get(question + 1) ?? Infinity
+    this.#waitsSinceMs = this.#askedMs.get(requestId + 1) ?? Infinity
     // While the lease is valid, schema changes wait for this node, so it can be extended right away. After it has
     // expired, changes may have been acknowledged without this node, which must apply them first.
     if (this.#deps.clock.monotonicMs() <= this.#endMs || this.#deps.epoch() >= epoch) this.#extend(askedMs)
-    if (question < this.#from) return
+    if (requestId < this.#firstCatchUpRequestId) return
     this.#newest = epoch
     this.#wake()
   }
@@ -136,35 +136,35 @@ export class MetadataLease {
    * Catches up with the leader. Resolves with true once this node has applied everything committed before the call, and
    * with false if no leader responds or the epoch cannot be applied in time.
    */
-  reachedNewest(): Maybe<boolean> {
-    if (this.#deps.isOnly()) return true
-    if (this.#isLeaderless && !this.#deps.isAnybodyUp()) return false
-    if (this.#running === null) return this.#begin()
+  reachedNewest(): MaybePromise<boolean> {
+    if (this.#deps.isOnlyMember()) return true
+    if (this.#isLeaderless && !this.#deps.isAnyPeerUp()) return false
+    if (this.#running === null) return this.#startCatchUp()
     // The request in flight may have been answered before the change that the caller must see, so queue another round.
     this.#next ??= this.#running.then(() => {
       this.#next = null
-      return this.#begin()
+      return this.#startCatchUp()
     })
     return this.#next
   }
 
-  #begin(): Promise<boolean> {
-    this.#running = this.#reach().then((isReached) => {
+  #startCatchUp(): Promise<boolean> {
+    this.#running = this.#catchUp().then((isReached) => {
       this.#running = null
       return isReached
     })
     return this.#running
   }
 
-  async #reach(): Promise<boolean> {
+  async #catchUp(): Promise<boolean> {
     const { clock, waitFor } = this.#deps
     const startedMs = clock.monotonicMs()
-    this.#from = this.#question + 1
+    this.#firstCatchUpRequestId = this.#requestId + 1
     this.#newest = null
-    await this.#hear(startedMs)
+    await this.#pollLeader(startedMs)
     try {
       if (this.#newest !== null) {
-        await waitFor(this.#newest, startedMs + PATIENCE_MS)
+        await waitFor(this.#newest, startedMs + CATCH_UP_TIMEOUT_MS)
         this.#extend(startedMs)
         return true
       }
@@ -175,18 +175,18 @@ export class MetadataLease {
     return false
   }
 
-  async #hear(startedMs: number): Promise<void> {
+  async #pollLeader(startedMs: number): Promise<void> {
     const { clock } = this.#deps
     for (;;) {
       this.#ask()
-      await this.#answerOrRetry()
+      await this.#waitForResponseOrRetry()
       const nowMs = clock.monotonicMs()
-      if (this.#newest !== null || nowMs - startedMs > PATIENCE_MS) return
+      if (this.#newest !== null || nowMs - startedMs > CATCH_UP_TIMEOUT_MS) return
       if (this.#heardMs < startedMs && nowMs - startedMs > SILENCE_MS) return
     }
   }
 
-  #answerOrRetry(): Promise<void> {
+  #waitForResponseOrRetry(): Promise<void> {
     const { clock } = this.#deps
     return new Promise((resolve) => {
       const timer = clock.after(RETRY_MS, resolve)
@@ -201,15 +201,15 @@ export class MetadataLease {
     const leader = this.#deps.leader()
     if (leader === 0) return
     const nowMs = this.#deps.clock.monotonicMs()
-    const question = ++this.#question
+    const requestId = ++this.#requestId
     this.#lastAskedMs = nowMs
     this.#waitsSinceMs = Math.min(this.#waitsSinceMs, nowMs)
-    this.#askedMs.set(question, nowMs)
+    this.#askedMs.set(requestId, nowMs)
     for (const [old, askedMs] of this.#askedMs) {
-      if (nowMs - askedMs <= PATIENCE_MS) break
+      if (nowMs - askedMs <= CATCH_UP_TIMEOUT_MS) break
       this.#askedMs.delete(old)
     }
-    this.#deps.ask(leader, question)
+    this.#deps.ask(leader, requestId)
   }
 
   #extend(askedMs: number): void {

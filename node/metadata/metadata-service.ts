@@ -16,14 +16,14 @@ import {
 } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
-import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/cluster/snapshot.ts"
+import { type MetadataState, buildSnapshot, discardsData } from "../../coordinator/cluster/snapshot.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { Epoch, KeyspaceSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { ofSharedState } from "../../runtime/bugs.ts"
+import { escalateIfBug } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "./control-message.ts"
 import { EpochWatch } from "./epoch-watch.ts"
@@ -31,10 +31,10 @@ import { type History, haveDiverged, historyAfter, historyOf } from "./history.t
 import { MetadataLease } from "./metadata-lease.ts"
 import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
 import { Proposals } from "./proposals.ts"
-import { chooseVoters, neededLeaver } from "../raft/choose-voters.ts"
+import { chooseVoters, requiredLeavingVoter } from "../raft/choose-voters.ts"
 import type { LogFile } from "../raft/log-file.ts"
 import { LogReplica } from "../raft/log-replica.ts"
-import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
+import type { RaftMessage, RaftHeartbeat } from "../raft/raft-messages.ts"
 
 /** The pause before retrying an entry that this node's disk has rejected. */
 const REFUSED_PAUSE_MS = 1000
@@ -46,7 +46,7 @@ const FETCH_AFTER_MS = 200
 /** How long a node does not campaign after it has seen a newer epoch, or has started while a member is down. */
 const BEHIND_MS = 1500
 const ASK_AGAIN_MS = 300
-const ANSWER_MS = 5000
+const LEADER_RESPONSE_TIMEOUT_MS = 5000
 const SETTLE_AGAIN_MS = 20
 /** How long a user's change waits for pending changes of the voters. */
 const VOTERS_MS = 1000
@@ -66,7 +66,7 @@ export interface MetadataServiceOptions {
   readonly random: Random
   readonly system: readonly KeyspaceSchema[]
   /** Deletes the data that `next` drops or truncates, then saves `next`, which takes effect only afterwards. */
-  readonly voidData: (next: MetadataState, snapshot: Snapshot, previous: Snapshot) => Promise<void>
+  readonly discardData: (next: MetadataState, snapshot: Snapshot, previous: Snapshot) => Promise<void>
   /** Makes the state durable. */
   readonly save: (state: MetadataState) => Promise<void>
   /** Called when a disk operation fails. Rethrows errors that are bugs. */
@@ -90,7 +90,7 @@ export class MetadataService implements ClusterMetadata {
   #ahead = { epoch: 0, untilMs: 0 }
   #startedMs = 0
   #nextRequest = 1
-  readonly #questions = new Map<number, (isLed: boolean) => void>()
+  readonly #pendingRequests = new Map<number, (isLed: boolean) => void>()
   readonly #epochs: EpochWatch
   readonly #lease: MetadataLease
   readonly #subscribers = new Set<(snapshot: Snapshot, previous: Snapshot) => void>()
@@ -103,7 +103,7 @@ export class MetadataService implements ClusterMetadata {
     const { router, clock, random, log, run } = options
     this.#options = options
     // Stop before the first entry that deletes data: that needs the store, so `catchUp` applies it later.
-    this.#state = applyCommitted(options.state, log.saved, (state, next) => !voidsData(state, next))
+    this.#state = applyCommitted(options.state, log.saved, (state, next) => !discardsData(state, next))
     this.#snapshot = buildSnapshot(this.#state, options.system, null)
     this.#epochs = new EpochWatch(clock, this.#state.epoch, () =>
       [...this.#snapshot.nodes.keys()].filter((node) => node !== router.self && options.isAlive(node)),
@@ -114,16 +114,16 @@ export class MetadataService implements ClusterMetadata {
       clock,
       file: log,
       failed: options.failed,
-      say: (to, message) => this.#say(to, 0, ["raft", JSON.stringify(message)]),
+      send: (to, message) => this.#send(to, 0, ["raft", JSON.stringify(message)]),
       sendState: (to) => this.#sendState(to),
-      stepped: () => this.#stepped(),
+      afterRaftStep: () => this.#afterRaftStep(),
     })
     this.#proposals = new Proposals({
       self: router.self,
       run,
       clock,
-      isLed: (change) => this.#isLed(change.kind === "schemaPatch" || change.kind === "truncate"),
-      handOver: (proposal) => this.#handOver(proposal),
+      isLeaderReady: (change) => this.#isLeaderReady(change.kind === "schemaPatch" || change.kind === "truncate"),
+      submit: (proposal) => this.#submit(proposal),
       silentVoters: (ms) => this.#silentVoters(ms),
     })
     this.#proposals.applied(this.#state)
@@ -131,9 +131,9 @@ export class MetadataService implements ClusterMetadata {
       clock,
       epoch: () => this.#snapshot.epoch,
       leader: () => this.leader,
-      isOnly: () => this.#snapshot.nodes.size <= 1,
-      isAnybodyUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
-      ask: (leader, question) => this.#askNewest(leader, question),
+      isOnlyMember: () => this.#snapshot.nodes.size <= 1,
+      isAnyPeerUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
+      ask: (leader, question) => this.#requestLease(leader, question),
       waitFor: (epoch, deadlineMs) => this.waitFor(epoch, deadlineMs),
     })
     router.handle(VERB.metadata, (message) => this.#receive(message))
@@ -163,7 +163,9 @@ export class MetadataService implements ClusterMetadata {
 
   /** Whether a leaving node is still needed for a majority, so that nothing could be committed without it. */
   get needsLeaver(): boolean {
-    return [this.#state.voters, this.voters].some((voters) => neededLeaver(voters, this.#state.nodes) !== undefined)
+    return [this.#state.voters, this.voters].some(
+      (voters) => requiredLeavingVoter(voters, this.#state.nodes) !== undefined,
+    )
   }
 
   current(): Snapshot {
@@ -198,11 +200,11 @@ export class MetadataService implements ClusterMetadata {
   }
 
   async propose(change: Change): Promise<Epoch> {
-    if (change.kind !== "schema") return this.#proposals.make(change)
+    if (change.kind !== "schema") return this.#proposals.propose(change)
     const { schema, schemaEpoch } = this.#state
     if (change.expected !== schemaEpoch)
       throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${change.expected}`)
-    return this.#proposals.make({
+    return this.#proposals.propose({
       kind: "schemaPatch",
       expected: change.expected,
       patch: schemaPatch(schema, change.schema),
@@ -210,7 +212,7 @@ export class MetadataService implements ClusterMetadata {
     })
   }
 
-  waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
+  waitFor(epoch: Epoch, deadlineMs: number): MaybePromise<void> {
     return this.#epochs.waitFor(epoch, deadlineMs)
   }
   /** Also waits for the leases of down nodes to expire, because those nodes may still be serving clients. */
@@ -223,10 +225,10 @@ export class MetadataService implements ClusterMetadata {
     }
     return false
   }
-  isInDoubt(nowMs: number): boolean {
+  mayBeStale(nowMs: number): boolean {
     return this.#lease.isInDoubt(nowMs)
   }
-  reachedNewest(): Maybe<boolean> {
+  catchUpToLatest(): MaybePromise<boolean> {
     return this.#lease.reachedNewest()
   }
   appliedEpoch(node: number): Epoch {
@@ -243,24 +245,24 @@ export class MetadataService implements ClusterMetadata {
     return this.#state.nodes.find(isOutdated) ?? null
   }
 
-  get pulse(): RaftPulse {
-    return this.#replica.raft.pulse
+  get raftHeartbeat(): RaftHeartbeat {
+    return this.#replica.raft.raftHeartbeat
   }
 
   /** Whether a move is in progress or this node's lease renewal is overdue. Either keeps the node from quiescing. */
   get isUnsettled(): boolean {
-    return this.#snapshot.move !== null || this.#lease.isAnswerOverdue
+    return this.#snapshot.move !== null || this.#lease.isRenewalOverdue
   }
 
   /** Processes the epoch and the Raft fields of a peer's heartbeat. */
-  heartbeat(node: number, epoch: Epoch, pulse: RaftPulse): void {
+  heartbeat(node: number, epoch: Epoch, raftHeartbeat: RaftHeartbeat): void {
     this.#heardAtMs.set(node, this.#options.clock.monotonicMs())
-    this.#lease.heard(epoch)
+    this.#lease.onHeartbeat(epoch)
     if (epoch > this.#snapshot.epoch) {
       this.#ahead = { epoch, untilMs: this.#options.clock.monotonicMs() + BEHIND_MS }
       this.#fetchLater(node, epoch)
     }
-    this.#replica.heartbeat(node, pulse)
+    this.#replica.heartbeat(node, raftHeartbeat)
     this.#epochs.heard(node, epoch)
   }
   peerChanged(node: number, isUp: boolean): void {
@@ -283,7 +285,7 @@ export class MetadataService implements ClusterMetadata {
   install(state: MetadataState): Promise<void> {
     return this.#enqueue(async () => {
       if (state.epoch <= this.#state.epoch || haveDiverged(this.history(), state) || this.#hasOverwritten(state)) return
-      if (await this.#apply(state, true)) this.#replica.raft.adopted(logStart(state))
+      if (await this.#apply(state, true)) this.#replica.raft.stateInstalled(logStart(state))
     })
   }
 
@@ -295,11 +297,11 @@ export class MetadataService implements ClusterMetadata {
 
   // -- leadership and voters
 
-  async #isLed(isForUsers: boolean): Promise<boolean> {
+  async #isLeaderReady(isForUsers: boolean): Promise<boolean> {
     const { raft } = this.#replica
     if (raft.leader === 0) return false
-    if (raft.leader === this.#options.router.self) return this.#takesChanges(isForUsers)
-    return this.#askLeader("leading?", isForUsers, this.#options.clock.monotonicMs() + ANSWER_MS)
+    if (raft.leader === this.#options.router.self) return this.#acceptsChanges(isForUsers)
+    return this.#askLeader("leading?", isForUsers, this.#options.clock.monotonicMs() + LEADER_RESPONSE_TIMEOUT_MS)
   }
 
   /** Resends a yes/no request until the leader answers any copy. False at the deadline or if the leader changes. */
@@ -310,7 +312,7 @@ export class MetadataService implements ClusterMetadata {
     return new Promise((resolve) => {
       let timer: Timer
       const answered = (isLed: boolean): void => {
-        this.#questions.delete(id)
+        this.#pendingRequests.delete(id)
         clock.cancel(timer)
         resolve(isLed)
       }
@@ -318,9 +320,9 @@ export class MetadataService implements ClusterMetadata {
         timer = clock.after(ASK_AGAIN_MS, () =>
           this.leader === leader && clock.monotonicMs() < deadlineMs ? ask() : answered(false),
         )
-        this.#say(leader, id, [question, about])
+        this.#send(leader, id, [question, about])
       }
-      this.#questions.set(id, answered)
+      this.#pendingRequests.set(id, answered)
       ask()
     })
   }
@@ -346,20 +348,20 @@ export class MetadataService implements ClusterMetadata {
     )
   }
 
-  #askNewest(leader: number, question: number): void {
-    if (leader === this.#options.router.self) void this.#answerNewest(leader, question)
-    else this.#say(leader, question, ["newest?"])
+  #requestLease(leader: number, question: number): void {
+    if (leader === this.#options.router.self) void this.#grantLease(leader, question)
+    else this.#send(leader, question, ["newest?"])
   }
-  async #answerNewest(from: number, question: number): Promise<void> {
+  async #grantLease(from: number, question: number): Promise<void> {
     if (!(await this.#replica.isLeading())) return
     const { term, commit } = this.#replica.raft
     this.#lease.grant(from, term)
-    if (from === this.#options.router.self) this.#lease.answered(question, commit)
-    else this.#say(from, question, ["newest", commit])
+    if (from === this.#options.router.self) this.#lease.onResponse(question, commit)
+    else this.#send(from, question, ["newest", commit])
   }
 
   /** Confirms leadership with a majority. A user's change first waits briefly for pending changes of the voters. */
-  async #takesChanges(isForUsers: boolean): Promise<boolean> {
+  async #acceptsChanges(isForUsers: boolean): Promise<boolean> {
     const { clock } = this.#options
     const { raft } = this.#replica
     const deadlineMs = clock.monotonicMs() + VOTERS_MS
@@ -403,10 +405,10 @@ export class MetadataService implements ClusterMetadata {
     }
   }
 
-  #handOver(proposal: Proposal): void {
+  #submit(proposal: Proposal): void {
     const { raft } = this.#replica
     if (raft.leader === this.#options.router.self) this.#append(proposal)
-    else if (raft.leader !== 0) this.#say(raft.leader, 0, ["propose", JSON.stringify(proposal)])
+    else if (raft.leader !== 0) this.#send(raft.leader, 0, ["propose", JSON.stringify(proposal)])
   }
 
   #append(proposal: Proposal): void {
@@ -422,7 +424,7 @@ export class MetadataService implements ClusterMetadata {
 
   // -- from the log to the snapshot
 
-  #stepped(): void {
+  #afterRaftStep(): void {
     const { raft } = this.#replica
     raft.isBehind = this.#mayBeBehind()
     if (raft.canChangeVoters) {
@@ -472,28 +474,28 @@ export class MetadataService implements ClusterMetadata {
   /**
    * Adopts `next` (`isInstalled`: it is not from the local log). If the disk fails, returns false and adopts nothing.
    */
-  async #apply(next: MetadataState, isOther: boolean): Promise<boolean> {
-    const { system, voidData, save, failed } = this.#options
+  async #apply(next: MetadataState, isInstalled: boolean): Promise<boolean> {
+    const { system, discardData, save, failed } = this.#options
     const previous = this.#snapshot
     const snapshot = buildSnapshot(next, system, previous)
     try {
-      if (voidsData(this.#state, next)) await voidData(next, snapshot, previous)
+      if (discardsData(this.#state, next)) await discardData(next, snapshot, previous)
       // An installed state must be saved, because it cannot be rebuilt from the local log.
-      else if (isOther) await save(next)
+      else if (isInstalled) await save(next)
     } catch (error) {
       // Some data may already be deleted. The entry is committed regardless, so it is retried later.
-      failed(ofSharedState(error))
+      failed(escalateIfBug(error))
       return false
     }
     this.#state = next
     this.#snapshot = snapshot
-    this.#adopted(previous)
+    this.#publishSnapshot(previous)
     // An installed state may be far ahead of the log, which is then reset instead of compacted.
-    if (!isOther) await this.#shortenLog()
+    if (!isInstalled) await this.#compactLog()
     return true
   }
 
-  #adopted(previous: Snapshot): void {
+  #publishSnapshot(previous: Snapshot): void {
     const { epoch, nodes } = this.#snapshot
     for (const subscriber of this.#subscribers) subscriber(this.#snapshot, previous)
     this.#replica.setMembers([...nodes.keys()])
@@ -501,7 +503,7 @@ export class MetadataService implements ClusterMetadata {
     this.#epochs.applied(epoch)
   }
 
-  async #shortenLog(): Promise<void> {
+  async #compactLog(): Promise<void> {
     const { raft } = this.#replica
     const { log, save, failed } = this.#options
     const first = this.#state.epoch - KEPT_ENTRIES
@@ -535,15 +537,15 @@ export class MetadataService implements ClusterMetadata {
     this.#isFetching = true
     this.#options.clock.after(FETCH_AFTER_MS, () => {
       this.#isFetching = false
-      if (epoch > this.#state.epoch && !this.#isApplying) this.#say(from, 0, ["fetch", this.#state.epoch])
+      if (epoch > this.#state.epoch && !this.#isApplying) this.#send(from, 0, ["fetch", this.#state.epoch])
     })
   }
 
   #sendState(to: number): void {
-    this.#say(to, 0, ["state", JSON.stringify(this.#state)])
+    this.#send(to, 0, ["state", JSON.stringify(this.#state)])
   }
 
-  #say(to: number, requestId: number, message: ControlMessage): void {
+  #send(to: number, requestId: number, message: ControlMessage): void {
     const { router } = this.#options
     router.begin(VERB.metadata, 0, requestId).bytes(encodeControl(message))
     router.send(to, LANE.control)
@@ -558,21 +560,21 @@ export class MetadataService implements ClusterMetadata {
         this.#replica.receive(from, JSON.parse(String(content)) as RaftMessage<Proposal>)
         return
       case "leading?":
-        void this.#takesChanges(content === true).then((isLeading) =>
-          this.#say(from, requestId, ["leading", isLeading]),
+        void this.#acceptsChanges(content === true).then((isLeading) =>
+          this.#send(from, requestId, ["leading", isLeading]),
         )
         return
       case "leading":
-        this.#questions.get(requestId)?.(content === true)
+        this.#pendingRequests.get(requestId)?.(content === true)
         return
       case "settled?":
-        this.#say(from, requestId, ["leading", this.#isSettledHere(Number(content))])
+        this.#send(from, requestId, ["leading", this.#isSettledHere(Number(content))])
         return
       case "newest?":
-        void this.#answerNewest(from, requestId)
+        void this.#grantLease(from, requestId)
         return
       case "newest":
-        this.#lease.answered(requestId, Number(content))
+        this.#lease.onResponse(requestId, Number(content))
         return
       case "propose":
         this.#append(JSON.parse(String(content)) as Proposal)

@@ -18,10 +18,10 @@ import { OUTCOME, type Proposal } from "./metadata-entry.ts"
 const MINORITY_MS = 1000
 /** How long a proposal waits for a leader to be elected. */
 const LEADER_MS = 10_000
-const PATIENCE_MS = 10_000
+const CANCEL_AFTER_MS = 10_000
 const ASK_AGAIN_MS = 20
-const LOOK_EVERY_MS = 50
-const HAND_OVER_AGAIN_MS = 500
+const POLL_MS = 50
+const RESUBMIT_MS = 500
 
 export interface ProposalsOptions {
   readonly self: number
@@ -29,14 +29,14 @@ export interface ProposalsOptions {
   readonly run: number
   readonly clock: Clock
   /** Resolves with whether there is a leader that has a majority and is ready for the change. */
-  isLed(change: Change): Promise<boolean>
+  isLeaderReady(change: Change): Promise<boolean>
   /** Sends the proposal to the current leader. Delivery is not guaranteed. */
-  handOver(proposal: Proposal): void
+  submit(proposal: Proposal): void
   /** Returns the addresses of the voters that have been silent for `ms`, and the total number of voters. */
   silentVoters(ms: number): { readonly silent: readonly string[]; readonly all: number }
 }
 
-interface Open {
+interface PendingProposal {
   readonly change: Change
   readonly sinceMs: number
   readonly resolve: (epoch: Epoch) => void
@@ -45,10 +45,10 @@ interface Open {
 
 export class Proposals {
   readonly #options: ProposalsOptions
-  readonly #open = new Map<number, Open>()
+  readonly #open = new Map<number, PendingProposal>()
   #run: number
   #next = 1
-  #isHandingOver = false
+  #isResubmitting = false
 
   constructor(options: ProposalsOptions) {
     this.#options = options
@@ -59,13 +59,13 @@ export class Proposals {
    * Resolves with the change's epoch once this node has applied it. If it rejects, with StaleSchemaError or
    * MetadataUnavailableError, the change will never be applied.
    */
-  async make(change: Change): Promise<Epoch> {
-    await this.#untilLed(change)
+  async propose(change: Change): Promise<Epoch> {
+    await this.#waitForLeader(change)
     return new Promise((resolve, reject) => {
       const number = this.#next++
       this.#open.set(number, { change, sinceMs: this.#options.clock.monotonicMs(), resolve, reject })
-      this.#handOver(number)
-      void this.#handOverAgain()
+      this.#submit(number)
+      void this.#resubmitUntilSettled()
     })
   }
 
@@ -92,12 +92,12 @@ export class Proposals {
     }
   }
 
-  async #untilLed(change: Change): Promise<void> {
-    const { clock, isLed, silentVoters } = this.#options
+  async #waitForLeader(change: Change): Promise<void> {
+    const { clock, isLeaderReady, silentVoters } = this.#options
     const sinceMs = clock.monotonicMs()
-    let question = isLed(change)
+    let question = isLeaderReady(change)
     for (;;) {
-      const answer = await this.#soon(question)
+      const answer = await this.#resultOrTimeout(question)
       if (answer === true) return
       const waitedMs = clock.monotonicMs() - sinceMs
       const { silent, all } = silentVoters(MINORITY_MS)
@@ -113,7 +113,7 @@ export class Proposals {
         )
       if (answer === null) continue
       await clock.sleep(ASK_AGAIN_MS)
-      question = isLed(change)
+      question = isLeaderReady(change)
     }
   }
 
@@ -121,10 +121,10 @@ export class Proposals {
    * Resolves with the result of the leader check, or with null after POLL_MS, so that the caller can test for a missing
    * majority in the meantime.
    */
-  #soon(question: Promise<boolean>): Promise<boolean | null> {
+  #resultOrTimeout(question: Promise<boolean>): Promise<boolean | null> {
     const { clock } = this.#options
     return new Promise((resolve) => {
-      const timer = clock.after(LOOK_EVERY_MS, () => resolve(null))
+      const timer = clock.after(POLL_MS, () => resolve(null))
       void question.then((answer) => {
         clock.cancel(timer)
         resolve(answer)
@@ -132,22 +132,22 @@ export class Proposals {
     })
   }
 
-  #handOver(number: number): void {
-    const { self, clock, handOver } = this.#options
+  #submit(number: number): void {
+    const { self, clock, submit } = this.#options
     const [open = number] = this.#open.keys()
     const proposed = this.#open.get(number)
     if (proposed === undefined) return
-    const isLate = clock.monotonicMs() - proposed.sinceMs > PATIENCE_MS
-    handOver({ by: self, run: this.#run, number, open, change: isLate ? null : proposed.change })
+    const isLate = clock.monotonicMs() - proposed.sinceMs > CANCEL_AFTER_MS
+    submit({ by: self, run: this.#run, number, open, change: isLate ? null : proposed.change })
   }
 
-  async #handOverAgain(): Promise<void> {
-    if (this.#isHandingOver) return
-    this.#isHandingOver = true
+  async #resubmitUntilSettled(): Promise<void> {
+    if (this.#isResubmitting) return
+    this.#isResubmitting = true
     while (this.#open.size > 0) {
-      await this.#options.clock.sleep(HAND_OVER_AGAIN_MS)
-      for (const number of this.#open.keys()) this.#handOver(number)
+      await this.#options.clock.sleep(RESUBMIT_MS)
+      for (const number of this.#open.keys()) this.#submit(number)
     }
-    this.#isHandingOver = false
+    this.#isResubmitting = false
   }
 }

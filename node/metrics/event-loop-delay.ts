@@ -1,7 +1,7 @@
 // Measures event loop delay. On every clock tick, a timer records the time from when it was due to the end of the event
 // loop iteration in which it ran.
 import { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
-import { BEAT_MS, type Clock } from "../../runtime/clock.ts"
+import { CLOCK_TICK_MS, type Clock } from "../../runtime/clock.ts"
 import { Ticker } from "../support/ticker.ts"
 
 export class EventLoopDelay {
@@ -10,7 +10,7 @@ export class EventLoopDelay {
   readonly #ticker: Ticker
 
   constructor(clock: Clock) {
-    this.#ticker = new Ticker(clock, BEAT_MS, (seconds, lateMs) => {
+    this.#ticker = new Ticker(clock, CLOCK_TICK_MS, (seconds, lateMs) => {
       const dueMs = clock.monotonicMs() - lateMs
       // Measure after the other work of this tick, because that work delays requests too.
       clock.atTurnEnd(() => {

@@ -6,7 +6,7 @@ import { OPERATION, type OperationHistograms } from "../../coordinator/requests/
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/figures-rows.ts"
+import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
@@ -286,8 +286,8 @@ function tableFamilies(
   }))
   const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> =>
     lazySamples(labelled, ({ table, labels }) => {
-      const figures = local.of(table.id)
-      return figures === null ? [] : quantiles(labels, spreadOf([figures[of]]), 1)
+      const tableStats = local.of(table.id)
+      return tableStats === null ? [] : quantiles(labels, spreadOf([tableStats[of]]), 1)
     })
   return [
     {

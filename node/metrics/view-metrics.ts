@@ -10,7 +10,7 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
   if (system.views === undefined) return []
   const snapshot = system.snapshot()
   const { viewJobs, viewPressure } = system.views()
-  const { views, shares } = viewJobs.ownReport()
+  const { views, shares: tasks } = viewJobs.ownReport()
   const all = allViews(snapshot).map((view) => ({
     view,
     report: views[view.id] as ViewReport,
@@ -31,7 +31,7 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
   const mismatches = all.flatMap(({ report, labels }) =>
     MISMATCHES.map((kind) => ({ labels: { ...labels, class: kind }, value: report.mismatches[kind] })),
   )
-  const running = Object.entries(shares).filter(
+  const running = Object.entries(tasks).filter(
     ([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
   )
   return [

@@ -236,7 +236,7 @@ function health(parts: NodeParts): Record<string, unknown> {
   const nodes = [...snapshot.nodes.keys()]
   return {
     ready: parts.isReady,
-    stoppedBy: parts.failures.stoppedBy ?? parts.admission.refusal?.reason ?? null,
+    stoppedBy: parts.failures.stoppedBy ?? parts.admission.rejection?.reason ?? null,
     canStore: parts.storeHealth.canStore,
     node: parts.self,
     hostId: parts.identity.hostId,

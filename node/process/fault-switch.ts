@@ -5,7 +5,7 @@ import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
 import type { FaultsByAddress, LinkFault } from "../../runtime/real/link-faults.ts"
 import { MovableClock } from "../../runtime/real/movable-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
-import type { ClaimAnswer, NodeWord } from "../local/local-node.ts"
+import type { ClaimResponse, NodeIpcMessage } from "../local/local-node.ts"
 import { NO_FAULTS, type NodeFaults, readNodeFaults } from "../faults/node-faults.ts"
 import { NO_QUERY_FAULTS, type QueryFaults, applyFaultQuery } from "../faults/query-faults.ts"
 import { ReplyFaults, type ReplyFaultsParts } from "../faults/reply-faults.ts"
@@ -36,7 +36,7 @@ export class FaultSwitch {
     this.#queryFaults = NO_QUERY_FAULTS
     this.clock.move(wallMs, advancedMs)
     this.disk.set(faults.disk)
-    this.#strikeNetwork()
+    this.#applyNetworkFaults()
     this.#replies?.set(faults.replies)
   }
 
@@ -44,12 +44,12 @@ export class FaultSwitch {
   applyQuery(query: URLSearchParams): void {
     this.#queryFaults = applyFaultQuery(this.#queryFaults, query)
     this.disk.set([...this.#faults.disk, ...this.#queryFaults.disk])
-    this.#strikeNetwork()
+    this.#applyNetworkFaults()
   }
 
   network(network: FaultyNetwork): void {
     this.#network = network
-    this.#strikeNetwork()
+    this.#applyNetworkFaults()
   }
 
   /** Wraps `parts.handler` in the handler that applies the reply rules. */
@@ -59,7 +59,7 @@ export class FaultSwitch {
     return this.#replies
   }
 
-  #strikeNetwork(): void {
+  #applyNetworkFaults(): void {
     const byAddress = new Map(Object.entries(this.#faults.links))
     this.#network?.setFaults({
       size: byAddress.size + this.#queryFaults.links.size,
@@ -90,12 +90,12 @@ function claim(id: number): Promise<boolean> {
     return Promise.resolve(isFirst)
   }
   return new Promise((resolve) => {
-    const hear = (answer: ClaimAnswer): void => {
+    const hear = (answer: ClaimResponse): void => {
       if (answer.claim !== id) return
       process.off("message", hear)
       resolve(answer.isGranted)
     }
     process.on("message", hear)
-    process.send?.({ claim: id } satisfies NodeWord)
+    process.send?.({ claim: id } satisfies NodeIpcMessage)
   })
 }

@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises"
 import { inspect } from "node:util"
 import type { NodeConfig } from "../settings/config.ts"
 import { ClusterNode } from "./cluster-node.ts"
-import type { NodeWord } from "../local/local-node.ts"
+import type { NodeIpcMessage } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
 
@@ -39,7 +39,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
     )
     stopOnSignals(node)
     process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)
-    process.send?.({ ready: true } satisfies NodeWord)
+    process.send?.({ ready: true } satisfies NodeIpcMessage)
   } catch (error) {
     log.error(`Exception encountered during startup: ${(error as Error).message}`)
     log.debug((error as Error).stack ?? "")

@@ -5,7 +5,7 @@ import { STOP_SIGNALS, onNpmGone } from "../launcher/stop-requests.mjs"
  * Signals within this time count as one, because on Ctrl-C the terminal signals the whole process group and npm
  * forwards the signal again.
  */
-const SAME_WISH_MS = 1000
+const DUPLICATE_SIGNAL_MS = 1000
 
 /** Calls `stop` at the first stop request, and `again` at each request that comes more than a second after it. */
 export function onStopSignal(stop: () => void, again: () => void = () => undefined): void {
@@ -15,7 +15,7 @@ export function onStopSignal(stop: () => void, again: () => void = () => undefin
     if (firstMs === null) {
       firstMs = nowMs
       stop()
-    } else if (nowMs - firstMs > SAME_WISH_MS) again()
+    } else if (nowMs - firstMs > DUPLICATE_SIGNAL_MS) again()
   }
   for (const signal of STOP_SIGNALS) process.on(signal, ask)
   onNpmGone(ask)

@@ -37,7 +37,10 @@ const sameNode: Domain = (a, b) => a.node === b.node
  * Returns a leaving voter without which the other voters have no majority, if there is one. It must hand its vote over
  * while it is still a member.
  */
-export function neededLeaver(voters: readonly number[], members: readonly NodeDescriptor[]): number | undefined {
+export function requiredLeavingVoter(
+  voters: readonly number[],
+  members: readonly NodeDescriptor[],
+): number | undefined {
   if (voters.length > 2) return undefined
   return members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
 }
@@ -47,7 +50,7 @@ export function chooseVoters(electorate: Electorate): readonly number[] | null {
   const { voters, members } = electorate
   const removed = voters.find((voter) => !members.some(({ node }) => node === voter))
   if (removed !== undefined) return without(voters, removed)
-  const leaving = neededLeaver(voters, members)
+  const leaving = requiredLeavingVoter(voters, members)
   return leaving === undefined ? stepTowards(bestVoters(electorate), electorate) : handOver(leaving, electorate)
 }
 

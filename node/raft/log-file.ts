@@ -20,7 +20,7 @@ import { CorruptionError } from "../../data/bytes.ts"
 import type { AppendFile, Disk, DiskDone } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { LogStart } from "./raft-log.ts"
-import { type LogRecord, type SavedLog, addRecord, besideState } from "./saved-log.ts"
+import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
 
 const NAME = "metadata.log"
 const MAGIC = 0x42564d4c
@@ -79,7 +79,7 @@ export class LogFile<Data> {
   add(record: LogRecord<Data>): Promise<void> {
     return this.#enqueue(async () => {
       const saved = addRecord(this.#saved, record)
-      if (this.#file === null) await this.#writeAnew(saved)
+      if (this.#file === null) await this.#rewrite(saved)
       else await this.#append(this.#file, record)
       this.#saved = saved
     })
@@ -89,7 +89,7 @@ export class LogFile<Data> {
   replace(log: (saved: SavedLog<Data>) => SavedLog<Data>): Promise<void> {
     return this.#enqueue(async () => {
       const saved = log(this.#saved)
-      await this.#writeAnew(saved)
+      await this.#rewrite(saved)
       this.#saved = saved
     })
   }
@@ -105,7 +105,7 @@ export class LogFile<Data> {
     }
   }
 
-  async #writeAnew({ hardState, start, entries, commit }: SavedLog<Data>): Promise<void> {
+  async #rewrite({ hardState, start, entries, commit }: SavedLog<Data>): Promise<void> {
     this.#close()
     const temporary = `${this.#directory}/${NAME}.tmp`
     if (this.#disk.exists(temporary)) this.#disk.remove(temporary)
@@ -155,7 +155,7 @@ export function readLog<Data>(
   if (!disk.exists(path)) return { saved: empty, end: null }
   try {
     const { saved, end } = decodeLog(readWhole(disk, path), empty)
-    const fitting = besideState(saved, state)
+    const fitting = reconcileWithState(saved, state)
     return { saved: fitting, end: fitting.start === saved.start ? end : null }
   } catch (error) {
     if (error instanceof CorruptionError) throw new Error(`${path}: ${error.message}`, { cause: error })

@@ -3,14 +3,14 @@
 // After each step, Raft's output is processed: first saved, then sent. While the disk rejects writes, the node gives up
 // leadership, sends nothing that depends on the unsaved state, and keeps retrying.
 import { kindOfError } from "../../runtime/bugs.ts"
-import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
+import { CLOCK_TICK_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { LogFile } from "./log-file.ts"
 import { Raft } from "./raft.ts"
-import type { RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
+import type { RaftMessage, RaftOutput, RaftHeartbeat } from "./raft-messages.ts"
 import type { LogRecord } from "./saved-log.ts"
 
-const TICK_MS = BEAT_MS / 2
+const TICK_MS = CLOCK_TICK_MS / 2
 const REFUSED_PAUSE_MS = 1000
 /**
  * The timeout of a leadership confirmation. It is long to allow for slow links; a leader without a majority steps down
@@ -23,11 +23,11 @@ export interface LogReplicaOptions<Data> {
   readonly random: Random
   readonly clock: Clock
   readonly file: LogFile<Data>
-  say(to: number, message: RaftMessage<Data>): void
+  send(to: number, message: RaftMessage<Data>): void
   /** Sends the whole metadata state to a node that needs entries which this one has compacted away. */
   sendState(to: number): void
   /** Called after each Raft step, because the commit index or the leader may have changed. */
-  stepped(): void
+  afterRaftStep(): void
   /** Called when a disk operation fails. Rethrows errors that are bugs. */
   failed(error: unknown): void
 }
@@ -44,9 +44,9 @@ export class LogReplica<Data> {
   readonly #options: LogReplicaOptions<Data>
   readonly #confirmations = new Set<Confirmation>()
   #isWorking = false
-  #isRefused = false
+  #isDiskFailing = false
   #timer: Timer | null = null
-  #ticksAlone = false
+  #hasOwnTimer = false
   #isStopped = false
 
   constructor(options: LogReplicaOptions<Data>) {
@@ -56,8 +56,8 @@ export class LogReplica<Data> {
 
   /** REQUIRES: messages can be sent. */
   start(): void {
-    this.#timer = this.#options.clock.every(BEAT_MS, () => {
-      for (let ms = 0; ms < BEAT_MS && !this.#ticksAlone; ms += TICK_MS) this.#tick()
+    this.#timer = this.#options.clock.every(CLOCK_TICK_MS, () => {
+      for (let ms = 0; ms < CLOCK_TICK_MS && !this.#hasOwnTimer; ms += TICK_MS) this.#tick()
     })
     this.#step()
   }
@@ -70,8 +70,8 @@ export class LogReplica<Data> {
     this.raft.receive(from, message)
     this.#step()
   }
-  heartbeat(from: number, pulse: RaftPulse): void {
-    this.raft.heartbeat(from, pulse)
+  heartbeat(from: number, raftHeartbeat: RaftHeartbeat): void {
+    this.raft.heartbeat(from, raftHeartbeat)
     this.#step()
   }
   peerChanged(node: number, isUp: boolean): void {
@@ -95,7 +95,7 @@ export class LogReplica<Data> {
 
   /** Resolves with whether a majority of the voters confirms, after this call, that this node is the leader. */
   isLeading(): Promise<boolean> {
-    if (!this.raft.isReadyLeader || this.#isRefused) return Promise.resolve(false)
+    if (!this.raft.isReadyLeader || this.#isDiskFailing) return Promise.resolve(false)
     return new Promise((resolve) => {
       this.#confirmations.add({ term: this.raft.term, round: this.raft.confirm(), ticks: 0, resolve })
       this.#step()
@@ -106,12 +106,12 @@ export class LogReplica<Data> {
    * Switches to a separate, randomly offset timer while an election is near. The periodic timers of all nodes fire at
    * the same moments, so the nodes would otherwise campaign simultaneously and split the vote.
    */
-  #tickAlone(delayMs: number): void {
-    this.#ticksAlone = true
+  #tickOnOwnTimer(delayMs: number): void {
+    this.#hasOwnTimer = true
     this.#options.clock.after(delayMs, () => {
       this.#tick()
-      if (this.raft.isElectionNear && !this.#isStopped) this.#tickAlone(TICK_MS)
-      else this.#ticksAlone = false
+      if (this.raft.isElectionNear && !this.#isStopped) this.#tickOnOwnTimer(TICK_MS)
+      else this.#hasOwnTimer = false
     })
   }
 
@@ -131,23 +131,23 @@ export class LogReplica<Data> {
       this.#confirmations.delete(confirmation)
       resolve(isLeading && raft.confirmedRound >= round)
     }
-    if (raft.isElectionNear && !this.#ticksAlone && this.#timer !== null)
-      this.#tickAlone(this.#options.random.float() * TICK_MS)
-    if (!this.#isWorking && raft.hasOutput) void this.#work()
-    this.#options.stepped()
+    if (raft.isElectionNear && !this.#hasOwnTimer && this.#timer !== null)
+      this.#tickOnOwnTimer(this.#options.random.float() * TICK_MS)
+    if (!this.#isWorking && raft.hasOutput) void this.#processOutput()
+    this.#options.afterRaftStep()
   }
 
   /** Saves and sends Raft's outputs, one at a time. */
-  async #work(): Promise<void> {
+  async #processOutput(): Promise<void> {
     this.#isWorking = true
-    for (let output = this.raft.take(); output !== null && !this.#isStopped; output = this.raft.take()) {
-      for (const { to, message } of output.early) this.#options.say(to, message)
+    for (let output = this.raft.takeOutput(); output !== null && !this.#isStopped; output = this.raft.takeOutput()) {
+      for (const { to, message } of output.early) this.#options.send(to, message)
       const record = this.#recordOf(output)
       if (record !== null) await this.#save(record)
       this.raft.saved(output)
-      for (const { to, message } of output.messages) this.#options.say(to, message)
+      for (const { to, message } of output.messages) this.#options.send(to, message)
       for (const node of output.behind) this.#options.sendState(node)
-      if (record !== null) this.#options.stepped()
+      if (record !== null) this.#options.afterRaftStep()
     }
     this.#isWorking = false
   }
@@ -171,11 +171,11 @@ export class LogReplica<Data> {
     while (!this.#isStopped) {
       try {
         await file.add(record)
-        this.#isRefused = false
+        this.#isDiskFailing = false
         return
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
-        this.#isRefused = true
+        this.#isDiskFailing = true
         this.raft.resign()
         failed(error)
         await clock.sleep(REFUSED_PAUSE_MS)

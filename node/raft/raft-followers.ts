@@ -33,7 +33,7 @@ interface Follower {
 
 export interface FollowersOptions<Data> {
   readonly log: RaftLog<Data>
-  say(to: number, message: RaftMessage<Data>): void
+  send(to: number, message: RaftMessage<Data>): void
   /** Returns the leader's current tick, term and commit index. */
   now(): { readonly tick: number; readonly term: number; readonly commit: number }
 }
@@ -101,7 +101,7 @@ export class Followers<Data> {
   /**
    * Called when the node comes up. Messages sent before that are lost, so probe without waiting for their responses.
    */
-  reached(node: number): void {
+  onNodeUp(node: number): void {
     const follower = this.#followers.get(node)
     if (follower !== undefined && follower.match < this.#options.log.lastIndex) this.#probe(node, follower)
   }
@@ -114,7 +114,10 @@ export class Followers<Data> {
     this.#send(node)
   }
 
-  answered(from: number, message: RaftMessage<Data> & { readonly kind: "appended" | "mismatch" | "confirmed" }): void {
+  onResponse(
+    from: number,
+    message: RaftMessage<Data> & { readonly kind: "appended" | "mismatch" | "confirmed" },
+  ): void {
     const follower = this.#followers.get(from)
     if (follower === undefined) return
     follower.heardAt = this.#options.now().tick
@@ -147,7 +150,7 @@ export class Followers<Data> {
     const follower = this.#followers.get(node)
     assert(follower !== undefined, "only followers are sent entries")
     if (follower.isProbed && follower.sentAt !== null) return
-    const { log, say, now } = this.#options
+    const { log, send, now } = this.#options
     const previousIndex = follower.next - 1
     const previousTerm = log.termAt(previousIndex)
     follower.sentAt ??= now().tick
@@ -158,7 +161,7 @@ export class Followers<Data> {
     }
     const entries = firstThatFit(log.from(follower.next, MAX_ENTRIES_PER_MESSAGE))
     const { term, commit } = now()
-    say(node, { kind: "append", term, previousIndex, previousTerm, entries, commit })
+    send(node, { kind: "append", term, previousIndex, previousTerm, entries, commit })
     if (!follower.isProbed) follower.next += entries.length
   }
 }

@@ -31,7 +31,7 @@ export type RaftMessage<Data> =
   | { readonly kind: "confirmed"; readonly term: number; readonly round: number }
 
 /** The Raft fields of the heartbeats between nodes (members/heartbeats.ts). */
-export interface RaftPulse {
+export interface RaftHeartbeat {
   readonly term: number
   /** The sender's leader, or 0 if it knows none. */
   readonly leader: number

@@ -10,14 +10,14 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { assert } from "../../runtime/pure.ts"
 import { ELECTION_TICKS, Raft } from "./raft.ts"
 import type { LogStart } from "./raft-log.ts"
-import type { RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
-import { type LogRecord, type SavedLog, addRecord, besideState } from "./saved-log.ts"
+import type { RaftMessage, RaftOutput, RaftHeartbeat } from "./raft-messages.ts"
+import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
 
 type Data = string
 type Letter = {
   readonly from: number
   readonly to: number
-  readonly content: RaftMessage<Data> | { readonly state: LogStart } | { readonly pulse: RaftPulse }
+  readonly content: RaftMessage<Data> | { readonly state: LogStart } | { readonly heartbeat: RaftHeartbeat }
 }
 
 interface Node {
@@ -37,7 +37,7 @@ class History {
   readonly leaders = new Map<number, number>()
   readonly committed: { readonly term: number; readonly data: Data | null }[] = []
   proposals = 0
-  isCalm = false
+  isFaultFree = false
 
   constructor(seed: number) {
     this.random = new SimulatedRandom(seed)
@@ -58,12 +58,12 @@ class History {
 
   start(id: number): void {
     const node = this.nodes.get(id)!
-    node.log = besideState(node.log, node.state)
+    node.log = reconcileWithState(node.log, node.state)
     node.applied = node.state.index
     node.raft = new Raft<Data>({ self: id, random: this.random, ...node.log })
     node.raft.setMembers([...this.nodes.keys()])
     node.saving = null
-    this.look(id)
+    this.checkLaws(id)
   }
 
   /** Crashes a node. A write in progress may or may not have reached the disk. */
@@ -83,7 +83,7 @@ class History {
   }
 
   post(from: number, to: number, content: Letter["content"]): void {
-    if (!this.isCalm && this.random.below(8) === 0) return
+    if (!this.isFaultFree && this.random.below(8) === 0) return
     // Pass the message through JSON, as between processes.
     this.letters.push(JSON.parse(JSON.stringify({ from, to, content })) as Letter)
   }
@@ -100,10 +100,10 @@ class History {
       for (const to of saving.behind) this.post(id, to, { state: this.stateOf(node) })
       node.saving = null
     } else {
-      node.saving = raft.take()
+      node.saving = raft.takeOutput()
       for (const { to, message } of node.saving?.early ?? []) this.post(id, to, message)
     }
-    this.look(id)
+    this.checkLaws(id)
   }
 
   stateOf({ applied, raft }: Node): LogStart {
@@ -113,21 +113,21 @@ class History {
 
   deliver(): void {
     if (this.letters.length === 0) return
-    const at = this.isCalm ? 0 : this.random.below(Math.min(this.letters.length, 20))
+    const at = this.isFaultFree ? 0 : this.random.below(Math.min(this.letters.length, 20))
     const letter = this.letters[at]!
-    if (this.isCalm || this.random.below(10) !== 0) this.letters.splice(at, 1)
+    if (this.isFaultFree || this.random.below(10) !== 0) this.letters.splice(at, 1)
     const node = this.nodes.get(letter.to)!
     const { content, from } = letter
     if (node.raft === null) return
-    if ("pulse" in content) node.raft.heartbeat(from, content.pulse)
+    if ("heartbeat" in content) node.raft.heartbeat(from, content.heartbeat)
     else if ("state" in content) {
       if (content.state.index > node.raft.commit) {
         node.state = content.state
-        node.raft.adopted(content.state)
+        node.raft.stateInstalled(content.state)
         node.applied = content.state.index
       }
     } else node.raft.receive(from, content)
-    this.look(letter.to)
+    this.checkLaws(letter.to)
   }
 
   /** Applies the committed entries. Sometimes it also saves a snapshot and compacts the log. */
@@ -140,7 +140,7 @@ class History {
     if (this.random.below(4) !== 0 || node.saving !== null) return
     node.state = this.stateOf(node)
     raft.log.startAt(node.applied)
-    node.log = addRecord(besideState(node.log, node.state), {
+    node.log = addRecord(reconcileWithState(node.log, node.state), {
       start: node.state,
       entries: node.log.entries.filter(({ index }) => index > node.applied),
     })
@@ -156,19 +156,19 @@ class History {
       const voters = raft.voters.includes(node) ? raft.voters.filter((one) => one !== node) : [...raft.voters, node]
       if (voters.length > 0) raft.propose(null, voters)
     }
-    this.look(id)
+    this.checkLaws(id)
   }
 
   tick(id: number): void {
     const { raft } = this.nodes.get(id)!
     if (raft === null) return
     raft.tick()
-    for (const to of this.nodes.keys()) if (to !== id) this.post(id, to, { pulse: raft.pulse })
-    this.look(id)
+    for (const to of this.nodes.keys()) if (to !== id) this.post(id, to, { heartbeat: raft.raftHeartbeat })
+    this.checkLaws(id)
   }
 
   /** Checks laws 1 to 3 on one node. */
-  look(id: number): void {
+  checkLaws(id: number): void {
     const { raft } = this.nodes.get(id)!
     if (raft === null) return
     raft.check()
@@ -207,7 +207,7 @@ class History {
 
   /** Stops the faults and checks law 4. */
   settle(): void {
-    this.isCalm = true
+    this.isFaultFree = true
     for (const [id, { raft }] of this.nodes) if (raft === null) this.start(id)
     let isProposed = false
     const last = `last ${this.proposals}`
@@ -283,7 +283,7 @@ test("nodes whose election timeouts fire together elect a leader soon after", ()
       isTied = false
       // Every node takes its step before any message is delivered.
       for (let isWorking = true; isWorking;) {
-        const outputs = rafts.map((raft) => raft.take())
+        const outputs = rafts.map((raft) => raft.takeOutput())
         isWorking = outputs.some((output) => output !== null)
         for (const [at, output] of outputs.entries()) {
           if (output === null) continue

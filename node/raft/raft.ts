@@ -20,14 +20,14 @@ import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type LogEntry, type LogStart, RaftLog } from "./raft-log.ts"
 import { Followers } from "./raft-followers.ts"
-import type { Addressed, HardState, RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
+import type { Addressed, HardState, RaftMessage, RaftOutput, RaftHeartbeat } from "./raft-messages.ts"
 
 /** The minimum election timeout. Each follower draws its own between this and twice as much. */
 export const ELECTION_TICKS = 10
 /** The maximum random delay of an election when it is already known that there is no leader. */
 const SOON_TICKS = 4
 /** The upper limit of the factor by which failed elections multiply the election timeout. */
-const MOST_PATIENCE = 10
+const MAX_ELECTION_BACKOFF = 10
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 
@@ -88,12 +88,12 @@ export class Raft<Data> {
     this.#unsavedFrom = this.log.lastIndex + 1
     this.#followers = new Followers({
       log: this.log,
-      say: (to, message) => this.#say(to, message),
+      send: (to, message) => this.#send(to, message),
       now: () => ({ tick: this.#tick, term: this.#term, commit: this.#commit }),
     })
-    this.#standSoon()
+    this.#campaignSoon()
     // The only voter can elect itself immediately.
-    if (this.#isVoter && this.voters.length === 1) this.#stand()
+    if (this.#isVoter && this.voters.length === 1) this.#becomeCandidate()
   }
 
   get role(): Role {
@@ -130,7 +130,7 @@ export class Raft<Data> {
     return this.voters.includes(this.self)
   }
 
-  get pulse(): RaftPulse {
+  get raftHeartbeat(): RaftHeartbeat {
     // Committed entries count as matching, because every leader has them.
     const matched = this.#savedTerm === this.#term ? Math.min(Math.max(this.#verified, this.#commit), this.#saved) : 0
     return { term: this.#term, leader: this.#leader, index: this.#role === "leader" ? this.#commit : matched }
@@ -139,7 +139,7 @@ export class Raft<Data> {
   /** Sets all members of the cluster. The leader replicates the log to them whether or not they are voters. */
   setMembers(members: readonly number[]): void {
     this.#members = members
-    if (this.#role === "leader") this.#followEveryone()
+    if (this.#role === "leader") this.#updateFollowers()
   }
 
   /** Returns the node's match index: how far its durable log is known to equal this leader's. */
@@ -155,29 +155,29 @@ export class Raft<Data> {
         !this.#isMajority((node) => node === this.self || this.#tick - this.#followers.heardAt(node) <= ELECTION_TICKS)
       )
         this.resign()
-    } else if (this.#tick >= this.#electionAt && this.#mayStand && !this.isBehind) this.#canvass()
+    } else if (this.#tick >= this.#electionAt && this.#mayCampaign && !this.isBehind) this.#becomePreCandidate()
   }
 
   /** Called when a peer is marked as up or down, so that Raft can react without waiting for a timeout. */
   peerChanged(node: number, isUp: boolean): void {
     if (this.#role === "leader") {
-      if (isUp) this.#followers.reached(node)
+      if (isUp) this.#followers.onNodeUp(node)
       return
     }
     if (!isUp && node === this.#leader) this.#leader = 0
-    if (this.#leader === 0) this.#standSoon()
+    if (this.#leader === 0) this.#campaignSoon()
   }
 
   /** Steps down if this node is the leader. */
   resign(): void {
-    if (this.#role === "leader") this.#follow(this.#term, 0)
+    if (this.#role === "leader") this.#becomeFollower(this.#term, 0)
   }
 
   /** Makes this node the leader and only voter without an election. Entries that only other nodes have are lost. */
   forceLeadership(lost: readonly number[]): void {
-    this.#follow(this.#term + 1, 0)
+    this.#becomeFollower(this.#term + 1, 0)
     this.#vote = this.self
-    this.#lead({ voters: [this.self], forcedWithout: lost })
+    this.#becomeLeader({ voters: [this.self], forcedWithout: lost })
   }
 
   /** Appends an entry and returns its index. REQUIRES: this node leads, and `canChangeVoters` if `voters` is given. */
@@ -188,7 +188,7 @@ export class Raft<Data> {
     )
     const index = this.log.lastIndex + 1
     this.log.append({ index, term: this.#term, voters, data })
-    if (voters !== null) this.#followEveryone()
+    if (voters !== null) this.#updateFollowers()
     this.#followers.sendAll()
     return index
   }
@@ -201,7 +201,7 @@ export class Raft<Data> {
     assert(this.#role === "leader", "only a leader confirms its leadership")
     this.#round++
     for (const node of this.voters)
-      if (node !== this.self) this.#say(node, { kind: "confirm", term: this.#term, round: this.#round })
+      if (node !== this.self) this.#send(node, { kind: "confirm", term: this.#term, round: this.#round })
     return this.#round
   }
   get confirmedRound(): number {
@@ -211,12 +211,12 @@ export class Raft<Data> {
   }
 
   /** Processes a peer's heartbeat. Followers learn the leader and the commit index; the leader detects lost appends. */
-  heartbeat(from: number, { term, leader, index }: RaftPulse): void {
-    if (term > this.#term) this.#follow(term, 0)
+  heartbeat(from: number, { term, leader, index }: RaftHeartbeat): void {
+    if (term > this.#term) this.#becomeFollower(term, 0)
     if (term === this.#term && leader === from) {
       this.#hearLeader(from)
       this.#commitTo(Math.min(index, this.#verified))
-    } else if (term === this.#term && from === this.#leader && !this.#mayStand) {
+    } else if (term === this.#term && from === this.#leader && !this.#mayCampaign) {
       // The leader has stepped down. A non-voter has no election timeout that would make it forget the leader.
       this.#leader = 0
     }
@@ -224,7 +224,7 @@ export class Raft<Data> {
     // A follower that was restored from a newer copy than this leader can claim more entries than there are.
     const isFollowing = term === this.#term && leader === this.self && index <= this.log.lastIndex
     this.#followers.heartbeat(from, isFollowing ? index : null)
-    this.#advance()
+    this.#advanceCommit()
   }
 
   receive(from: number, message: RaftMessage<Data>): void {
@@ -233,24 +233,24 @@ export class Raft<Data> {
     // A pre-vote request or grant carries a term that has not started yet, so it must not advance this node's term.
     const isTrial =
       (message.kind === "vote" && message.isTrial) || (message.kind === "voted" && message.isTrial && message.isGranted)
-    if (message.term > this.#term && !isTrial) this.#follow(message.term, 0)
+    if (message.term > this.#term && !isTrial) this.#becomeFollower(message.term, 0)
     switch (message.kind) {
       case "vote":
-        return this.#answerVote(from, message)
+        return this.#handleVoteRequest(from, message)
       case "voted":
-        return this.#countVote(from, message)
+        return this.#handleVoteResponse(from, message)
       case "append":
-        return this.#takeEntries(from, message)
+        return this.#handleAppend(from, message)
       case "confirm":
         if (message.term === this.#term)
-          this.#say(from, { kind: "confirmed", term: message.term, round: message.round })
+          this.#send(from, { kind: "confirmed", term: message.term, round: message.round })
         return
       case "appended":
       case "mismatch":
       case "confirmed":
         if (this.#role !== "leader" || message.term !== this.#term) return
-        this.#followers.answered(from, message)
-        this.#advance()
+        this.#followers.onResponse(from, message)
+        this.#advanceCommit()
     }
   }
 
@@ -258,9 +258,9 @@ export class Raft<Data> {
    * Called when a metadata state from another node is durable here (Raft's InstallSnapshot). Everything up to `start`
    * is then committed, regardless of the local log.
    */
-  adopted(start: LogStart): void {
+  stateInstalled(start: LogStart): void {
     if (start.index <= this.#commit && !this.#conflicts(start)) return
-    if (start.term > this.#term) this.#follow(start.term, 0)
+    if (start.term > this.#term) this.#becomeFollower(start.term, 0)
     if (this.log.termAt(start.index) !== start.term) {
       // A leader can lack a committed entry only after disks were restored.
       this.resign()
@@ -284,7 +284,7 @@ export class Raft<Data> {
   }
 
   /** Returns the work accumulated since the last call, or null. REQUIRES: the previous output has been processed. */
-  take(): RaftOutput<Data> | null {
+  takeOutput(): RaftOutput<Data> | null {
     if (!this.hasOutput) return null
     const entries = this.#unsavedFrom > this.log.lastIndex ? [] : this.log.from(this.#unsavedFrom)
     const behind = [...this.#followers.behind]
@@ -314,7 +314,7 @@ export class Raft<Data> {
     this.#savedTerm = term
     // Entries that were truncated during the write do not count as saved.
     this.#saved = Math.min(lastIndex, this.#unsavedFrom - 1)
-    if (this.#role === "leader") this.#advance()
+    if (this.#role === "leader") this.#advanceCommit()
   }
 
   /** Asserts the invariants. Tests call it after every step. */
@@ -348,30 +348,30 @@ export class Raft<Data> {
    * A voter that is being removed may campaign until the removal is committed, because no other node may have that
    * entry.
    */
-  get #mayStand(): boolean {
+  get #mayCampaign(): boolean {
     return this.#isVoter || this.log.votersAt(this.#commit).includes(this.self)
   }
 
-  #standSoon(): void {
+  #campaignSoon(): void {
     this.#electionAt = Math.min(this.#electionAt, this.#tick + 1 + this.#random.below(SOON_TICKS))
   }
   /**
    * Backs off after each failed election. An election takes two syncs, which on slow disks can exceed any fixed
    * timeout.
    */
-  #standLater(): void {
-    const ticks = ELECTION_TICKS * Math.min(Math.max(1, this.#candidacies), MOST_PATIENCE)
+  #resetElectionTimer(): void {
+    const ticks = ELECTION_TICKS * Math.min(Math.max(1, this.#candidacies), MAX_ELECTION_BACKOFF)
     this.#electionAt = this.#tick + ticks + this.#random.below(ticks)
   }
 
-  #canvass(): void {
+  #becomePreCandidate(): void {
     this.#role = "preCandidate"
     this.#leader = 0
     this.#askForVotes(this.#term + 1, true)
-    if (this.#hasVotes) this.#stand()
+    if (this.#hasVotes) this.#becomeCandidate()
   }
 
-  #stand(): void {
+  #becomeCandidate(): void {
     this.#role = "candidate"
     this.#leader = 0
     this.#term++
@@ -380,22 +380,22 @@ export class Raft<Data> {
     this.#isHardStateNew = true
     this.#verified = 0
     this.#askForVotes(this.#term, false)
-    if (this.#hasVotes) this.#lead()
+    if (this.#hasVotes) this.#becomeLeader()
   }
 
   #askForVotes(term: number, isTrial: boolean): void {
-    this.#standLater()
+    this.#resetElectionTimer()
     this.#votes.clear()
     this.#votes.add(this.self)
     const { lastIndex, lastTerm } = this.log
     for (const node of this.voters)
-      if (node !== this.self) this.#say(node, { kind: "vote", term, isTrial, lastIndex, lastTerm })
+      if (node !== this.self) this.#send(node, { kind: "vote", term, isTrial, lastIndex, lastTerm })
   }
   get #hasVotes(): boolean {
     return this.#isMajority((node) => this.#votes.has(node))
   }
 
-  #answerVote(from: number, { term, isTrial, lastIndex, lastTerm }: RaftMessage<Data> & { kind: "vote" }): void {
+  #handleVoteRequest(from: number, { term, isTrial, lastIndex, lastTerm }: RaftMessage<Data> & { kind: "vote" }): void {
     const isUpToDate =
       lastTerm > this.log.lastTerm || (lastTerm === this.log.lastTerm && lastIndex >= this.log.lastIndex)
     const isFree = isTrial ? term > this.#term : term === this.#term && (this.#vote === 0 || this.#vote === from)
@@ -403,15 +403,15 @@ export class Raft<Data> {
     if (isGranted && !isTrial) {
       this.#vote = from
       this.#isHardStateNew = true
-      this.#standLater()
+      this.#resetElectionTimer()
     }
     // Two pre-candidates that grant each other's pre-vote both become candidates and split the vote. On slow links this
     // repeats, so break the tie by node id: the higher id steps down.
-    if (isGranted && isTrial && this.#role === "preCandidate" && from < this.self) this.#follow(this.#term, 0)
-    this.#say(from, { kind: "voted", term: isGranted ? term : this.#term, isTrial, isGranted })
+    if (isGranted && isTrial && this.#role === "preCandidate" && from < this.self) this.#becomeFollower(this.#term, 0)
+    this.#send(from, { kind: "voted", term: isGranted ? term : this.#term, isTrial, isGranted })
   }
 
-  #countVote(from: number, { term, isTrial, isGranted }: RaftMessage<Data> & { kind: "voted" }): void {
+  #handleVoteResponse(from: number, { term, isTrial, isGranted }: RaftMessage<Data> & { kind: "voted" }): void {
     const isMeant = isTrial
       ? this.#role === "preCandidate" && term === this.#term + 1
       : this.#role === "candidate" && term === this.#term
@@ -419,22 +419,22 @@ export class Raft<Data> {
     if (!isGranted) {
       // The vote may be split, so retry soon. If another candidate has won, its first append normally arrives before
       // that.
-      if (!isTrial) this.#standSoon()
+      if (!isTrial) this.#campaignSoon()
       return
     }
     this.#votes.add(from)
     if (!this.#hasVotes) return
-    if (isTrial) this.#stand()
-    else this.#lead()
+    if (isTrial) this.#becomeCandidate()
+    else this.#becomeLeader()
   }
 
-  #lead(first: Pick<LogEntry<Data>, "voters" | "forcedWithout"> = { voters: null }): void {
+  #becomeLeader(first: Pick<LogEntry<Data>, "voters" | "forcedWithout"> = { voters: null }): void {
     this.#role = "leader"
     this.#leader = this.self
     this.#round = 0
     this.#candidacies = 0
     this.#followers.clear()
-    this.#followEveryone()
+    this.#updateFollowers()
     // Append an empty entry: entries of earlier terms commit only together with one of this term (the paper's figure
     // 8).
     const timeline = 1 + this.#timelineIds.below(2 ** 31)
@@ -442,14 +442,14 @@ export class Raft<Data> {
     this.#followers.sendAll()
   }
 
-  #follow(term: number, leader: number): void {
+  #becomeFollower(term: number, leader: number): void {
     if (term > this.#term) {
       this.#term = term
       this.#vote = 0
       this.#isHardStateNew = true
       this.#verified = 0
     }
-    if (this.#role !== "follower") this.#standLater()
+    if (this.#role !== "follower") this.#resetElectionTimer()
     this.#role = "follower"
     this.#leader = leader
   }
@@ -458,19 +458,19 @@ export class Raft<Data> {
 
   #hearLeader(from: number): void {
     assert(this.#role !== "leader", "a term has one leader")
-    this.#follow(this.#term, from)
+    this.#becomeFollower(this.#term, from)
     this.#leaderHeardAt = this.#tick
     this.#candidacies = 0
-    this.#standLater()
+    this.#resetElectionTimer()
   }
 
-  #takeEntries(
+  #handleAppend(
     from: number,
     { term, previousIndex, previousTerm, entries, commit }: RaftMessage<Data> & { kind: "append" },
   ): void {
     if (term < this.#term) {
       // Respond with the current term, so that the stale leader steps down.
-      this.#say(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })
+      this.#send(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })
       return
     }
     // The logs have diverged. Appending the leader's later entries would splice two histories together.
@@ -478,7 +478,7 @@ export class Raft<Data> {
     this.#hearLeader(from)
     // Entries up to the commit index need no consistency check, because the leader has them too.
     if (previousIndex > this.#commit && this.log.termAt(previousIndex) !== previousTerm) {
-      this.#say(from, { kind: "mismatch", term, previousIndex, hint: this.#lastCommon(previousIndex, previousTerm) })
+      this.#send(from, { kind: "mismatch", term, previousIndex, hint: this.#lastCommon(previousIndex, previousTerm) })
       return
     }
     for (const entry of entries) {
@@ -488,7 +488,7 @@ export class Raft<Data> {
     }
     this.#verified = Math.max(this.#verified, previousIndex + entries.length)
     this.#commitTo(Math.min(commit, this.#verified))
-    this.#say(from, { kind: "appended", term, match: this.#verified })
+    this.#send(from, { kind: "appended", term, match: this.#verified })
   }
 
   /**
@@ -520,14 +520,14 @@ export class Raft<Data> {
     this.#commit = Math.max(this.#commit, Math.min(index, this.log.lastIndex))
   }
 
-  #followEveryone(): void {
+  #updateFollowers(): void {
     const others = new Set([...this.#members, ...this.voters])
     others.delete(this.self)
     this.#followers.set(others)
   }
 
   /** Advances the leader's commit index to the last entry that a majority has saved, if that entry is of this term. */
-  #advance(): void {
+  #advanceCommit(): void {
     if (this.#commit === this.log.lastIndex) return
     const reached = this.#reachedByMajority((node) => this.matchOf(node))
     if (reached <= this.#commit || this.log.termAt(reached) !== this.#term) return
@@ -537,7 +537,7 @@ export class Raft<Data> {
     if (!this.#isVoter && this.log.votersIndex <= this.#commit) this.resign()
   }
 
-  #say(to: number, message: RaftMessage<Data>): void {
+  #send(to: number, message: RaftMessage<Data>): void {
     this.#out.push({ to, message })
   }
   #isMajority(isAmong: (node: number) => boolean): boolean {

@@ -47,7 +47,7 @@ export function addRecord<Data>(
  * can leave a state installed from another node beside a log that has not been reset yet. That log's entries are
  * discarded.
  */
-export function besideState<Data>(saved: SavedLog<Data>, state: LogStart): SavedLog<Data> {
+export function reconcileWithState<Data>(saved: SavedLog<Data>, state: LogStart): SavedLog<Data> {
   const { start, entries, commit } = saved
   // The log is compacted only after the state is durable, so a gap between them is corruption.
   if (state.index < start.index)

@@ -7,7 +7,7 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type Electorate, GONE_MS, chooseVoters } from "./choose-voters.ts"
 
 const SEEDS = 3000
-const MOST_STEPS = 14
+const MAX_STEPS = 14
 const DOMAINS = [
   ({ dataCenter }: NodeDescriptor): string => dataCenter,
   ({ dataCenter, rack }: NodeDescriptor): string => `${dataCenter}/${rack}`,
@@ -56,7 +56,7 @@ function hasMajority(electorate: Electorate, voters: readonly number[]): boolean
 /** Applies voter changes until none is left, checking that each is safe. Returns the final voters. */
 function settle(start: Electorate, seed: number): readonly number[] {
   let { voters, self } = start
-  for (let step = 0; step <= MOST_STEPS; step++) {
+  for (let step = 0; step <= MAX_STEPS; step++) {
     const next = chooseVoters({ ...start, voters, self })
     if (next === null) return voters
     const before = voters

@@ -11,9 +11,9 @@ import { OverloadedError } from "../../cql/errors.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 const FIRST_PAUSE_MS = 100
-const LONGEST_PAUSE_MS = 10_000
+const MAX_PAUSE_MS = 10_000
 /** Attempts that would wait longer are rejected, because their connection will have been closed by then. */
-const LONGEST_WAIT_MS = 30_000
+const MAX_WAIT_MS = 30_000
 const FORGOTTEN_AFTER_MS = 600_000
 /** Beyond this number, the least recently seen address is forgotten. */
 const MAX_ADDRESSES = 10_000
@@ -53,7 +53,7 @@ export class LoginThrottle {
     attempts.suspects.add(name)
     if ((attempts.waiting === 0 ? this.#waitingAddresses : attempts.waiting) >= MAX_WAITING) throw tooMany()
     if (attempts.waiting++ === 0) this.#waitingAddresses++
-    const deadlineMs = this.#clock.monotonicMs() + LONGEST_WAIT_MS
+    const deadlineMs = this.#clock.monotonicMs() + MAX_WAIT_MS
     const verdict = attempts.last.then(() => this.#judge(attempts, name, deadlineMs, check))
     attempts.last = verdict.catch(() => undefined)
     try {
@@ -66,7 +66,7 @@ export class LoginThrottle {
   async #judge(attempts: Attempts, name: string, deadlineMs: number, check: () => Promise<boolean>): Promise<boolean> {
     const clock = this.#clock
     if (attempts.failures > 0) {
-      const turnMs = attempts.failedMs + Math.min(FIRST_PAUSE_MS * 2 ** (attempts.failures - 1), LONGEST_PAUSE_MS)
+      const turnMs = attempts.failedMs + Math.min(FIRST_PAUSE_MS * 2 ** (attempts.failures - 1), MAX_PAUSE_MS)
       if (turnMs > deadlineMs) throw tooMany()
       await clock.sleep(Math.max(0, turnMs - clock.monotonicMs()))
     }

@@ -6,9 +6,9 @@
 // 3. A correct password is cached as a digest under a per-process key, because applications open hundreds of
 //    connections at once. The entry is valid while the role's hash is unchanged.
 // 4. All attempts that the cache does not satisfy are throttled (login-throttle.ts).
-import { type Authenticator, refused } from "../../cql/protocol/authenticator.ts"
+import { type Authenticator, badCredentialsError } from "../../cql/protocol/authenticator.ts"
 import type { ClientState } from "../../cql/request.ts"
-import { passwordRefusal } from "../../cql/roles/password-rules.ts"
+import { passwordRejection } from "../../cql/roles/password-rules.ts"
 import {
   type ClusterMetadata,
   MetadataUnavailableError,
@@ -16,7 +16,7 @@ import {
 } from "../../coordinator/cluster/cluster-metadata.ts"
 import { addressOf } from "../../data/cidr.ts"
 import { findRole, rolesPatch, withRole } from "../../data/roles.ts"
-import { cidrRefusal } from "../../coordinator/statements/access.ts"
+import { cidrRejection } from "../../coordinator/statements/access.ts"
 import type { Audit } from "../../coordinator/statements/audit.ts"
 import { mayCreatePagingKey, newPagingKey } from "../../coordinator/statements/paging-key.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -74,18 +74,18 @@ export class Logins implements Authenticator {
     if (role === null || !isRight || role.saltedHash !== saltedHash) {
       audit?.("AUTH", { role: name, remote, keyspace: null }, "LOGIN FAILURE")
       log.info(`Login of ${JSON.stringify(name.slice(0, MAX_LOGGED_NAME))} from ${remote} rejected`)
-      throw refused(`Provided username ${name} and/or password are incorrect`)
+      throw badCredentialsError(`Provided username ${name} and/or password are incorrect`)
     }
     const { cidrMode, checksSuperuserCidrs } = this.#deps.settings
     const outside =
-      cidrMode === "OFF" ? null : cidrRefusal(metadata.current().roles, name, remote, checksSuperuserCidrs)
+      cidrMode === "OFF" ? null : cidrRejection(metadata.current().roles, name, remote, checksSuperuserCidrs)
     const isKeptOut = outside !== null && cidrMode === "ENFORCE"
     audit?.(
       "AUTH",
       { role: name, remote, keyspace: null },
       role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE",
     )
-    if (!role.canLogin) throw refused(`${name} is not permitted to log in`)
+    if (!role.canLogin) throw badCredentialsError(`${name} is not permitted to log in`)
     if (isKeptOut) throw outside
     if (outside !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
     if (client !== undefined) client.loginEpoch = metadata.current().epoch
@@ -95,7 +95,7 @@ export class Logins implements Authenticator {
   async #isRight(name: string, password: string, saltedHash: string | null, address: string): Promise<boolean> {
     if (!this.#throttle.isSuspect(address, name) && this.#isRemembered(password, saltedHash)) return true
     const check = async (): Promise<boolean> =>
-      this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash)
+      this.#isRemembered(password, saltedHash) || this.#matchesHash(password, saltedHash)
     // All unknown names count as one, which bounds the throttle's memory.
     return this.#throttle.attempt(address, saltedHash === null ? "" : name, check)
   }
@@ -103,7 +103,7 @@ export class Logins implements Authenticator {
   /** Hashes a new password in jBCrypt's format, so that Cassandra accepts the hash. */
   readonly hashPassword = (password: string): Promise<string> => this.#hash(password, this.#newSalt())
 
-  async #fits(password: string, saltedHash: string | null): Promise<boolean> {
+  async #matchesHash(password: string, saltedHash: string | null): Promise<boolean> {
     if (saltedHash === null) {
       await this.#hash(password, this.#newSalt())
       return false
@@ -148,10 +148,10 @@ export class Logins implements Authenticator {
     const password = given ?? random.bytes(18).toString("base64url")
     let saltedHash: string | null = null
     while (!isStopped() && metadata.current().roles.roles.length === 0) {
-      await metadata.reachedNewest()
+      await metadata.catchUpToLatest()
       const { roles, rolesEpoch } = metadata.current()
       if (roles.roles.length > 0) return
-      const refusal = passwordRefusal(password)
+      const refusal = passwordRejection(password)
       if (refusal !== null) throw new Error(`CASSANDRA_SUPERUSER_PASSWORD: ${refusal}`)
       saltedHash ??= await this.hashPassword(password)
       const first = {

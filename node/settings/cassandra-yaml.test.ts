@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, expect, test } from "vitest"
-import { type YamlWords, readCassandraYaml } from "./cassandra-yaml.ts"
+import { type YamlArgs, readCassandraYaml } from "./cassandra-yaml.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "belvedere-yaml-"))
 afterAll(() => rmSync(directory, { recursive: true }))
 
-function read(text: string): YamlWords {
+function read(text: string): YamlArgs {
   const path = join(directory, "cassandra.yaml")
   writeFileSync(path, text)
   return readCassandraYaml(path)
@@ -33,7 +33,7 @@ read_request_timeout: 5000ms
 auto_snapshot: false
 `),
   ).toEqual({
-    words: [
+    args: [
       "--cluster-name",
       "Test Cluster",
       "--tokens",
@@ -61,7 +61,7 @@ auto_snapshot: false
 })
 
 test("classes are named with and without parameters", () => {
-  expect(read("authenticator:\n  class_name: PasswordAuthenticator\nauthorizer: CassandraAuthorizer\n").words).toEqual([
+  expect(read("authenticator:\n  class_name: PasswordAuthenticator\nauthorizer: CassandraAuthorizer\n").args).toEqual([
     "--authenticator",
     "PasswordAuthenticator",
     "--authorizer",
@@ -82,7 +82,7 @@ native_transport_idle_timeout: 1m
 native_transport_max_requests_per_second: 10
 `),
   ).toEqual({
-    words: [
+    args: [
       "--client-encryption-options",
       '{"enabled":true,"keystore":"node.pem"}',
       "--audit-log",
@@ -102,7 +102,7 @@ test("setting names from before Cassandra 4.1 include their unit", () => {
   expect(
     read("read_request_timeout_in_ms: 7000\ncommitlog_segment_size_in_mb: 16\ncompaction_throughput_mb_per_sec: 16"),
   ).toEqual({
-    words: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"],
+    args: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"],
     ignored: [],
   })
 })
@@ -113,10 +113,10 @@ test("settings that match the built-in behaviour pass silently; ignored ones are
       "partitioner: org.apache.cassandra.dht.Murmur3Partitioner\nmaterialized_views_enabled: false\nkey_cache_size:\nfrobnicate: 3\nauto_snapshot: true\n",
     ),
   ).toEqual({
-    words: [],
+    args: [],
     ignored: ["materialized_views_enabled", "frobnicate"],
   })
-  expect(read("")).toEqual({ words: [], ignored: [] })
+  expect(read("")).toEqual({ args: [], ignored: [] })
 })
 
 test.each([
@@ -134,5 +134,5 @@ test.each([
 
 test("data centre and rack are read from cassandra-rackdc.properties", () => {
   writeFileSync(join(directory, "cassandra-rackdc.properties"), "# place\ndc=dc2\nrack = r7\n")
-  expect(read("num_tokens: 1").words).toEqual(["--tokens", "1", "--data-center", "dc2", "--rack", "r7"])
+  expect(read("num_tokens: 1").args).toEqual(["--tokens", "1", "--data-center", "dc2", "--rack", "r7"])
 })

@@ -11,8 +11,8 @@ import { pushAll } from "../../data/arrays.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
 import { parseYaml } from "./parse-yaml.ts"
 
-export interface YamlWords {
-  readonly words: readonly string[]
+export interface YamlArgs {
+  readonly args: readonly string[]
   /** The names of the settings that Belvedere ignores. */
   readonly ignored: readonly string[]
 }
@@ -128,7 +128,7 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
 }
 
 /** Settings that cannot be changed in Belvedere, with the values that match its behaviour and so cause no warning. */
-const ALWAYS: Readonly<Record<string, readonly unknown[]>> = {
+const FIXED_SETTINGS: Readonly<Record<string, readonly unknown[]>> = {
   partitioner: ["org.apache.cassandra.dht.Murmur3Partitioner", "Murmur3Partitioner"],
   endpoint_snitch: ["SimpleSnitch", "GossipingPropertyFileSnitch"],
   start_native_transport: [true],
@@ -148,7 +148,7 @@ const OLD_UNITS: Readonly<Record<string, string>> = {
 }
 
 /** Reads a cassandra.yaml as command-line arguments. Throws an Error that names the file and the invalid setting. */
-export function readCassandraYaml(path: string): YamlWords {
+export function readCassandraYaml(path: string): YamlArgs {
   let settings: unknown
   try {
     settings = parseYaml(readFileSync(path, "utf8"))
@@ -157,25 +157,25 @@ export function readCassandraYaml(path: string): YamlWords {
   }
   if (settings !== null && (typeof settings !== "object" || Array.isArray(settings)))
     throw new Error(`${path}: expected names and values`)
-  const words: string[] = []
+  const args: string[] = []
   const ignored: string[] = []
   for (const [given, value] of Object.entries(settings ?? {})) {
     // A setting without a value means Cassandra's default.
     if (value === null) continue
-    const [setting, withUnit] = modern(given, value)
+    const [setting, withUnit] = toCurrentSetting(given, value)
     const convert = SETTINGS[setting]
     try {
-      if (convert !== undefined) pushAll(words, convert(withUnit, setting, settings as Section) ?? [])
-      else if (ALWAYS[setting]?.includes(value) !== true) ignored.push(given)
+      if (convert !== undefined) pushAll(args, convert(withUnit, setting, settings as Section) ?? [])
+      else if (FIXED_SETTINGS[setting]?.includes(value) !== true) ignored.push(given)
     } catch (error) {
       throw new Error(`${path}: ${(error as Error).message}`)
     }
   }
-  return { words: [...words, ...placeWords(join(dirname(path), "cassandra-rackdc.properties"))], ignored }
+  return { args: [...args, ...rackDcArgs(join(dirname(path), "cassandra-rackdc.properties"))], ignored }
 }
 
 /** Converts a setting from its name before Cassandra 4.1 to the current name, moving the unit into the value. */
-function modern(given: string, value: unknown): readonly [string, unknown] {
+function toCurrentSetting(given: string, value: unknown): readonly [string, unknown] {
   if (SETTINGS[given] !== undefined) return [given, value]
   const suffix = Object.keys(OLD_UNITS).find(
     (each) => given.endsWith(each) && SETTINGS[given.slice(0, -each.length)] !== undefined,
@@ -186,7 +186,7 @@ function modern(given: string, value: unknown): readonly [string, unknown] {
 }
 
 /** Converts dc= and rack= in cassandra-rackdc.properties, the file of GossipingPropertyFileSnitch, to arguments. */
-function placeWords(path: string): string[] {
+function rackDcArgs(path: string): string[] {
   if (!existsSync(path)) return []
   const text = readFileSync(path, "utf8")
   const value = (name: string): string | undefined => new RegExp(`^\\s*${name}\\s*=\\s*(\\S+)`, "m").exec(text)?.[1]

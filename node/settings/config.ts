@@ -1,7 +1,7 @@
 // The configuration of one node, resolved from the command line, the environment and the defaults.
 
 import type { InternalSizes } from "../../data/internal-sizes.ts"
-import type { FigureSizes } from "../../data/view-groups.ts"
+import type { AggregateSizes } from "../../data/view-groups.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
 import type { GuardrailSettings } from "../../coordinator/guardrails/guardrail-settings.ts"
@@ -50,7 +50,7 @@ export interface NodeConfig {
    */
   readonly isSuperseded?: boolean
   /** The node number to request when joining. */
-  readonly wishedNumber?: number
+  readonly preferredNodeNumber?: number
   readonly dataCenter: string
   readonly rack: string
   readonly tokensPerNode: number
@@ -103,13 +103,13 @@ export interface NodeConfig {
   /** Whether views may use features that Cassandra lacks (materialized_view_extensions_enabled). Defaults to true. */
   readonly hasViewExtensions?: boolean
   /** Overrides the limit on pending view updates in memory. The rest are held only in the commit log. */
-  readonly maxOwedViewEntries?: number
+  readonly maxObligationsInMemory?: number
   /** Overrides the limit on unacknowledged write bytes per replica. Beyond it, the coordinator stores hints instead. */
   readonly maxUnansweredBytes?: number
   /** Overrides the memory limit for the responses of reads in flight. Beyond it, new reads wait. */
   readonly maxHeldAnswerBytes?: number
   /** Overrides the sizes of the partial aggregates that are cached for aggregate views. */
-  readonly figureSizes?: FigureSizes
+  readonly aggregateSizes?: AggregateSizes
   /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
   readonly sizes?: InternalSizes
 }

@@ -98,11 +98,12 @@ function isTrue(name: string, options: Readonly<Record<string, unknown>>, key: s
   return value
 }
 
-const LEAST_SECRET = 16
+const MIN_SECRET_LENGTH = 16
 
 /** Reads a secret from the first line of a file. Throws if it is too short. */
-export function secretOf(path: string): string {
+export function readSecret(path: string): string {
   const secret = (readFileSync(path, "utf8").split("\n")[0] ?? "").trim()
-  if (secret.length < LEAST_SECRET) throw new Error(`${path}: a secret must have at least ${LEAST_SECRET} characters`)
+  if (secret.length < MIN_SECRET_LENGTH)
+    throw new Error(`${path}: a secret must have at least ${MIN_SECRET_LENGTH} characters`)
   return secret
 }

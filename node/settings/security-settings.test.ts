@@ -2,14 +2,14 @@ import { writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, test } from "vitest"
-import { encryptionSettings, secretOf } from "./encryption-settings.ts"
+import { encryptionSettings, readSecret } from "./encryption-settings.ts"
 import { securitySettings } from "./security-settings.ts"
 
-const WORDS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
+const OPTIONS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
 
 test("the superuser's password comes from the environment, is Cassandra's default on request, or is left to be generated", () => {
-  const passwordOf = (words: object, environment: NodeJS.ProcessEnv): string | null =>
-    securitySettings({ ...WORDS, ...words }, environment).superuserPassword
+  const passwordOf = (options: object, environment: NodeJS.ProcessEnv): string | null =>
+    securitySettings({ ...OPTIONS, ...options }, environment).superuserPassword
   expect(passwordOf({}, {})).toBeNull()
   expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "" })).toBeNull()
   expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "mine" })).toBe("mine")
@@ -17,7 +17,7 @@ test("the superuser's password comes from the environment, is Cassandra's defaul
 })
 
 test("authorization requires authentication", () => {
-  expect(() => securitySettings({ ...WORDS, authorizer: "CassandraAuthorizer" }, {})).toThrow(
+  expect(() => securitySettings({ ...OPTIONS, authorizer: "CassandraAuthorizer" }, {})).toThrow(
     "AllowAllAuthenticator can't be used with CassandraAuthorizer",
   )
 })
@@ -60,9 +60,9 @@ test.each([
 test("a secret is the first line of its file, and has a minimum length", () => {
   const path = join(tmpdir(), `secret-${process.pid}`)
   writeFileSync(path, "  0123456789abcdef  \nmore\n")
-  expect(secretOf(path)).toBe("0123456789abcdef")
+  expect(readSecret(path)).toBe("0123456789abcdef")
   writeFileSync(path, "short\n")
-  expect(() => secretOf(path)).toThrow("at least 16 characters")
+  expect(() => readSecret(path)).toThrow("at least 16 characters")
 })
 
 test.each(["@hunter", "*hunter", "!hunter x", "|hunter"])("the YAML password %s is refused, not shown", (given) => {

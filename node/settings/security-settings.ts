@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander"
 import type { NetworkRules } from "../../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
-import { type EncryptionSettings, encryptionSettings, secretOf } from "./encryption-settings.ts"
+import { type EncryptionSettings, encryptionSettings, readSecret } from "./encryption-settings.ts"
 
 export interface SecuritySettings extends NetworkRules {
   /** True with PasswordAuthenticator. If false, clients do not log in and have all permissions. */
@@ -70,7 +70,7 @@ export const OPEN: SecuritySettings = {
 const PACKAGE = "org.apache.cassandra.auth."
 
 /** The parsed command-line options that `addSecurityOptions` adds, under the names that commander gives them. */
-export interface SecurityWords {
+export interface SecurityOptions {
   readonly authenticator: string
   readonly authorizer: string
   readonly defaultSuperuser: boolean
@@ -202,7 +202,7 @@ function addNetworkAuthorizerOptions(command: Command): void {
 
 /** Builds the settings from the options and the environment. Throws an Error if they are incompatible. */
 export function securitySettings(
-  { authenticator, authorizer, defaultSuperuser, ...words }: SecurityWords,
+  { authenticator, authorizer, defaultSuperuser, ...options }: SecurityOptions,
   environment: NodeJS.ProcessEnv,
 ): SecuritySettings {
   const hasLogins = authenticator === "PasswordAuthenticator"
@@ -214,20 +214,20 @@ export function securitySettings(
     hasLogins,
     hasPermissions,
     superuserPassword: defaultSuperuser ? "cassandra" : given === "" ? null : given,
-    clientEncryption: encryptionSettings("client", words.clientEncryptionOptions),
-    serverEncryption: encryptionSettings("server", words.serverEncryptionOptions),
-    clusterSecret: words.clusterSecretFile === undefined ? null : secretOf(words.clusterSecretFile),
-    auditCategories: words.auditLog ?? [],
-    maxRequestsPerSecond: words.nativeTransportMaxRequestsPerSecond ?? Infinity,
-    idleTimeoutMs: words.nativeTransportIdleTimeout ?? Infinity,
-    maxBytesInFlight: bytesOf(words.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,
-    maxFrameBytes: bytesOf(words.nativeTransportMaxFrameSize) ?? OPEN.maxFrameBytes,
-    checksDataCenters: words.networkAuthorizer !== "AllowAllNetworkAuthorizer",
-    checksSuperuserCidrs: words.cidrChecksForSuperusers === true,
-    cidrMode: words.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (words.cidrAuthorizerMode ?? "ENFORCE"),
-    maxConnections: words.nativeTransportMaxConcurrentConnections ?? Infinity,
-    maxConnectionsPerAddress: words.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
-    adminToken: words.adminTokenFile === undefined ? null : secretOf(words.adminTokenFile),
+    clientEncryption: encryptionSettings("client", options.clientEncryptionOptions),
+    serverEncryption: encryptionSettings("server", options.serverEncryptionOptions),
+    clusterSecret: options.clusterSecretFile === undefined ? null : readSecret(options.clusterSecretFile),
+    auditCategories: options.auditLog ?? [],
+    maxRequestsPerSecond: options.nativeTransportMaxRequestsPerSecond ?? Infinity,
+    idleTimeoutMs: options.nativeTransportIdleTimeout ?? Infinity,
+    maxBytesInFlight: bytesOf(options.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,
+    maxFrameBytes: bytesOf(options.nativeTransportMaxFrameSize) ?? OPEN.maxFrameBytes,
+    checksDataCenters: options.networkAuthorizer !== "AllowAllNetworkAuthorizer",
+    checksSuperuserCidrs: options.cidrChecksForSuperusers === true,
+    cidrMode: options.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (options.cidrAuthorizerMode ?? "ENFORCE"),
+    maxConnections: options.nativeTransportMaxConcurrentConnections ?? Infinity,
+    maxConnectionsPerAddress: options.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
+    adminToken: options.adminTokenFile === undefined ? null : readSecret(options.adminTokenFile),
   }
 }
 

@@ -10,7 +10,7 @@ import {
   type DiskFailurePolicy,
   type StoreOptions,
 } from "../../storage/tables/store-options.ts"
-import { CALM_THROUGHPUT_BYTES } from "../../storage/tables/write-throttle.ts"
+import { BASE_THROUGHPUT_BYTES } from "../../storage/tables/write-throttle.ts"
 
 export interface StorageSettings {
   readonly commitlogSync: CommitLogSync
@@ -89,7 +89,7 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
 }
 
 /** The parsed command-line options that `addStorageOptions` adds, under the names that commander gives them. */
-export interface StorageWords {
+export interface StorageOptions {
   readonly commitlogSync: CommitLogSync
   readonly commitlogSyncPeriod: number
   readonly commitlogSyncGroupWindow: number
@@ -112,7 +112,7 @@ export interface StorageWords {
   readonly cdcBlockWrites: boolean
 }
 
-type IntegerParserFactory = (least: number, most: number) => (text: string) => number
+type IntegerParserFactory = (min: number, max: number) => (text: string) => number
 
 /** Adds the storage options to `command`. `integer` creates a parser for integers within the given bounds. */
 export function addStorageOptions(command: Command, integer: IntegerParserFactory): Command {
@@ -192,7 +192,7 @@ function addDataFileOptions(command: Command, integer: IntegerParserFactory): vo
     )
     .option(
       "--compaction-throughput <mebibytes>",
-      `compaction reads per second; 0 means no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, more under backlog)`,
+      `compaction reads per second; 0 means no limit (default: ${BASE_THROUGHPUT_BYTES / MEBIBYTE}, more under backlog)`,
       integer(0, 1_048_576),
     )
 }
@@ -251,28 +251,29 @@ function addCdcOptions(command: Command, integer: IntegerParserFactory): void {
     .option("--no-cdc-block-writes", "when the CDC space is full, drop the oldest changes instead of rejecting writes")
 }
 
-export function storageSettings(words: StorageWords): StorageSettings {
+export function storageSettings(options: StorageOptions): StorageSettings {
   return {
-    commitlogSync: words.commitlogSync,
-    commitlogSyncPeriodMs: words.commitlogSyncPeriod,
-    commitlogSyncGroupWindowMs: words.commitlogSyncGroupWindow,
-    commitlogSegmentSizeBytes: words.commitlogSegmentSize * MEBIBYTE,
-    commitlogTotalSpaceBytes: words.commitlogTotalSpace * MEBIBYTE,
-    commitFailurePolicy: words.commitFailurePolicy,
-    diskFailurePolicy: words.diskFailurePolicy,
-    fileCacheSizeBytes: words.fileCacheSize * MEBIBYTE,
-    vectorCacheSizeBytes: words.vectorCacheSize * MEBIBYTE,
-    concurrentCompactors: words.concurrentCompactors,
-    compactionThroughputBytes: words.compactionThroughput === undefined ? null : words.compactionThroughput * MEBIBYTE,
-    streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
-    maxHintWindowMs: words.maxHintWindow,
-    maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
-    maxPendingViewUpdates: words.maxPendingViewUpdates,
-    maxViewBacklogBytes: words.maxViewBacklogSize * MEBIBYTE,
-    catchUpRowsPerSecond: words.catchUpRate,
-    cdcEnabled: words.cdc,
-    cdcTotalSpaceBytes: words.cdcTotalSpace * MEBIBYTE,
-    cdcBlockWrites: words.cdcBlockWrites,
+    commitlogSync: options.commitlogSync,
+    commitlogSyncPeriodMs: options.commitlogSyncPeriod,
+    commitlogSyncGroupWindowMs: options.commitlogSyncGroupWindow,
+    commitlogSegmentSizeBytes: options.commitlogSegmentSize * MEBIBYTE,
+    commitlogTotalSpaceBytes: options.commitlogTotalSpace * MEBIBYTE,
+    commitFailurePolicy: options.commitFailurePolicy,
+    diskFailurePolicy: options.diskFailurePolicy,
+    fileCacheSizeBytes: options.fileCacheSize * MEBIBYTE,
+    vectorCacheSizeBytes: options.vectorCacheSize * MEBIBYTE,
+    concurrentCompactors: options.concurrentCompactors,
+    compactionThroughputBytes:
+      options.compactionThroughput === undefined ? null : options.compactionThroughput * MEBIBYTE,
+    streamThroughputBytes: options.streamThroughputOutbound * MEBIBYTE,
+    maxHintWindowMs: options.maxHintWindow,
+    maxHintsBytesPerHost: options.maxHintsSizePerHost * MEBIBYTE,
+    maxPendingViewUpdates: options.maxPendingViewUpdates,
+    maxViewBacklogBytes: options.maxViewBacklogSize * MEBIBYTE,
+    catchUpRowsPerSecond: options.catchUpRate,
+    cdcEnabled: options.cdc,
+    cdcTotalSpaceBytes: options.cdcTotalSpace * MEBIBYTE,
+    cdcBlockWrites: options.cdcBlockWrites,
   }
 }
 
@@ -312,7 +313,7 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["concurrent_compactors", `${settings.concurrentCompactors}`],
     [
       "compaction_throughput",
-      `${Math.round((settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE)}MiB/s`,
+      `${Math.round((settings.compactionThroughputBytes ?? BASE_THROUGHPUT_BYTES) / MEBIBYTE)}MiB/s`,
     ],
     ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
     ["max_hint_window", `${settings.maxHintWindowMs}ms`],

@@ -6,7 +6,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { Log } from "./log.ts"
 
 /** Logging is rate-limited, so that a client that repeats its request cannot fill the disk. */
-const MOST_PER_SECOND = 10
+const MAX_PER_SECOND = 10
 const MAX_TEXT_BYTES = 2_000
 
 export class BugLog {
@@ -27,12 +27,12 @@ export class BugLog {
     this.count++
     const second = Math.floor(this.#clock.monotonicMs() / 1000)
     if (second !== this.#second) {
-      const left = this.#inSecond - MOST_PER_SECOND
+      const left = this.#inSecond - MAX_PER_SECOND
       if (left > 0) this.#log.error(`${left} more unexpected exceptions were not logged`)
       this.#second = second
       this.#inSecond = 0
     }
-    if (++this.#inSecond > MOST_PER_SECOND) return
+    if (++this.#inSecond > MAX_PER_SECOND) return
     const text = withoutPasswords(doing)
     const report = text === doing ? reportOf(error) : withoutMessage(error)
     this.#log.error(`Unexpected exception during request; ${truncated(text, MAX_TEXT_BYTES)}: ${report}`)

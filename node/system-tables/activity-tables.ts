@@ -60,9 +60,9 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
       size_bytes: BIGINT,
     },
   },
-  ofTables(402, "coordinator_read_latency", LATENCY),
-  ofTables(403, "coordinator_scan_latency", LATENCY),
-  ofTables(404, "coordinator_write_latency", LATENCY),
+  perTableStats(402, "coordinator_read_latency", LATENCY),
+  perTableStats(403, "coordinator_scan_latency", LATENCY),
+  perTableStats(404, "coordinator_write_latency", LATENCY),
   {
     id: 405,
     name: "cql_metrics",
@@ -127,11 +127,11 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
       using_reserve_bytes: BIGINT,
     },
   },
-  ofTables(408, "local_read_latency", LATENCY),
-  ofTables(409, "local_scan_latency", LATENCY),
-  ofTables(410, "local_write_latency", LATENCY),
-  ofTables(411, "max_sstable_size", { mebibytes: BIGINT }),
-  ofTables(424, "max_sstable_duration", { max_sstable_duration: BIGINT }),
+  perTableStats(408, "local_read_latency", LATENCY),
+  perTableStats(409, "local_scan_latency", LATENCY),
+  perTableStats(410, "local_write_latency", LATENCY),
+  perTableStats(411, "max_sstable_size", { mebibytes: BIGINT }),
+  perTableStats(424, "max_sstable_duration", { max_sstable_duration: BIGINT }),
   {
     id: 412,
     name: "pending_hints",
@@ -156,7 +156,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     partitionKey: { host_id: UUID },
     regular: { address: INET, count: BIGINT, port: INT },
   },
-  ofTables(414, "rows_per_read", DISTRIBUTION),
+  perTableStats(414, "rows_per_read", DISTRIBUTION),
   {
     // Cassandra has this table from version 6.0.
     id: 453,
@@ -221,7 +221,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
       pending_tasks: INT,
     },
   },
-  ofTables(418, "tombstones_per_read", DISTRIBUTION),
+  perTableStats(418, "tombstones_per_read", DISTRIBUTION),
   {
     // Specific to Belvedere.
     id: 450,
@@ -239,7 +239,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
 ]
 
 /** Defines a statistics table that has one row for each keyspace and table name. */
-function ofTables(
+function perTableStats(
   id: number,
   name: string,
   regular: NonNullable<SystemTableDefinition["regular"]>,

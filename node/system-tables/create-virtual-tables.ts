@@ -3,7 +3,7 @@
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
-import { ownReadCommand } from "../../data/read-command.ts"
+import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
@@ -44,7 +44,7 @@ import {
   snapshotsRows,
   threadPoolsRows,
   viewUpdatesRows,
-} from "./figures-rows.ts"
+} from "./stats-rows.ts"
 import { droppedMessagesRows, inboundRows, outboundRows } from "./internode-rows.ts"
 import { distributionRows, latencyRows } from "./latency-rows.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
@@ -157,7 +157,7 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const [gather, { views }] = [CLUSTER_ROWS[name], source]
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))
   const read: VirtualTable["read"] = async (given, sink) => {
-    const command = ownReadCommand(given)
+    const command = copyReadCommand(given)
     const rows = await gather(views().viewJobs)
     new VirtualRows(schema, { rows: () => rows }).read(command, sink)
   }

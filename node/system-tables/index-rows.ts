@@ -4,13 +4,13 @@ import type { IndexSchema, TableSchema } from "../../data/schema.ts"
 import type { SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
-interface Found {
+interface IndexState {
   readonly table: TableSchema
   readonly index: IndexSchema
   readonly isBuilt: boolean
 }
 
-function indexes({ snapshot, self }: SystemSource): Found[] {
+function indexes({ snapshot, self }: SystemSource): IndexState[] {
   const { schema, viewBuilds } = snapshot()
   const tables = [...schema.keyspaces.values()].flatMap((keyspace) => [...keyspace.tables.values()])
   return tables.flatMap((table) =>

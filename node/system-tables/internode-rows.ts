@@ -6,7 +6,7 @@
 // which a connection was throttled is not measured, so `throttled_nanos` is null.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
-import type { LinkFigures } from "../../runtime/real/ws-network.ts"
+import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import type { NodeActivity } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
@@ -33,7 +33,7 @@ export function droppedMessagesRows({ waiting }: NodeActivity): SystemRow[] {
 }
 
 export function outboundRows({ network }: NodeActivity, snapshot: Snapshot): SystemRow[] {
-  return network.linkFigures().flatMap((link) => {
+  return network.linkStats().flatMap((link) => {
     const { outgoing } = link
     return peerRows(link, snapshot, {
       active_connections: outgoing.isUp ? 1 : 0,
@@ -56,7 +56,7 @@ export function outboundRows({ network }: NodeActivity, snapshot: Snapshot): Sys
 }
 
 export function inboundRows({ network, waiting }: NodeActivity, snapshot: Snapshot): SystemRow[] {
-  return network.linkFigures().flatMap((link) => {
+  return network.linkStats().flatMap((link) => {
     const { receivedCount, receivedBytes, damagedFrames, throttledCount } = link.incoming
     const { expired, expiredBytes } = waiting.droppedOf(link.node)
     return peerRows(link, snapshot, {
@@ -80,7 +80,7 @@ export function inboundRows({ network, waiting }: NodeActivity, snapshot: Snapsh
 }
 
 /** Returns the row for one peer, or no row if the peer is no longer a member. */
-function peerRows({ node }: LinkFigures, { nodes }: Snapshot, counts: Readonly<Record<string, number>>): SystemRow[] {
+function peerRows({ node }: LinkStats, { nodes }: Snapshot, counts: Readonly<Record<string, number>>): SystemRow[] {
   const peer = nodes.get(node)
   if (peer === undefined) return []
   const columns = Object.fromEntries(Object.entries(counts).map(([name, count]) => [name, BigInt(count)]))

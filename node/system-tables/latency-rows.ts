@@ -3,7 +3,7 @@
 import { type Distribution, type LatencyHistogram, NO_VALUES } from "../../coordinator/requests/latency-histogram.ts"
 import type { Operation, OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import type { KeyspaceSchema, TableId } from "../../data/schema.ts"
-import { storedTablesOf } from "./figures-rows.ts"
+import { storedTablesOf } from "./stats-rows.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 const MICROS_PER_MS = 1000

@@ -1,6 +1,6 @@
 // Rows of system_schema and system_virtual_schema. Virtual keyspaces appear only in system_virtual_schema, and all
 // others only in system_schema. A view appears in `views` and not in `tables`. Internal hidden columns are not listed.
-import { columnOfNothing, storageFlags } from "../../cql/writes/compact.ts"
+import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import { maskArguments } from "../../cql/terms/masks.ts"
@@ -177,7 +177,7 @@ function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
 }
 
 function shownColumns(table: TableSchema): ColumnSchema[] {
-  const nothing = columnOfNothing(table.descriptor)
+  const nothing = emptyValueColumn(table.descriptor)
   return [
     ...table.columns,
     ...table.hidden.filter(({ hidden }) => hidden === "compact"),

@@ -2,7 +2,7 @@
 // startup.
 import type { ClientState } from "../../cql/request.ts"
 import type { Liveness, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
-import type { StatementExecutor, StatementFigures } from "../../coordinator/statements/execute.ts"
+import type { StatementExecutor, StatementStats } from "../../coordinator/statements/execute.ts"
 import type { RequestLatencies } from "../../coordinator/requests/request-latencies.ts"
 import type { TimedStore } from "../../coordinator/requests/timed-store.ts"
 import type { WaitingRequests } from "../../coordinator/requests/waiting-requests.ts"
@@ -30,13 +30,13 @@ export interface ClientConnection extends Omit<ClientState, "keyspace"> {
 
 /** The sources of a node's statistics. All counters start when the process starts. */
 export interface NodeActivity {
-  readonly storage: Pick<StoreOperations, "listSnapshots" | "trueSize" | "cacheFigures" | "sstableFigures">
-  readonly jobs: Pick<RealJobs, "figures">
+  readonly storage: Pick<StoreOperations, "listSnapshots" | "trueSize" | "cacheStats" | "sstableStats">
+  readonly jobs: Pick<RealJobs, "stats">
   readonly hints: Pick<Hints, "pendingFiles" | "refused">
-  readonly network: Pick<WsNetwork, "linkFigures">
+  readonly network: Pick<WsNetwork, "linkStats">
   readonly views: Pick<ViewManager, "pendingByView">
   readonly waiting: Pick<WaitingRequests, "droppedByVerb" | "droppedOf">
-  statements(): StatementFigures
+  statements(): StatementStats
   /** The latencies of the client requests that this node coordinated. */
   requests(): Pick<RequestLatencies, "of" | "conditional" | "slow">
   batchSizes(): StatementExecutor["batchSizes"]

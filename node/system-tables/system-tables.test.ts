@@ -219,7 +219,7 @@ test("clients are listed with their addresses", () => {
     role: null,
     driverName: "d",
     driverVersion: "1",
-    takesAnswers: true,
+    acceptsResponses: true,
   }
   const [row] = rowsOf(table("system_views.clients", source([node(1)], { clients: () => [client] })))
   expect(row).toMatchObject({ address: "::1", port: 5000, protocol_version: 5, keyspace_name: "ks", driver_name: "d" })

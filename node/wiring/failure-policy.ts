@@ -16,7 +16,7 @@
 // except where `ignore` continues.
 import { kindOfError } from "../../runtime/bugs.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import { WriteRefusedError, isUsedUp } from "../../storage/directory/errors.ts"
+import { WriteRefusedError, isResourceExhausted } from "../../storage/directory/errors.ts"
 import type { CommitFailurePolicy, DiskFailurePolicy } from "../../storage/tables/store-options.ts"
 import type { Log } from "../support/log.ts"
 
@@ -58,7 +58,7 @@ export class FailurePolicy {
   /** Handles a disk failure reported by the store (StoreEvents.diskFailed) or by another component, such as hints. */
   readonly diskFailed = (error: Error): void => {
     const { disk, log } = this.#options
-    if (isUsedUp(error)) {
+    if (isResourceExhausted(error)) {
       log.error(`${error.message}. The disk has not failed: service continues`)
       return
     }
@@ -82,7 +82,8 @@ export class FailurePolicy {
   }
 
   #judge(error: Error): void {
-    if (!isUsedUp(error) && (error instanceof DiskError || error.name === "CorruptFileError")) this.diskFailed(error)
+    if (!isResourceExhausted(error) && (error instanceof DiskError || error.name === "CorruptFileError"))
+      this.diskFailed(error)
   }
 
   #stop(error: Error): void {

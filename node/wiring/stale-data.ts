@@ -2,8 +2,8 @@
 // later time. A refused node is fenced: it serves neither clients nor peers. It then replaces itself if that is safe.
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
-import { LEFT, type Refusal } from "../members/admission.ts"
-import { askWhetherMember } from "../members/member-question.ts"
+import { LEFT, type Rejection } from "../members/admission.ts"
+import { askWhetherMember } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
 import { SupersededError, supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
@@ -16,7 +16,7 @@ const TICK_MS = 1000
 const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
-const LOOK_EVERY_MS = 100
+const POLL_MS = 100
 const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join again"
 
 /** Opens and closes the client port. */
@@ -79,15 +79,15 @@ export class StaleDataWatch {
     } = this.#parts
     const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
     this.#checkOwnMetadata()
-    if (admission.refusal?.remedy === "wait")
+    if (admission.rejection?.remedy === "wait")
       log.info("The data directory is stale: waiting for all other nodes to be up")
-    while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
-    const { refusal } = admission
-    if (refusal === null) return
+    while (admission.rejection?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS)
+    const { rejection } = admission
+    if (rejection === null) return
     // An aborted bootstrap must not restart by itself, regardless of --on-stale-data.
-    const isAborted = refusal.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
-    if (refusal.remedy === "replace" && !isAborted) await this.#supersede(refusal)
-    throw new JoinRefusedError(refusal.why === "left" ? this.leftReason : refusal.reason)
+    const isAborted = rejection.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
+    if (rejection.remedy === "replace" && !isAborted) await this.#supersede(rejection)
+    throw new JoinRefusedError(rejection.why === "left" ? this.leftReason : rejection.reason)
   }
 
   /** Called when startup is complete. From then on this class reacts to verdicts by itself. */
@@ -100,7 +100,7 @@ export class StaleDataWatch {
   #checkOwnMetadata(): void {
     const { admission, metadata, self, diskAge } = this.#parts
     if (metadata.current().nodes.get(self)?.lost === undefined) return
-    admission.accuse({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
+    admission.addReport({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
   }
 
   /** Whether the node was decommissioned during this run. It has then closed its ports already, and does not rejoin. */
@@ -111,17 +111,17 @@ export class StaleDataWatch {
   #changed(): void {
     const { admission, router, isStopped } = this.#parts
     if (isStopped || this.#isDecommissioned) return
-    const { refusal } = admission
-    router.isFenced = refusal !== null
-    if (this.#isServing && !this.#isActing) void this.#act(refusal)
+    const { rejection } = admission
+    router.isFenced = rejection !== null
+    if (this.#isServing && !this.#isActing) void this.#act(rejection)
   }
 
-  async #act(refusal: Refusal | null): Promise<void> {
+  async #act(rejection: Rejection | null): Promise<void> {
     const parts = this.#parts
     this.#isActing = true
     try {
-      if (refusal === null) await this.#resume()
-      else await this.#refuse(refusal)
+      if (rejection === null) await this.#resume()
+      else await this.#refuse(rejection)
     } catch (error) {
       if (error instanceof SupersededError) {
         parts.log.warn(error.message)
@@ -129,23 +129,23 @@ export class StaleDataWatch {
       }
       // The disk may still be full. The next tick tries again.
       if (kindOfError(error) === "sharedState") throw error
-      const what = refusal === null ? "resume service yet" : "replace itself yet. Free some space if its disk is full"
+      const what = rejection === null ? "resume service yet" : "replace itself yet. Free some space if its disk is full"
       if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)
       this.#hasFailed = true
     }
     this.#isActing = false
-    if ((parts.admission.refusal === null) !== (refusal === null)) this.#changed()
+    if ((parts.admission.rejection === null) !== (rejection === null)) this.#changed()
   }
 
-  async #refuse(refusal: Refusal): Promise<void> {
+  async #refuse(rejection: Rejection): Promise<void> {
     const parts = this.#parts
-    if (refusal.reason !== this.#reason)
-      parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
-    this.#reason = refusal.reason
+    if (rejection.reason !== this.#reason)
+      parts.log.error(`Stopping service to clients and to other nodes. ${rejection.reason}`)
+    this.#reason = rejection.reason
     parts.isReady = false
     this.#mustReopen ||= parts.isBinaryOpen
     await this.#clients.close()
-    if (refusal.remedy === "replace") await this.#supersede(refusal)
+    if (rejection.remedy === "replace") await this.#supersede(rejection)
   }
 
   async #resume(): Promise<void> {
@@ -158,7 +158,7 @@ export class StaleDataWatch {
     parts.isReady = true
   }
 
-  #supersede({ reason }: Refusal): Promise<never> {
+  #supersede({ reason }: Rejection): Promise<never> {
     const {
       ports: { disk },
       config,

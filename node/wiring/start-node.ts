@@ -7,7 +7,7 @@ import { MetadataUnavailableError, type Snapshot } from "../../coordinator/clust
 import { isLost } from "../../coordinator/cluster/moves.ts"
 import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
 import { schemaEvents, topologyEvents } from "../members/events.ts"
-import { answerJoins, askToJoin } from "../members/join.ts"
+import { serveJoinRequests, askToJoin } from "../members/join.ts"
 import { JoinRefusedError, describeSelf } from "../members/membership.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
@@ -21,7 +21,7 @@ const PEERS_WAIT_MS = 2000
  */
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
-const REFUSAL_WAIT_MS = 100
+const REJECTION_WAIT_MS = 100
 
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
@@ -35,11 +35,11 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const asking = watch.askAll()
   // Wait briefly for verdicts before sending heartbeats: peers of older releases do not check this node, and read from
   // it as soon as they see it. Peers that are up respond immediately.
-  await Promise.race([asking, ports.clock.sleep(REFUSAL_WAIT_MS)])
-  if (parts.admission.refusal?.remedy !== "wait") await watch.untilAdmitted()
+  await Promise.race([asking, ports.clock.sleep(REJECTION_WAIT_MS)])
+  if (parts.admission.rejection?.remedy !== "wait") await watch.untilAdmitted()
   router.start()
   metadata.start()
-  answerJoins(parts)
+  serveJoinRequests(parts)
   heartbeats.start()
   watch.start()
   views.start()
@@ -149,7 +149,7 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   for (const event of schemaEvents(before, snapshot)) parts.protocol.broadcast(event)
   for (const event of topologyEvents(before, snapshot)) parts.protocol.broadcast(event)
   // Send a heartbeat now, so that nodes waiting for all to apply this epoch need not wait for the next periodic one.
-  parts.heartbeats.beat()
+  parts.heartbeats.sendHeartbeats()
 }
 
 function setPeers({ network }: NodeParts, snapshot: Snapshot): void {

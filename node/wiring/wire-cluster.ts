@@ -2,7 +2,7 @@
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import { truncateFirst } from "../../coordinator/cluster/schema-follower.ts"
-import { VoidedTables } from "../../coordinator/cluster/voided-tables.ts"
+import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
 import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
 import { MessageRouter } from "../../coordinator/requests/messages.ts"
@@ -25,7 +25,7 @@ export interface ClusterParts extends MemberParts {
   readonly self: number
   readonly router: MessageRouter
   readonly metadata: MetadataService
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
 }
 
@@ -47,7 +47,7 @@ export function wireCluster(
   const { ports, config, log, identity, network, bugs } = base
   const { clock, disk, random } = ports
   const router: MessageRouter = new MessageRouter(network, () => metadata.current().epoch, bugs.report)
-  const voided = new VoidedTables()
+  const truncationBarrier = new TruncationBarrier()
   const waiting = new WaitingRequests(clock)
   const save = (next: MetadataState): Promise<void> =>
     writeMembership(disk, config.dataDirectory, { self, state: next })
@@ -64,11 +64,11 @@ export function wireCluster(
     failed: failures.metadataFailed,
     save,
     featureLevelOf: (node) => members.featureLevelOf(node),
-    voidData: async (next, snapshot, previous) => {
+    discardData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined)
         await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)
-      await truncateFirst(store, voided, snapshot, previous, () => save(next))
+      await truncateFirst(store, truncationBarrier, snapshot, previous, () => save(next))
     },
   })
   const members = wireMembers({
@@ -81,8 +81,8 @@ export function wireCluster(
     hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
     isRepairedSince: (seconds) =>
       scheduledTables(metadata.current()).every(
-        ({ id }) => wired().repairRecords.knownBefore(id) + CLOCK_ERROR_SECONDS >= seconds,
+        ({ id }) => wired().repairRecords.repairedBefore(id) + CLOCK_ERROR_SECONDS >= seconds,
       ),
   })
-  return { ...members, self, router, metadata, voided, waiting }
+  return { ...members, self, router, metadata, truncationBarrier, waiting }
 }

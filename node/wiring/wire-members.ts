@@ -16,7 +16,7 @@ import { DiskAge } from "../members/disk-age.ts"
 import { Heartbeats } from "../members/heartbeats.ts"
 import type { Hello } from "../members/hello.ts"
 import { type Identity, closeToOlderReleases } from "../support/identity.ts"
-import { askWhetherMember } from "../members/member-question.ts"
+import { askWhetherMember } from "../members/member-request.ts"
 import { PeerAges } from "../members/peer-ages.ts"
 import { PeerChecks } from "../members/peer-checks.ts"
 import { PeerJudge, endpointOf } from "../members/peer-judge.ts"
@@ -32,7 +32,7 @@ import { stateFile } from "../support/state-file.ts"
  */
 const UNCHECKED_CLOCK_MS = 3_600_000
 /** --on-stale-data applies to the disk as it was at startup, so it expires after this time. */
-const CHOICE_MS = 600_000
+const ON_STALE_DATA_EXPIRY_MS = 600_000
 
 export interface MemberDeps {
   readonly self: number
@@ -94,13 +94,13 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     up: (node) => changed(node, true),
     down: (node) => changed(node, false),
     storesAgain: deps.storesAgain,
-    heard: (node, epoch, pulse) => metadata.heartbeat(node, epoch, pulse),
-    timeHeard: (node, micros) => clockSkew.heard(node, micros),
+    onHeartbeat: (node, epoch, raftHeartbeat) => metadata.heartbeat(node, epoch, raftHeartbeat),
+    onPeerTime: (node, micros) => clockSkew.onHeartbeat(node, micros),
     admits: (message, stamp) => peerChecks.admitsHeartbeat(message, stamp),
     isAdmitted: (node) => peerChecks.isAdmitted(node),
     stamp: () => ({ ...endOf(metadata.state()), run: diskAge.run.id, age: diskAge.own }),
     canStore: () => storeHealth.canStore,
-    pulse: () => metadata.pulse,
+    raftHeartbeat: () => metadata.raftHeartbeat,
     hasWork: deps.hasWork,
   })
   const featureLevelOf = (node: number): number | null =>
@@ -153,7 +153,7 @@ function wireAdmission(
   const { clock } = deps.ports
   const { diskAge, peerAges, absences, attendance, isPresent } = presence
   const onStaleData = (): NodeConfig["onStaleData"] =>
-    clock.monotonicMs() - startedMs < CHOICE_MS ? config.onStaleData : undefined
+    clock.monotonicMs() - startedMs < ON_STALE_DATA_EXPIRY_MS ? config.onStaleData : undefined
   const ownHello = (): Hello => ({
     hostId: deps.identity.hostId,
     endpoint: `${config.broadcastAddress}:${config.listenPort}`,
@@ -182,8 +182,8 @@ function wireAdmission(
     ages: peerAges,
     absences,
     ownHello,
-    heard: (hello, own) => admission.heard(hello, own),
-    refused: (node) => wired().heartbeats.judge(node),
+    onHello: (hello, own) => admission.onHello(hello, own),
+    refused: (node) => wired().heartbeats.updateLiveness(node),
     tooOld: (node, reason) => log.warn(`${endpointOfNode(metadata, node) ?? `Node ${node}`} is rejected: ${reason}`),
     admittedUnchecked: (node) => {
       const peer = deps.network.peerAddress(node)

@@ -7,7 +7,7 @@
 // 4. Build the coordinator, the views and the protocol server on top.
 //
 // Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
-import { BacklogPace } from "../../coordinator/requests/backlog-pace.ts"
+import { BacklogRateLimiter } from "../../coordinator/requests/backlog-rate-limiter.ts"
 import { OPERATION } from "../../coordinator/requests/request-latencies.ts"
 import { storedTables } from "../../coordinator/cluster/schema-follower.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
@@ -92,8 +92,10 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const cluster = wireCluster(base, membership, failures, wired, (node, change) =>
     events.peerChanged(wired(), node, change),
   )
-  const pace = new BacklogPace(ports.clock, config.storage.catchUpRowsPerSecond, () => requestCount(wired()))
-  const storage = await wireStorage(base, cluster, failures, pace)
+  const rateLimiter = new BacklogRateLimiter(ports.clock, config.storage.catchUpRowsPerSecond, () =>
+    requestCount(wired()),
+  )
+  const storage = await wireStorage(base, cluster, failures, rateLimiter)
   const requests = wireRequests(base, cluster, storage)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
@@ -106,7 +108,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     measureDisk(wired())
     executor.tick(seconds, isKnown)
-    requests.protocol.endSilent(Math.ceil((config.security ?? OPEN).idleTimeoutMs / TICK_MS))
+    requests.protocol.closeIdle(Math.ceil((config.security ?? OPEN).idleTimeoutMs / TICK_MS))
     storage.local.tick(seconds, isKnown)
   })
   parts = {
@@ -142,7 +144,7 @@ function measureDisk(parts: NodeParts): void {
   const { guardrails, self, metadata, store, heartbeats, log } = parts
   if (!guardrails.watchesDisk) return
   try {
-    heartbeats.noteDisk(self, guardrails.judgeDisk(diskSpaceOf(parts, metadata, store)))
+    heartbeats.noteDisk(self, guardrails.checkDiskUsage(diskSpaceOf(parts, metadata, store)))
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     log.warn(`Could not measure disk usage; keeping the previous value: ${error.message}`)

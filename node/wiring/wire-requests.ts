@@ -102,8 +102,8 @@ function nodeActivity(
   const { store, local, views, hints } = storage
   const { operations } = store
   // A simulation has no threads and sockets to count.
-  const hasFigures = operations !== undefined && jobs.figures !== undefined && network.linkFigures !== undefined
-  return !hasFigures
+  const hasStats = operations !== undefined && jobs.stats !== undefined && network.linkStats !== undefined
+  return !hasStats
     ? null
     : {
         storage: operations,
@@ -113,7 +113,7 @@ function nodeActivity(
         views,
         waiting,
         local,
-        statements: () => executor().figures,
+        statements: () => executor().stats,
         requests: () => executor().latencies,
         batchSizes: () => executor().batchSizes,
       }
@@ -127,7 +127,7 @@ function wireCoordinator(
   timeouts: Timeouts,
 ): NodeCoordinator {
   const { local, views, hints } = storage
-  const { self, router, metadata, voided, waiting, heartbeats } = cluster
+  const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
   const { ports, config, bugs, sizes } = base
   const { clock, random } = ports
   return new NodeCoordinator({
@@ -139,7 +139,7 @@ function wireCoordinator(
     clock,
     random: random.child("coordinator"),
     hints,
-    voided,
+    truncationBarrier,
     waiting,
     derive: views.derive,
     virtualTables: createVirtualTables(system),
@@ -151,7 +151,7 @@ function wireCoordinator(
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
     writesSettled: () => local.writesSettled(),
     sizes,
-    figureSizes: config.figureSizes,
+    aggregateSizes: config.aggregateSizes,
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
     ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
@@ -190,8 +190,8 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
         await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
     },
     sizes,
-    owesViews: () => views.pending > 0,
-    owes: async () =>
+    hasPendingViewUpdates: () => views.pending > 0,
+    hasPendingHintsOrBatches: async () =>
       [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) ||
       coordinator.keepsBatches(),
   })

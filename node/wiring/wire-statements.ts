@@ -8,7 +8,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import { blockFor } from "../../coordinator/cluster/consistency.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { StatementExecutor } from "../../coordinator/statements/execute.ts"
-import { NewestSchema } from "../../coordinator/statements/newest-schema.ts"
+import { SchemaBarrier } from "../../coordinator/statements/schema-barrier.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
 import { Logins } from "../security/logins.ts"
@@ -97,7 +97,7 @@ export function wireProtocol(
   const { clock } = base.ports
   const { security = OPEN } = config
   const newest = rateLimited(
-    new NewestSchema(executor, metadata, heartbeats.rest.stir),
+    new SchemaBarrier(executor, metadata, heartbeats.quiescence.markActive),
     security.maxRequestsPerSecond,
     clock,
   )

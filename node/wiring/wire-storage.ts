@@ -1,6 +1,6 @@
 // Opens a node's store, and wires the parts that follow its writes: the view manager, hints and the change log.
 import { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
-import type { Pace } from "../../coordinator/requests/backlog-pace.ts"
+import type { RateLimiter } from "../../coordinator/requests/backlog-rate-limiter.ts"
 import { followSchema, storedTables } from "../../coordinator/cluster/schema-follower.ts"
 import { StorageGuardrails } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { Hints } from "../../coordinator/hints/hints.ts"
@@ -31,7 +31,7 @@ export interface StorageParts {
   readonly views: ViewManager
   readonly hints: Hints
   readonly changes: ChangeLog
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
   readonly guardrails: StorageGuardrails
   readonly repairRecords: RepairRecords
   /**
@@ -48,12 +48,12 @@ export async function wireStorage(
   base: Base,
   cluster: ClusterParts,
   failures: FailurePolicy,
-  pace: Pace,
+  rateLimiter: RateLimiter,
 ): Promise<StorageParts> {
-  const { self, router, metadata, voided, storeHealth } = cluster
+  const { self, router, metadata, truncationBarrier, storeHealth } = cluster
   const { ports, config, log } = base
   const { clock, disk } = ports
-  const views = wireViewManager(base, cluster, pace, () => local)
+  const views = wireViewManager(base, cluster, rateLimiter, () => local)
   const repairRecords = new RepairRecords({
     self,
     router,
@@ -84,11 +84,11 @@ export async function wireStorage(
   })
   isOpen = true
   // Subscribe the store to the metadata first, so that later subscribers find its tables already changed.
-  followSchema(metadata, store, voided)
+  followSchema(metadata, store, truncationBarrier)
   const local: TimedStore = new TimedStore(store, clock, router.tracing, (id) =>
     metadata.current().schema.tableById(id),
   )
-  const hints = wireHints(base, cluster, failures, pace)
+  const hints = wireHints(base, cluster, failures, rateLimiter)
   const changes = new ChangeLog({
     disk,
     clock,
@@ -97,7 +97,7 @@ export async function wireStorage(
     dataDirectory: config.dataDirectory,
     settings: config.storage,
   })
-  return { failures, store, changes, local, views, hints, pace, guardrails, repairRecords, purgeGuard }
+  return { failures, store, changes, local, views, hints, rateLimiter, guardrails, repairRecords, purgeGuard }
 }
 
 /** `ownEvents` are the handlers that use the store itself, which exists only once the promise resolves. */
@@ -128,8 +128,8 @@ function openNodeStore(
     },
     events: {
       obligation: (bytes, position) => views.obligation(bytes, position),
-      owed: (table) => views.owed(table),
-      repairedBefore: (table) => repairRecords.knownBefore(table),
+      pendingViewTokens: (table) => views.pendingTokens(table),
+      repairedBefore: (table) => repairRecords.repairedBefore(table),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) =>
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
@@ -143,32 +143,42 @@ function openNodeStore(
   })
 }
 
-function wireViewManager(base: Base, cluster: ClusterParts, pace: Pace, store: () => LocalStore): ViewManager {
-  const { self, router, metadata, voided, waiting, heartbeats } = cluster
+function wireViewManager(
+  base: Base,
+  cluster: ClusterParts,
+  rateLimiter: RateLimiter,
+  store: () => LocalStore,
+): ViewManager {
+  const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
   const { ports, config, log, identity, bugs } = base
   const { clock, disk } = ports
   return new ViewManager({
     maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
     dirtyFile: stateFile(disk, config.dataDirectory, "dirty"),
     buildFile: stateFile(disk, config.dataDirectory, "view-builds"),
-    pace,
+    rateLimiter,
     self,
     incarnation: identity.incarnation,
     router,
     metadata,
     liveness: heartbeats,
     clock,
-    voided,
+    truncationBarrier,
     waiting,
     store,
     log: (line) => log.info(line),
     reportBug: bugs.report,
     sizes: base.sizes,
-    ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
+    ...(config.maxObligationsInMemory === undefined ? {} : { maxOpen: config.maxObligationsInMemory }),
   })
 }
 
-function wireHints(base: Base, { metadata, heartbeats }: ClusterParts, failures: FailurePolicy, pace: Pace): Hints {
+function wireHints(
+  base: Base,
+  { metadata, heartbeats }: ClusterParts,
+  failures: FailurePolicy,
+  rateLimiter: RateLimiter,
+): Hints {
   const { ports, config, log } = base
   const { clock, disk } = ports
   return new Hints({
@@ -179,7 +189,7 @@ function wireHints(base: Base, { metadata, heartbeats }: ClusterParts, failures:
     liveness: heartbeats,
     log: (line) => log.warn(line),
     diskFailed: failures.diskFailed,
-    pace,
+    rateLimiter,
     maxWindowMs: config.storage.maxHintWindowMs,
     maxBytesPerPeer: config.storage.maxHintsBytesPerHost || Infinity,
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",

@@ -1,5 +1,5 @@
 // Wires the background work on views: view scrubs, dirty ranges, view jobs and back-pressure.
-import { DirtyWork } from "../../coordinator/views/jobs/dirty-work.ts"
+import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -16,7 +16,7 @@ const SCRUB_FILE = "scrub"
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
   readonly scrubber: Scrubber
-  readonly dirtyWork: DirtyWork
+  readonly dirtyWork: DirtyRangeRepair
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
 }
@@ -24,10 +24,10 @@ export interface ViewWorkParts {
 export function wireViewWork(
   base: Base,
   cluster: ClusterParts,
-  { local, views, pace }: StorageParts,
+  { local, views, rateLimiter }: StorageParts,
   coordinator: NodeCoordinator,
 ): ViewWorkParts {
-  const { self, router, metadata, voided, heartbeats } = cluster
+  const { self, router, metadata, truncationBarrier, heartbeats } = cluster
   const {
     ports: { clock, disk },
     config,
@@ -47,24 +47,24 @@ export function wireViewWork(
   const scrubber = new Scrubber({
     ...shared,
     router,
-    voided,
+    truncationBarrier,
     store: () => local,
     read: coordinator.read.bind(coordinator),
     file: scrubFile(base),
-    pace,
-    owes: () => views.pending > 0,
+    rateLimiter,
+    hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
   })
   const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
   return {
     scrubber,
-    dirtyWork: new DirtyWork({ ...shared, scrubs: scrubber.dirty }),
+    dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewJobs: new ViewJobs({ ...shared, store: local, scrubber, file, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({
       ...shared,
       messages: scrubber.messages,
-      pending: () => views.pressing,
+      pending: () => views.liveBacklog,
       maxPending,
     }),
   }

@@ -18,9 +18,9 @@ import {
 export const DISK_FAULT_KINDS = ["write", "sync", "read"] as const
 export type DiskFaultKind = (typeof DISK_FAULT_KINDS)[number]
 
-const WANTS_ROOM: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
+const DISK_FULL_CODES: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
 /** How often a delayed completion checks whether its fault has been removed. */
-const LOOK_AGAIN_MS = 1000
+const RECHECK_MS = 1000
 
 export interface DiskFault {
   readonly kind: DiskFaultKind
@@ -68,7 +68,7 @@ export class FaultyDisk implements Disk {
       get size() {
         return file.size
       },
-      write: (bytes) => this.#refusing("write", path, () => file.write(bytes)),
+      write: (bytes) => this.#runUnlessFaulted("write", path, () => file.write(bytes)),
       sync: (done) => this.#sync(file, path, done),
       close: () => file.close(),
     }
@@ -80,7 +80,8 @@ export class FaultyDisk implements Disk {
       get size() {
         return file.size
       },
-      write: (bytes, at) => this.#refusing("write", path, () => file.write(bytes, at), at + bytes.length > file.size),
+      write: (bytes, at) =>
+        this.#runUnlessFaulted("write", path, () => file.write(bytes, at), at + bytes.length > file.size),
       sync: (done) => this.#sync(file, path, done),
       close: () => file.close(),
     }
@@ -90,11 +91,11 @@ export class FaultyDisk implements Disk {
     const file = this.#disk.readFile(path)
     return {
       size: file.size,
-      readNow: (into, at) => this.#refusing("read", path, () => file.readNow(into, at)),
+      readNow: (into, at) => this.#runUnlessFaulted("read", path, () => file.readNow(into, at)),
       read: (into, at, done) => {
         const fault = this.#fault("read", path)
         if (fault !== null) this.#later(0, () => done(fault, 0))
-        else file.read(into, at, this.#late("read", path, done))
+        else file.read(into, at, this.#withDelay("read", path, done))
       },
       close: () => file.close(),
     }
@@ -104,7 +105,7 @@ export class FaultyDisk implements Disk {
     return this.#disk.exists(path)
   }
   freeBytes(directory: string): number {
-    return WANTS_ROOM.has(this.#fault("write", directory)?.code ?? null) ? 0 : this.#disk.freeBytes(directory)
+    return DISK_FULL_CODES.has(this.#fault("write", directory)?.code ?? null) ? 0 : this.#disk.freeBytes(directory)
   }
   list(directory: string): string[] {
     return this.#disk.list(directory)
@@ -131,26 +132,26 @@ export class FaultyDisk implements Disk {
     return this.#disk.lock(path)
   }
 
-  #refusing<T>(kind: DiskFaultKind, path: string, work: () => T, needsRoom = true): T {
+  #runUnlessFaulted<T>(kind: DiskFaultKind, path: string, work: () => T, needsRoom = true): T {
     const fault = this.#fault(kind, path)
-    if (fault !== null && (needsRoom || !WANTS_ROOM.has(fault.code))) throw fault
+    if (fault !== null && (needsRoom || !DISK_FULL_CODES.has(fault.code))) throw fault
     return work()
   }
   #sync(file: AppendFile | WriteFile, path: string, done: DiskDone): void {
     const fault = this.#fault("sync", path)
     if (fault !== null) this.#later(0, () => done(fault))
-    else file.sync(this.#late("sync", path, done))
+    else file.sync(this.#withDelay("sync", path, done))
   }
 
-  #late<T extends readonly unknown[]>(
+  #withDelay<T extends readonly unknown[]>(
     kind: DiskFaultKind,
     path: string,
     done: (...answer: T) => void,
   ): (...answer: T) => void {
     const hold = (leftMs: number, answer: T): void =>
-      this.#later(Math.min(leftMs, LOOK_AGAIN_MS), () => {
-        const restMs = Math.min(leftMs - LOOK_AGAIN_MS, this.#delayMs(kind, path))
-        if (restMs > 0) hold(restMs, answer)
+      this.#later(Math.min(leftMs, RECHECK_MS), () => {
+        const remainingMs = Math.min(leftMs - RECHECK_MS, this.#delayMs(kind, path))
+        if (remainingMs > 0) hold(remainingMs, answer)
         else done(...answer)
       })
     const delayMs = this.#delayMs(kind, path)

@@ -23,7 +23,7 @@ const PROOF_LENGTH = 64
 const SILENCE_CHECK_MS = 6000
 
 /** Counters for the traffic from one node, over all its connections since this process started. */
-export interface IncomingFigures {
+export interface IncomingStats {
   receivedCount: number
   receivedBytes: number
   /** The number of corrupt frames. Each one closed its connection. */
@@ -34,17 +34,17 @@ export interface IncomingFigures {
 
 export interface IncomingOptions {
   /** Returns the peer's counters, which the link increments. */
-  readonly figures: (peer: NodeId) => IncomingFigures
+  readonly stats: (peer: NodeId) => IncomingStats
   readonly clock: Clock
   readonly faults: LinkFaults
   readonly own: () => Handshake
   /** Returns null to accept the handshake, or the reason for rejecting it. */
   readonly admit: (peer: Handshake, link: IncomingLink) => string | null
   readonly message: (from: NodeId, lane: Lane, bytes: Buffer) => void
-  readonly question: (bytes: Buffer, reply: (bytes: Uint8Array) => void) => void
+  readonly request: (bytes: Buffer, reply: (bytes: Uint8Array) => void) => void
   readonly closed: (link: IncomingLink) => void
   readonly log: (line: string) => void
-  readonly refused: (reason: string) => void
+  readonly rejected: (reason: string) => void
   /** Verifies the proof in the first message (see cluster-secret.ts). Null if the cluster has no secret. */
   readonly isProof: ((message: string) => boolean) | null
 }
@@ -54,15 +54,15 @@ export class IncomingLink {
   readonly #remote: string
   readonly #options: IncomingOptions
   #peer: Handshake | null = null
-  #hasSpoken = false
+  #hasRecentTraffic = false
   #isProven: boolean
   #turnBytes = 0
   #silenceTimer: Timer
-  #figures: IncomingFigures | null = null
+  #stats: IncomingStats | null = null
   readonly #receive = (lane: Lane, message: Buffer): void => {
-    const figures = this.#figures as IncomingFigures
-    figures.receivedCount++
-    figures.receivedBytes += message.length
+    const stats = this.#stats as IncomingStats
+    stats.receivedCount++
+    stats.receivedBytes += message.length
     this.#options.message((this.#peer as Handshake).self, lane, message)
   }
   readonly #endTurn = (): void => {
@@ -77,11 +77,11 @@ export class IncomingLink {
     this.#isProven = options.isProof === null
     this.#silenceTimer = options.clock.after(SILENCE_CHECK_MS, () => this.#checkSilence())
     socket.on("message", (data) => {
-      this.#hasSpoken = true
-      this.#take(data as Buffer)
+      this.#hasRecentTraffic = true
+      this.#handleMessage(data as Buffer)
     })
     socket.on("ping", () => {
-      this.#hasSpoken = true
+      this.#hasRecentTraffic = true
     })
     // Errors need no handling, because `close` follows.
     socket.on("error", () => {})
@@ -100,9 +100,9 @@ export class IncomingLink {
     this.#socket.terminate()
   }
 
-  #take(bytes: Buffer): void {
+  #handleMessage(bytes: Buffer): void {
     const peer = this.#peer
-    if (peer === null) return this.#shakeHands(bytes)
+    if (peer === null) return this.#handleHandshake(bytes)
     const { faults, clock } = this.#options
     const fault = faults.of(peer.address, peer.port)
     if (fault?.losesReceived === true) return
@@ -111,12 +111,12 @@ export class IncomingLink {
     this.#turnBytes += bytes.length
     this.#deliver(peer, bytes)
     if (this.#turnBytes >= MAX_TURN_BYTES) {
-      if (this.#figures !== null) this.#figures.throttledCount++
+      if (this.#stats !== null) this.#stats.throttledCount++
       this.#socket.pause()
     }
   }
 
-  #shakeHands(bytes: Buffer): void {
+  #handleHandshake(bytes: Buffer): void {
     // Messages still arrive while the socket closes. A rejected caller must not get a second attempt.
     if (this.#socket.readyState !== this.#socket.OPEN) return
     if (!this.#isProven) {
@@ -132,12 +132,12 @@ export class IncomingLink {
     const refusal = this.#options.admit(peer, this)
     if (refusal !== null) return this.#refuse(refusal)
     this.#peer = peer
-    if (peer.self !== 0) this.#figures = this.#options.figures(peer.self)
+    if (peer.self !== 0) this.#stats = this.#options.stats(peer.self)
     this.#socket.send(encodeHandshake(own))
   }
 
   #refuse(reason: string): void {
-    this.#options.refused(reason)
+    this.#options.rejected(reason)
     this.#socket.close(REFUSED, closeReason(reason))
   }
 
@@ -151,23 +151,23 @@ export class IncomingLink {
 
   #deliver(peer: Handshake, bytes: Buffer): void {
     try {
-      if (peer.self === 0) this.#ask(bytes)
+      if (peer.self === 0) this.#handleRequest(bytes)
       else readFrame(bytes, this.#receive)
     } catch (error) {
       const isDamaged = error instanceof FrameError
       // A request with id 0 comes from outside the cluster, so its content must never crash this node.
       if (!isDamaged && peer.self !== 0) throw error
-      if (this.#figures !== null) this.#figures.damagedFrames++
+      if (this.#stats !== null) this.#stats.damagedFrames++
       const reason = isDamaged ? error.message : String(error)
       this.#options.log(`connection from ${this.#remote} (node ${peer.self}) closed: ${reason}`)
       this.#socket.terminate()
     }
   }
 
-  #ask(bytes: Buffer): void {
+  #handleRequest(bytes: Buffer): void {
     const socket = this.#socket
     readFrame(bytes, (_lane, message) => {
-      this.#options.question(message, (answer) => {
+      this.#options.request(message, (answer) => {
         if (socket.readyState === socket.OPEN) socket.send(frameOf(LANE.control, answer))
       })
     })
@@ -179,11 +179,11 @@ export class IncomingLink {
 
   #checkSilence(): void {
     // Pings alone do not keep a connection open that has not completed the handshake.
-    if (!this.#hasSpoken || this.#peer === null) {
+    if (!this.#hasRecentTraffic || this.#peer === null) {
       this.#socket.terminate()
       return
     }
-    this.#hasSpoken = false
+    this.#hasRecentTraffic = false
     this.#silenceTimer = this.#options.clock.after(SILENCE_CHECK_MS, () => this.#checkSilence())
   }
 }

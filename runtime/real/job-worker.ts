@@ -9,7 +9,7 @@ import { RealClock } from "./real-clock.ts"
 import { RealDisk } from "./real-disk.ts"
 
 /** A message to the worker: call the function `run` that `module` exports, passing it `spec`. */
-export interface JobOrder {
+export interface JobRequest {
   readonly id: number
   readonly module: string
   readonly spec: unknown
@@ -33,7 +33,7 @@ export interface JobFailure {
   readonly path: string | undefined
 }
 
-export interface JobAnswer {
+export interface JobResponse {
   readonly id: number
   readonly result?: unknown
   readonly failure?: JobFailure
@@ -56,7 +56,7 @@ const disk = new RealDisk()
 const clock = new RealClock()
 let running: { readonly id: number; readonly controller: AbortController } | null = null
 
-async function runJob(order: JobOrder, signal: AbortSignal): Promise<JobAnswer> {
+async function runJob(order: JobRequest, signal: AbortSignal): Promise<JobResponse> {
   try {
     const module = (await import(order.module)) as JobModule
     return { id: order.id, result: await module.run(order.spec, disk, signal, clock) }
@@ -78,7 +78,7 @@ function describe(error: unknown): JobFailure {
   }
 }
 
-async function answerJob(order: JobOrder, signal: AbortSignal): Promise<void> {
+async function runJobAndRespond(order: JobRequest, signal: AbortSignal): Promise<void> {
   const answer = await runJob(order, signal)
   running = null
   try {
@@ -89,12 +89,12 @@ async function answerJob(order: JobOrder, signal: AbortSignal): Promise<void> {
   }
 }
 
-port.on("message", (message: JobOrder | JobAbort) => {
+port.on("message", (message: JobRequest | JobAbort) => {
   if ("abort" in message) {
     if (running?.id === message.id) running.controller.abort(new DOMException(message.abort, "AbortError"))
     return
   }
   const controller = new AbortController()
   running = { id: message.id, controller }
-  void answerJob(message, controller.signal)
+  void runJobAndRespond(message, controller.signal)
 })

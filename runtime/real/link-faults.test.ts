@@ -78,7 +78,7 @@ test("a one-way fault drops one direction and keeps the connections open", async
   networks[0]!.setFaults(new Map())
   await Promise.all([travelMs(1, 2), travelMs(2, 1)])
   expect(received.flat()).toEqual(["x", "x", "x", "x"])
-  expect(networks[0]!.linkFigures()[0]?.outgoing).toMatchObject({ attempts: 1, isUp: true })
+  expect(networks[0]!.linkStats()[0]?.outgoing).toMatchObject({ attempts: 1, isUp: true })
 })
 
 test("a partial fault drops a fraction of the sent messages", async () => {

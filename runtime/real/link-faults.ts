@@ -30,16 +30,16 @@ export const NO_LINK_FAULT: LinkFault = {
 }
 
 export class LinkFaults {
-  #byPlace: FaultsByAddress | null = null
+  #byAddress: FaultsByAddress | null = null
 
   /** Replaces the set of active faults, which are keyed by "address:port". */
   set(faults: FaultsByAddress): void {
-    this.#byPlace = faults.size === 0 ? null : faults
+    this.#byAddress = faults.size === 0 ? null : faults
   }
 
   /** Returns the fault of the link, or null if the link is healthy. */
   of(address: string, port: number): LinkFault | null {
-    return this.#byPlace === null ? null : (this.#byPlace.get(`${address}:${port}`) ?? null)
+    return this.#byAddress === null ? null : (this.#byAddress.get(`${address}:${port}`) ?? null)
   }
 
   isCut(address: string, port: number): boolean {

@@ -42,15 +42,15 @@ export function takeLockFile(path: string): DiskLock {
 
 function takeOver(draft: string, path: string): void {
   const guard = `${path}.takeover`
-  refuseLive(path)
+  throwIfHeld(path)
   if (!tryLink(draft, guard)) {
-    refuseLive(guard)
+    throwIfHeld(guard)
     // The guard's holder died during its takeover. Remove the stale guard.
     fs.rmSync(guard, { force: true })
     if (!tryLink(draft, guard)) throw busy(guard, "another process")
   }
   try {
-    refuseLive(path)
+    throwIfHeld(path)
     fs.rmSync(path, { force: true })
     if (!tryLink(draft, path)) throw busy(path, "another process")
   } finally {
@@ -58,7 +58,7 @@ function takeOver(draft: string, path: string): void {
   }
 }
 
-function refuseLive(path: string): void {
+function throwIfHeld(path: string): void {
   const text = readText(path)
   if (text === null) return
   const pid = Number.parseInt(text, 10)

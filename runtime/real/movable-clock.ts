@@ -4,7 +4,7 @@
 // - `advancedMs` is time that has passed for this node only. It affects both `nowMicros` and `monotonicMs`, and timers
 //   that became due fire immediately, in order. It never decreases, because `monotonicMs` must not go backwards. To
 //   restore the correct wall-clock time, reduce `wallMs` by the same amount.
-import { Beats } from "../beats.ts"
+import { CoalescedTimers } from "../coalesced-timers.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { assert } from "../pure.ts"
 import { RealClock } from "./real-clock.ts"
@@ -26,7 +26,7 @@ export class MovableClock implements Clock {
   readonly #timers = new Set<MovableTimer>()
   #shiftMicros = 0
   #advancedMs = 0
-  readonly #beats = new Beats(this)
+  readonly #periodicTimers = new CoalescedTimers(this)
 
   /** Sets both offsets from real time. REQUIRES: `advancedMs` is not less than before. */
   move(wallMs: number, advancedMs: number): void {
@@ -58,13 +58,13 @@ export class MovableClock implements Clock {
     return timer
   }
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
-    return this.#beats.every(periodMs, fn)
+    return this.#periodicTimers.every(periodMs, fn)
   }
-  rest(isResting: boolean): void {
-    this.#beats.rest(isResting)
+  setIdle(isIdle: boolean): void {
+    this.#periodicTimers.setIdle(isIdle)
   }
   cancel(timer: Timer): void {
-    if (this.#beats.cancel(timer)) return
+    if (this.#periodicTimers.cancel(timer)) return
     if (!(timer instanceof MovableTimer) || !this.#timers.delete(timer) || timer.real === null) return
     this.#clock.cancel(timer.real)
   }

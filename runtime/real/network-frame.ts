@@ -42,7 +42,7 @@ export class FrameError extends Error {
 /** A frame being filled. Reusable after `reset`. */
 export class Frame {
   /** The longest timeout of any message in the frame. A frame that has been queued for longer can be dropped. */
-  longestPatienceMs = 0
+  maxTimeoutMs = 0
   /** The time at which the next frame of the lane was started, after which this one received no more messages. */
   completeSinceMs = Infinity
   readonly #buffer: Buffer
@@ -92,7 +92,7 @@ export class Frame {
   reset(): void {
     this.#length = HEADER_SIZE
     this.#count = 0
-    this.longestPatienceMs = 0
+    this.maxTimeoutMs = 0
     this.completeSinceMs = Infinity
   }
 }

@@ -29,7 +29,7 @@ test("a link drops only the queued messages whose timeout has expired", async ()
     nowMicros: () => clock.nowMicros(),
     monotonicMs: () => clock.monotonicMs() + passedMs,
     cancel: (timer) => clock.cancel(timer),
-    rest: (isResting) => clock.rest(isResting),
+    setIdle: (isIdle) => clock.setIdle(isIdle),
     atTurnEnd: (fn) => clock.atTurnEnd(fn),
     sleep: (delayMs) => clock.sleep(delayMs),
     after: (delayMs, fn) => clock.after(delayMs, fn),
@@ -55,10 +55,10 @@ test("a link drops only the queued messages whose timeout has expired", async ()
     [70_004, 0],
     [70_005, 1000],
   ] as const
-  for (const [size, patienceMs] of sizes) expect(sender.send(1, LANE.data, Buffer.alloc(size), patienceMs)).toBe(true)
+  for (const [size, timeoutMs] of sizes) expect(sender.send(1, LANE.data, Buffer.alloc(size), timeoutMs)).toBe(true)
   passedMs = 2000
   await isAllThere
   expect(received).toEqual([70_002, 70_004, 70_005])
-  expect(sender.linkFigures()[0]?.outgoing).toMatchObject({ sentCount: 3, expiredCount: 2, expiredBytes: 140_004 })
+  expect(sender.linkStats()[0]?.outgoing).toMatchObject({ sentCount: 3, expiredCount: 2, expiredBytes: 140_004 })
   await Promise.all([receiver.stop(), sender.stop()])
 })

@@ -45,7 +45,7 @@ export interface LinkOptions {
  * Counters of messages and bytes since the process started. `sentCount` and `sentBytes` count what was written to the
  * socket.
  */
-export interface OutgoingFigures {
+export interface OutgoingStats {
   readonly isUp: boolean
   readonly attempts: number
   readonly successes: number
@@ -113,7 +113,7 @@ export class OutgoingLink {
     return this.#isUp
   }
 
-  get figures(): OutgoingFigures {
+  get stats(): OutgoingStats {
     const waiting = this.#lanes.flatMap(({ frames }) => frames)
     return {
       ...this.#counts,
@@ -125,7 +125,7 @@ export class OutgoingLink {
   }
 
   /** Queues a message. The result and `timeoutMs` have the same meaning as in `Network.send`. */
-  send(lane: Lane, message: Uint8Array, patienceMs: number): boolean {
+  send(lane: Lane, message: Uint8Array, timeoutMs: number): boolean {
     if (!this.#isUp) return false
     const fault = this.#options.faults.of(this.address, this.port)
     // An injected loss reports success, because a sender cannot detect a real loss either.
@@ -146,8 +146,8 @@ export class OutgoingLink {
       queue.frames.push(frame)
     }
     frame.add(message)
-    if (patienceMs === 0) frame.longestPatienceMs = Infinity
-    else if (patienceMs > frame.longestPatienceMs) frame.longestPatienceMs = patienceMs
+    if (timeoutMs === 0) frame.maxTimeoutMs = Infinity
+    else if (timeoutMs > frame.maxTimeoutMs) frame.maxTimeoutMs = timeoutMs
     queue.bytes += size
     if (!this.#isFlushDue) {
       this.#isFlushDue = true
@@ -309,11 +309,11 @@ export class OutgoingLink {
    * Whether all messages of the frame have timed out in the queue. Dropping such frames lets later ones arrive in time.
    * Otherwise, on a link that is slower than the send rate, every message would arrive too late.
    */
-  #isExpired({ completeSinceMs, longestPatienceMs }: Frame): boolean {
+  #isExpired({ completeSinceMs, maxTimeoutMs }: Frame): boolean {
     return (
       completeSinceMs !== Infinity &&
-      longestPatienceMs !== Infinity &&
-      this.#options.clock.monotonicMs() - completeSinceMs > longestPatienceMs
+      maxTimeoutMs !== Infinity &&
+      this.#options.clock.monotonicMs() - completeSinceMs > maxTimeoutMs
     )
   }
 

@@ -14,7 +14,7 @@ import { meterWasm } from "./wasm-meter.ts"
 
 const VARIANT = "@jitl/quickjs-wasmfile-release-sync"
 
-const STILL_DATE = `
+const FROZEN_DATE = `
   for (const part of ["FullYear", "Month", "Date", "Day", "Hours", "Minutes", "Seconds", "Milliseconds"]) Date.prototype["get" + part] = Date.prototype["getUTC" + part]
   Date.prototype.getTimezoneOffset = () => 0
   Date.now = () => 0
@@ -103,7 +103,7 @@ function instantiate(require: NodeJS.Require, maximumPages: number, meter: Engin
     maximumPages,
   }
   const context = createContext(globals, { microtaskMode: "afterEvaluate" })
-  runInContext(STILL_DATE, context)
+  runInContext(FROZEN_DATE, context)
   runInContext(
     `(function (exports, require, module, __filename, __dirname) {${readFileSync(path, "utf8")}\n})(exported.exports, require, exported, path, ".")`,
     context,

@@ -6,11 +6,11 @@
 //
 // Node.js can fire a timer early, by the time already spent in the current event loop iteration, so an early timer is
 // set again. This also supports delays beyond the 2^31 - 1 ms that `setTimeout` accepts.
-import { Beats } from "../beats.ts"
+import { CoalescedTimers } from "../coalesced-timers.ts"
 import type { Clock, Timer } from "../clock.ts"
 
 const MAX_DRIFT_MS = 5
-const OFFSET_LOOKS = 4
+const OFFSET_SAMPLES = 4
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 class RealTimer implements Timer {
@@ -46,12 +46,12 @@ class RealTimer implements Timer {
  * pause as a permanent lag in its timestamps.
  */
 function offsetMs(): number {
-  return Array.from({ length: OFFSET_LOOKS }, () => Date.now() - performance.now()).reduce((a, b) => Math.max(a, b))
+  return Array.from({ length: OFFSET_SAMPLES }, () => Date.now() - performance.now()).reduce((a, b) => Math.max(a, b))
 }
 
 export class RealClock implements Clock {
   #offsetMs = offsetMs()
-  readonly #beats = new Beats(this)
+  readonly #periodicTimers = new CoalescedTimers(this)
   #turnEnd: (() => void)[] = []
   readonly #runTurnEnd = (): void => {
     const callbacks = this.#turnEnd
@@ -75,16 +75,16 @@ export class RealClock implements Clock {
   }
 
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
-    return this.#beats.every(periodMs, fn)
+    return this.#periodicTimers.every(periodMs, fn)
   }
 
-  rest(isResting: boolean): void {
-    this.#beats.rest(isResting)
+  setIdle(isIdle: boolean): void {
+    this.#periodicTimers.setIdle(isIdle)
   }
 
   cancel(timer: Timer): void {
     if (timer instanceof RealTimer) timer.clear()
-    else this.#beats.cancel(timer)
+    else this.#periodicTimers.cancel(timer)
   }
 
   atTurnEnd(fn: () => void): void {

@@ -226,14 +226,19 @@ class RealReadFile implements ReadFile {
 
   read(into: Uint8Array, at: number, done: (error: DiskError | null, count: number) => void): void {
     this.#file.begin()
-    this.#readRest(into, at, 0, done)
+    this.#readRemaining(into, at, 0, done)
   }
 
-  #readRest(into: Uint8Array, at: number, from: number, done: (error: DiskError | null, count: number) => void): void {
+  #readRemaining(
+    into: Uint8Array,
+    at: number,
+    from: number,
+    done: (error: DiskError | null, count: number) => void,
+  ): void {
     const file = this.#file
     fs.read(file.fd, into, from, into.length - from, at + from, (error, count) => {
       const total = from + count
-      if (error === null && count > 0 && total < into.length) return this.#readRest(into, at, total, done)
+      if (error === null && count > 0 && total < into.length) return this.#readRemaining(into, at, total, done)
       file.end()
       if (error === null) done(null, total)
       else done(toDiskError(error, file.path, "read"), from)

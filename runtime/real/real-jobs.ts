@@ -13,7 +13,7 @@ import { Worker } from "node:worker_threads"
 import { DiskError } from "../disk.ts"
 import type { JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
 import { AssertionError, assert } from "../pure.ts"
-import type { JobAnswer, JobFailure, JobOrder, JobWorkerData } from "./job-worker.ts"
+import type { JobResponse, JobFailure, JobRequest, JobWorkerData } from "./job-worker.ts"
 
 /** How long `stop` waits for aborted jobs before it ends their threads. */
 const STOP_GRACE_MS = 5000
@@ -21,7 +21,7 @@ const STOP_GRACE_MS = 5000
 /** Jobs produce little garbage. With V8's default size a worker uses 30 MiB more, for no measurable gain. */
 const YOUNG_GENERATION_MIB = 12
 
-interface Waiting {
+interface QueuedJob {
   readonly kind: string
   readonly spec: unknown
   readonly signal: AbortSignal
@@ -70,8 +70,8 @@ export class RealJobs implements Jobs {
   }
 
   /** Returns the statistics of both pools, for monitoring. */
-  figures(): { readonly foreground: PoolFigures; readonly background: PoolFigures | null } {
-    return { foreground: this.#foreground.figures, background: this.#background?.figures ?? null }
+  stats(): { readonly foreground: PoolStats; readonly background: PoolStats | null } {
+    return { foreground: this.#foreground.stats, background: this.#background?.stats ?? null }
   }
 
   /** Rejects the queued jobs, aborts the running ones, and terminates the threads. */
@@ -81,7 +81,7 @@ export class RealJobs implements Jobs {
   }
 }
 
-export interface PoolFigures {
+export interface PoolStats {
   readonly active: number
   /** The maximum number of active jobs. */
   readonly limit: number
@@ -96,7 +96,7 @@ class JobPool {
   readonly #workerCount: number
   readonly #isBackground: boolean
   readonly #workers = new Set<JobThread>()
-  #waiting: Waiting[] = []
+  #waiting: QueuedJob[] = []
   #onIdle: (() => void) | null = null
   #completed = 0
 
@@ -113,7 +113,7 @@ class JobPool {
     })
   }
 
-  get figures(): PoolFigures {
+  get stats(): PoolStats {
     const active = [...this.#workers].filter(({ isBusy }) => isBusy).length
     return { active, limit: this.#workerCount, pending: this.#waiting.length, completed: this.#completed }
   }
@@ -142,7 +142,7 @@ class JobPool {
     while (this.#waiting.length > 0) {
       const worker = this.#idleWorker()
       if (worker === null) return
-      const job = this.#waiting.shift() as Waiting
+      const job = this.#waiting.shift() as QueuedJob
       if (job.signal.aborted) job.reject(job.signal.reason)
       else worker.start(job, (this.#modules[job.kind] as URL).href)
     }
@@ -172,7 +172,7 @@ class JobPool {
 class JobThread {
   readonly #worker: Worker
   readonly #onDone: () => void
-  #job: Waiting | null = null
+  #job: QueuedJob | null = null
   #nextId = 1
   readonly #onAbort = (): void => this.abort()
 
@@ -184,7 +184,7 @@ class JobThread {
     })
     this.#worker = worker
     let failure: Error | null = null
-    worker.on("message", (answer: JobAnswer) => this.#finish(answer))
+    worker.on("message", (answer: JobResponse) => this.#finish(answer))
     worker.on("messageerror", (error: Error) => this.#settle((job) => job.reject(error)))
     worker.on("error", (error: Error) => {
       failure = error
@@ -201,11 +201,11 @@ class JobThread {
     return this.#job !== null
   }
 
-  start(job: Waiting, module: string): void {
+  start(job: QueuedJob, module: string): void {
     this.#job = job
     this.#worker.ref()
     job.signal.addEventListener("abort", this.#onAbort)
-    const order: JobOrder = { id: this.#nextId++, module, spec: job.spec }
+    const order: JobRequest = { id: this.#nextId++, module, spec: job.spec }
     try {
       this.#worker.postMessage(order)
     } catch (error) {
@@ -224,7 +224,7 @@ class JobThread {
     return this.#worker.terminate()
   }
 
-  #finish(answer: JobAnswer): void {
+  #finish(answer: JobResponse): void {
     if (answer.id !== this.#nextId - 1) return
     this.#settle((job) => {
       if (answer.failure === undefined) job.resolve(answer.result)
@@ -233,7 +233,7 @@ class JobThread {
     this.#onDone()
   }
 
-  #settle(how: (job: Waiting) => void): void {
+  #settle(how: (job: QueuedJob) => void): void {
     const job = this.#job
     if (job === null) return
     this.#job = null

@@ -85,7 +85,7 @@ export class Scripts {
       if (this.#cache === undefined || loaded.cached === "started" || loaded.cached === moment) continue
       loaded.cached = moment
       try {
-        write(placeOf(this.#cache, path), loaded)
+        write(cachePathOf(this.#cache, path), loaded)
       } catch {
         // The disk is full, or the directory is not writable.
         return
@@ -96,7 +96,7 @@ export class Scripts {
   #read(path: string, sourceCrc: number): Buffer | null {
     if (this.#cache === undefined) return null
     try {
-      const file = readFileSync(placeOf(this.#cache, path))
+      const file = readFileSync(cachePathOf(this.#cache, path))
       return file.readUInt32BE(4) === sourceCrc && file.readUInt32BE(0) === crc32(file.subarray(4)) ? file : null
     } catch {
       // The file is missing or truncated.
@@ -121,6 +121,6 @@ function write(place: string, { script, sourceCrc, cached }: Loaded): void {
   }
 }
 
-function placeOf(cache: string, path: string): string {
+function cachePathOf(cache: string, path: string): string {
   return join(cache, `belvedere-${crc32(path).toString(16)}-${basename(path)}`)
 }

@@ -4,7 +4,7 @@ import { createRequire } from "node:module"
 import { Worker } from "node:worker_threads"
 import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"
 import { moduleUrl } from "./real-jobs.ts"
-import type { GraphAnswer, GraphOrder, GraphShape } from "./usearch-worker.ts"
+import type { GraphResponse, GraphRequest, GraphShape } from "./usearch-worker.ts"
 
 /** Creates a graph, or returns null if the `usearch` package is not installed. */
 export function createUsearchGraph(dimension: number, metric: VectorMetric): VectorGraph | null {
@@ -24,7 +24,7 @@ class UsearchGraph implements VectorGraph {
 
   constructor(shape: GraphShape) {
     this.#worker = new Worker(moduleUrl("./usearch-worker.ts", import.meta.url), { workerData: shape })
-    this.#worker.on("message", ({ id, neighbours }: GraphAnswer) => {
+    this.#worker.on("message", ({ id, neighbours }: GraphResponse) => {
       this.#waiting.get(id)?.resolve(neighbours)
       this.#waiting.delete(id)
     })
@@ -34,18 +34,18 @@ class UsearchGraph implements VectorGraph {
   }
 
   async add(floats: Float32Array): Promise<void> {
-    await this.#ask({ kind: "add", id: ++this.#lastId, floats })
+    await this.#request({ kind: "add", id: ++this.#lastId, floats })
   }
   search(floats: Float32Array, count: number): Promise<readonly Neighbour[]> {
-    return this.#ask({ kind: "search", id: ++this.#lastId, floats, count })
+    return this.#request({ kind: "search", id: ++this.#lastId, floats, count })
   }
   close(): void {
     this.#fail(new Error("the vector graph was closed"))
     // The worker exits by itself, so that it is never terminated in the middle of a native call.
-    this.#worker.postMessage({ kind: "close" } satisfies GraphOrder, [])
+    this.#worker.postMessage({ kind: "close" } satisfies GraphRequest, [])
   }
 
-  #ask(order: Exclude<GraphOrder, { kind: "close" }>): Promise<readonly Neighbour[]> {
+  #request(order: Exclude<GraphRequest, { kind: "close" }>): Promise<readonly Neighbour[]> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     const answer = Promise.withResolvers<readonly Neighbour[]>()
     this.#waiting.set(order.id, answer)

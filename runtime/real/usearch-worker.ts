@@ -9,11 +9,11 @@ export interface GraphShape {
   readonly dimension: number
   readonly metric: VectorMetric
 }
-export type GraphOrder =
+export type GraphRequest =
   | { readonly kind: "add"; readonly id: number; readonly floats: Float32Array }
   | { readonly kind: "search"; readonly id: number; readonly floats: Float32Array; readonly count: number }
   | { readonly kind: "close" }
-export interface GraphAnswer {
+export interface GraphResponse {
   readonly id: number
   readonly neighbours: readonly Neighbour[]
 }
@@ -46,10 +46,10 @@ const graph = new Index({ dimensions: dimension, metric: METRICS[metric], ...PAR
 const port = parentPort as MessagePort
 let added = 0n
 
-port.on("message", (order: GraphOrder) => {
+port.on("message", (order: GraphRequest) => {
   if (order.kind === "close") process.exit()
   const answer = (neighbours: readonly Neighbour[]): void =>
-    port.postMessage({ id: order.id, neighbours } satisfies GraphAnswer, [])
+    port.postMessage({ id: order.id, neighbours } satisfies GraphResponse, [])
   if (order.kind === "add") void add(order.floats).then(() => answer([]))
   else answer(search(order.floats, order.count))
 })

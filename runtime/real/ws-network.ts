@@ -29,11 +29,11 @@ import {
   proofOf,
 } from "./cluster-secret.ts"
 import type { TlsFiles } from "./tls-files.ts"
-import { type IncomingFigures, IncomingLink } from "./incoming-link.ts"
+import { type IncomingStats, IncomingLink } from "./incoming-link.ts"
 import { type FaultsByAddress, LinkFaults } from "./link-faults.ts"
 import { FrameError, frameOf, MAX_FRAME_SIZE, readFrame } from "./network-frame.ts"
 import type { Handshake } from "./network-handshake.ts"
-import { type OutgoingFigures, OutgoingLink } from "./outgoing-link.ts"
+import { type OutgoingStats, OutgoingLink } from "./outgoing-link.ts"
 import { dial } from "./ws-dial.ts"
 
 /** The maximum number of concurrent connections from callers with node id 0. */
@@ -41,11 +41,11 @@ const MAX_ANONYMOUS = 64
 /**
  * The maximum number of bytes that a connection may send before its handshake is accepted, including the HTTP headers.
  */
-const MAX_STRANGER_BYTES = 64 * 1024
+const MAX_UNAUTHENTICATED_BYTES = 64 * 1024
 /**
  * The number of rejections remembered so that each is logged only once, although a rejected node keeps reconnecting.
  */
-const MAX_KNOWN_REFUSALS = 1000
+const MAX_KNOWN_REJECTIONS = 1000
 /**
  * This rejection is normal and is not logged: the leader connects to a joining node before that node has received its
  * id.
@@ -79,10 +79,10 @@ export interface WsNetworkOptions {
   readonly security?: LinkSecurity
 }
 
-export interface LinkFigures {
+export interface LinkStats {
   readonly node: NodeId
-  readonly outgoing: OutgoingFigures
-  readonly incoming: Readonly<IncomingFigures>
+  readonly outgoing: OutgoingStats
+  readonly incoming: Readonly<IncomingStats>
 }
 
 type DialledHandler = (address: string, port: number) => void
@@ -94,12 +94,12 @@ export class WsNetwork implements NodeNetwork {
   readonly #links = new Map<NodeId, OutgoingLink>()
   readonly #incoming = new Set<IncomingLink>()
   readonly #incarnations = new Map<NodeId, number>()
-  readonly #incomingFigures = new Map<NodeId, IncomingFigures>()
+  readonly #incomingStats = new Map<NodeId, IncomingStats>()
   readonly #log: (line: string) => void
   readonly #security: LinkSecurity
   readonly #own = (): Handshake => this.#handshake(this.#self)
   readonly #book = new PeerBook()
-  readonly #refusals = new Set<string>()
+  readonly #loggedRejections = new Set<string>()
   #self: NodeId
   #clusterId: string
   #port: number
@@ -154,7 +154,7 @@ export class WsNetwork implements NodeNetwork {
       // on the raw socket.
       const bound = (): void => {
         if (link.peer !== null) raw.off("data", bound)
-        else if (raw.bytesRead > MAX_STRANGER_BYTES) link.destroy()
+        else if (raw.bytesRead > MAX_UNAUTHENTICATED_BYTES) link.destroy()
       }
       raw.on("data", bound)
     })
@@ -185,7 +185,7 @@ export class WsNetwork implements NodeNetwork {
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
-    this.#book.tell(peers.filter((peer) => peer.node !== this.#self))
+    this.#book.updateFromMetadata(peers.filter((peer) => peer.node !== this.#self))
     this.#linkPeers()
   }
 
@@ -211,15 +211,15 @@ export class WsNetwork implements NodeNetwork {
     for (const peer of wanted.values()) this.#connect(peer)
   }
 
-  send(to: NodeId, lane: Lane, bytes: Uint8Array, patienceMs = 0): boolean {
+  send(to: NodeId, lane: Lane, bytes: Uint8Array, timeoutMs = 0): boolean {
     assert(to !== this.#self, "a node does not send messages to itself")
     const link = this.#links.get(to)
-    return link !== undefined && link.send(lane, bytes, patienceMs)
+    return link !== undefined && link.send(lane, bytes, timeoutMs)
   }
 
   /** Returns the traffic counters for each peer, for monitoring. */
-  linkFigures(): LinkFigures[] {
-    return [...this.#links].map(([node, link]) => ({ node, outgoing: link.figures, incoming: this.#figuresOf(node) }))
+  linkStats(): LinkStats[] {
+    return [...this.#links].map(([node, link]) => ({ node, outgoing: link.stats, incoming: this.#statsOf(node) }))
   }
 
   requestByAddress(address: string, port: number, bytes: Uint8Array, timeoutMs: number): Promise<Buffer> {
@@ -235,7 +235,7 @@ export class WsNetwork implements NodeNetwork {
         this.#handshake(0),
         {
           open: (other) => {
-            this.#heard(other)
+            this.#recordHandshake(other)
             socket.send(frameOf(LANE.control, bytes))
           },
           message: (frame) => {
@@ -321,13 +321,13 @@ export class WsNetwork implements NodeNetwork {
     if (this.#handlers !== null) link.connect()
   }
 
-  #figuresOf(node: NodeId): IncomingFigures {
-    let figures = this.#incomingFigures.get(node)
-    if (figures === undefined) {
-      figures = { receivedCount: 0, receivedBytes: 0, damagedFrames: 0, throttledCount: 0 }
-      this.#incomingFigures.set(node, figures)
+  #statsOf(node: NodeId): IncomingStats {
+    let stats = this.#incomingStats.get(node)
+    if (stats === undefined) {
+      stats = { receivedCount: 0, receivedBytes: 0, damagedFrames: 0, throttledCount: 0 }
+      this.#incomingStats.set(node, stats)
     }
-    return figures
+    return stats
   }
 
   /**
@@ -336,7 +336,7 @@ export class WsNetwork implements NodeNetwork {
    */
   #refusesBrowser({ headers, socket }: IncomingMessage): boolean {
     if (headers.origin === undefined && headers["sec-websocket-origin"] === undefined) return false
-    this.#logRefusal(`${socket.remoteAddress}:${socket.remotePort}`, "web pages may not use the internode port")
+    this.#logRejection(`${socket.remoteAddress}:${socket.remotePort}`, "web pages may not use the internode port")
     return true
   }
 
@@ -347,12 +347,12 @@ export class WsNetwork implements NodeNetwork {
       faults: this.#faults,
       own: this.#own,
       log: this.#log,
-      refused: (reason) => this.#logRefusal(remote, reason),
+      rejected: (reason) => this.#logRejection(remote, reason),
       admit: (peer, candidate) => this.#admit(peer, candidate),
       message: (from, lane, bytes) => this.#handlers?.message(from, lane, bytes),
-      question: (bytes, reply) => this.#anonymous?.(bytes, reply),
+      request: (bytes, reply) => this.#anonymous?.(bytes, reply),
       closed: (closed) => this.#incoming.delete(closed),
-      figures: (node) => this.#figuresOf(node),
+      stats: (node) => this.#statsOf(node),
     })
     this.#incoming.add(link)
     if (this.#isStopped) link.destroy()
@@ -370,27 +370,27 @@ export class WsNetwork implements NodeNetwork {
     // An unknown peer is allowed, because a node that has just joined may connect before its metadata arrives here.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
     if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0)) return `node ${peer.self} has restarted since`
-    this.#heard(peer)
+    this.#recordHandshake(peer)
     // A peer that reconnects has abandoned its earlier connection, even if this side has not noticed yet.
     for (const link of this.#incoming) if (link !== candidate && link.peer?.self === peer.self) link.destroy()
     return null
   }
 
   /** Records the incarnation and address from a node's handshake, and reconnects if the address has changed. */
-  #heard({ self, hostId, incarnation, address, port }: Handshake): void {
+  #recordHandshake({ self, hostId, incarnation, address, port }: Handshake): void {
     const newest = this.#incarnations.get(self) ?? 0
     if (self === 0 || incarnation < newest) return
     this.#incarnations.set(self, incarnation)
-    if (!this.#book.heard({ node: self, hostId, address, port })) return
+    if (!this.#book.updateFromHandshake({ node: self, hostId, address, port })) return
     this.#log(`node ${self} is at ${address}:${port} now`)
     this.#linkPeers()
   }
 
-  #logRefusal(remote: string, reason: string): void {
+  #logRejection(remote: string, reason: string): void {
     const refusal = `${remote.replace(/:\d+$/, "")} ${reason}`
-    if (reason === NOT_JOINED || this.#refusals.has(refusal)) return
-    if (this.#refusals.size >= MAX_KNOWN_REFUSALS) this.#refusals.clear()
-    this.#refusals.add(refusal)
+    if (reason === NOT_JOINED || this.#loggedRejections.has(refusal)) return
+    if (this.#loggedRejections.size >= MAX_KNOWN_REJECTIONS) this.#loggedRejections.clear()
+    this.#loggedRejections.add(refusal)
     this.#log(`connection from ${remote} rejected: ${reason.replaceAll(/\p{Cc}/gu, " ")}`)
   }
 

@@ -115,8 +115,8 @@ class SimulatedConnection implements ByteConnection {
   readonly #owner: Owner | null
   #other: SimulatedConnection | null = null
   /** Data that has been written but not yet delivered. */
-  readonly #underWay: Buffer[] = []
-  #bytesUnderWay = 0
+  readonly #inFlight: Buffer[] = []
+  #bytesInFlight = 0
   #isDeliveryDue = false
   #needsDrain = false
   #isPaused = false
@@ -136,11 +136,11 @@ class SimulatedConnection implements ByteConnection {
   write(bytes: Uint8Array): boolean {
     if (this.#isEnded || this.#isClosed) return true
     if (bytes.length > 0) {
-      this.#underWay.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length))
-      this.#bytesUnderWay += bytes.length
+      this.#inFlight.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length))
+      this.#bytesInFlight += bytes.length
       this.#deliverLater()
     }
-    if (this.#bytesUnderWay <= HIGH_WATER_BYTES) return true
+    if (this.#bytesInFlight <= HIGH_WATER_BYTES) return true
     this.#needsDrain = true
     return false
   }
@@ -165,7 +165,7 @@ class SimulatedConnection implements ByteConnection {
   destroy(): void {
     if (this.#isClosed) return
     this.#isEnded = true
-    this.#underWay.length = 0
+    this.#inFlight.length = 0
     this.#later(this.#owner, () => this.#close())
     this.#isClosed = true
     const other = this.#other
@@ -177,7 +177,7 @@ class SimulatedConnection implements ByteConnection {
   #lost(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#underWay.length = 0
+    this.#inFlight.length = 0
     this.onClosed()
     this.#close()
   }
@@ -205,7 +205,7 @@ class SimulatedConnection implements ByteConnection {
       if (!other.#isEnded) other.handlers?.data(piece)
       piece.fill(0xdd)
     }
-    if (this.#underWay.length > 0) this.#deliverLater()
+    if (this.#inFlight.length > 0) this.#deliverLater()
     else if (this.#isEnded) this.destroy()
     else if (this.#needsDrain) {
       this.#needsDrain = false
@@ -214,13 +214,14 @@ class SimulatedConnection implements ByteConnection {
   }
 
   #nextPiece(): Buffer | null {
-    const all = Buffer.concat(this.#underWay)
+    const all = Buffer.concat(this.#inFlight)
     if (all.length === 0) return null
-    this.#underWay.length = 0
-    const most = Math.min(all.length, MAX_PIECE_SIZE)
-    const size = this.#hub.random === null || this.#hub.random.below(2) === 0 ? most : 1 + this.#hub.random.below(most)
-    if (size < all.length) this.#underWay.push(all.subarray(size))
-    this.#bytesUnderWay = all.length - size
+    this.#inFlight.length = 0
+    const maxSize = Math.min(all.length, MAX_PIECE_SIZE)
+    const size =
+      this.#hub.random === null || this.#hub.random.below(2) === 0 ? maxSize : 1 + this.#hub.random.below(maxSize)
+    if (size < all.length) this.#inFlight.push(all.subarray(size))
+    this.#bytesInFlight = all.length - size
     return all.subarray(0, size)
   }
 

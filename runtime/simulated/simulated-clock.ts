@@ -1,5 +1,5 @@
 // One process's view of simulated time. After `kill`, none of its timers fires.
-import { Beats } from "../beats.ts"
+import { CoalescedTimers } from "../coalesced-timers.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { Scheduler, SIMULATION_START_MICROS } from "./scheduler.ts"
 import type { Owner, RunLimits, ScheduledEvent } from "./scheduler.ts"
@@ -17,14 +17,14 @@ export class SimulatedClock implements Clock, Owner {
   skewMicros: number
   /** Called by `kill`, to release resources that the process holds outside the simulation. */
   onKill: (() => void) | null = null
-  readonly #beats: Beats
+  readonly #periodicTimers: CoalescedTimers
   #isAlive = true
   #isPaused = false
 
   constructor(options: { scheduler?: Scheduler; skewMicros?: number } = {}) {
     this.scheduler = options.scheduler ?? new Scheduler()
     this.skewMicros = options.skewMicros ?? 0
-    this.#beats = new Beats(this)
+    this.#periodicTimers = new CoalescedTimers(this)
   }
 
   get isAlive(): boolean {
@@ -58,16 +58,16 @@ export class SimulatedClock implements Clock, Owner {
   }
 
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
-    return this.#beats.every(periodMs, fn)
+    return this.#periodicTimers.every(periodMs, fn)
   }
 
-  rest(isResting: boolean): void {
-    this.#beats.rest(isResting)
+  setIdle(isIdle: boolean): void {
+    this.#periodicTimers.setIdle(isIdle)
   }
 
   cancel(timer: Timer): void {
     if ("event" in timer) (timer as SimulatedTimer).event.fn = null
-    else this.#beats.cancel(timer)
+    else this.#periodicTimers.cancel(timer)
   }
 
   atTurnEnd(fn: () => void): void {

@@ -84,7 +84,7 @@ describe("simulated disk: the process is killed", () => {
 /** Runs the same operations followed by a power loss under many seeds, and returns the distinct resulting states. */
 async function outcomes(
   history: (subject: Subject) => Promise<void>,
-  look: (disk: SimulatedDisk) => string,
+  summarize: (disk: SimulatedDisk) => string,
 ): Promise<Set<string>> {
   const seen = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
@@ -92,16 +92,16 @@ async function outcomes(
     await subject.finish((done) => subject.disk.syncDirectory("/", done))
     await history(subject)
     subject.disk.powerLoss(new SimulatedRandom(seed))
-    seen.add(look(subject.disk))
+    seen.add(summarize(subject.disk))
     // The state left by a power loss must survive a second one unchanged.
-    const left = look(subject.disk)
+    const left = summarize(subject.disk)
     subject.disk.powerLoss(new SimulatedRandom(seed + 1))
-    expect(look(subject.disk)).toBe(left)
+    expect(summarize(subject.disk)).toBe(left)
   }
   return seen
 }
 
-function look(disk: SimulatedDisk): string {
+function summarize(disk: SimulatedDisk): string {
   return disk
     .list("/data")
     .map((name) => `${name}=${disk.contents(`/data/${name}`).toString("latin1")}`)
@@ -115,7 +115,7 @@ describe("simulated disk: the machine loses power", () => {
       file.write(Buffer.from("safe"))
       await finish((done) => file.sync(done))
       await finish((done) => disk.syncDirectory("/data", done))
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["log=safe"]))
   })
 
@@ -124,7 +124,7 @@ describe("simulated disk: the machine loses power", () => {
       const file = disk.appendFile("/data/log")
       file.write(Buffer.from("safe"))
       await finish((done) => file.sync(done))
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["", "log=safe"]))
   })
 
@@ -136,7 +136,7 @@ describe("simulated disk: the machine loses power", () => {
       await finish((done) => disk.syncDirectory("/data", done))
       file.write(Buffer.from("123"))
       file.write(Buffer.from("456"))
-    }, look)
+    }, summarize)
     for (const outcome of ["log=safe", "log=safe1", "log=safe12345", "log=safe123456", "log=safe\0\0\0"])
       expect(seen).toContain(outcome)
     for (const outcome of seen)
@@ -152,7 +152,7 @@ describe("simulated disk: the machine loses power", () => {
         file.sync(done)
         file.write(Buffer.from("after"))
       })
-    }, look)
+    }, summarize)
     expect(seen).toContain("log=before")
     expect(seen).toContain("log=beforeafter")
     for (const outcome of seen) expect(outcome.startsWith("log=before")).toBe(true)
@@ -165,7 +165,7 @@ describe("simulated disk: the machine loses power", () => {
         disk.syncDirectory("/data", done)
         disk.appendFile("/data/during").close()
       })
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["before=", "before= during="]))
   })
 
@@ -178,7 +178,7 @@ describe("simulated disk: the machine loses power", () => {
         file.sync(done)
         disk.appendFile("/data/log", { truncateTo: 2 }).write(Buffer.from("new"))
       })
-    }, look)
+    }, summarize)
     expect(seen).toContain("log=")
     expect(seen).toContain("log=01new")
     for (const outcome of seen) expect(outcome.length).toBeLessThanOrEqual("log=01new".length)
@@ -192,7 +192,7 @@ describe("simulated disk: the machine loses power", () => {
       await finish((done) => disk.syncDirectory("/data", done))
       disk.appendFile("/data/log", { truncateTo: 6 })
       disk.appendFile("/data/log", { truncateTo: 4 }).write(Buffer.from("new"))
-    }, look)
+    }, summarize)
     expect(seen).toContain("log=0123456789")
     expect(seen).toContain("log=0123")
     expect(seen).toContain("log=0123new")
@@ -208,7 +208,7 @@ describe("simulated disk: the machine loses power", () => {
       for (const file of files) await finish((done) => file.sync(done))
       await finish((done) => disk.syncDirectory("/data", done))
       disk.rename("/data/draft", "/data/current")
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["current=old draft=new", "current=new"]))
   })
 
@@ -218,7 +218,7 @@ describe("simulated disk: the machine loses power", () => {
       await finish((done) => disk.syncDirectory("/data", done))
       disk.remove("/data/a")
       write(disk, "/data/b", "")
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["", "a=", "b=", "a= b="]))
   })
 
@@ -227,7 +227,7 @@ describe("simulated disk: the machine loses power", () => {
       write(disk, "/data/a", "")
       disk.rename("/data/a", "/data/b")
       disk.rename("/data/b", "/data/c")
-    }, look)
+    }, summarize)
     expect(seen).toEqual(new Set(["", "a=", "b=", "c="]))
   })
 
@@ -240,7 +240,7 @@ describe("simulated disk: the machine loses power", () => {
         disk.rename("/tmp/a", "/data/a")
         await finish((done) => disk.syncDirectory("/data", done))
       },
-      (disk) => `${look(disk)} | ${disk.list("/tmp").join(" ")}`,
+      (disk) => `${summarize(disk)} | ${disk.list("/tmp").join(" ")}`,
     )
     expect(seen).toEqual(new Set(["a= | "]))
   })

@@ -60,7 +60,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   readonly #journal = new NameJournal()
   readonly #locks = new Set<FileNode>()
   readonly #operations: string[] = []
-  #refusals: { readonly kind: DiskOperationKind; readonly code: string; readonly path: string }[] = []
+  #injectedErrors: { readonly kind: DiskOperationKind; readonly code: string; readonly path: string }[] = []
   #operationCount = 0
   #crashAt = 0
   #isCrashed = false
@@ -98,7 +98,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     this.#locks.clear()
     this.#isCrashed = false
     this.#crashAt = 0
-    this.#refusals = []
+    this.#injectedErrors = []
   }
 
   /** Simulates a power loss, in which data that was not synced may be lost. */
@@ -110,7 +110,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
 
   /** Makes the next operation of this kind, on a path that contains `path`, fail with the errno name `code`. */
   failNext(kind: DiskOperationKind, code: string, path = ""): void {
-    this.#refusals.push({ kind, code, path })
+    this.#injectedErrors.push({ kind, code, path })
   }
 
   /**
@@ -265,8 +265,8 @@ export class SimulatedDisk implements Disk, OpenFileHost {
 
   begin(kind: DiskOperationKind, path: string, generation: number, size = 0): number | null {
     this.#checkAlive(generation)
-    const isStruck = this.#count(kind, path)
-    if (!isStruck) return null
+    const shouldCrash = this.#count(kind, path)
+    if (!shouldCrash) return null
     return kind === "write" && this.#options.random !== undefined ? this.#options.random.below(size + 1) : 0
   }
 
@@ -281,10 +281,10 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   }
 
   later(latencyMs: readonly [number, number], generation: number, fn: () => void): void {
-    const [least, greatest] = latencyMs
-    const share = this.#options.random?.float() ?? 0
+    const [minMs, maxMs] = latencyMs
+    const fraction = this.#options.random?.float() ?? 0
     const stalledMs = this.stalls?.remainingMs(this.#options.clock.monotonicMs()) ?? 0
-    this.#options.clock.after(stalledMs + least + share * (greatest - least), () => {
+    this.#options.clock.after(stalledMs + minMs + fraction * (maxMs - minMs), () => {
       if (generation !== this.#generation || this.#isCrashed) return
       if (this.user?.isPaused === true) this.user.after(0, fn)
       else fn()
@@ -308,9 +308,9 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     this.#options.trace?.record(this.#options.clock.monotonicMs() * 1000, `disk ${kind} ${path}`)
     this.onOperation?.({ number, kind, path })
     if (number === this.#crashAt) return true
-    const at = this.#refusals.findIndex((refusal) => refusal.kind === kind && path.includes(refusal.path))
+    const at = this.#injectedErrors.findIndex((refusal) => refusal.kind === kind && path.includes(refusal.path))
     if (at < 0) return false
-    const [refusal] = this.#refusals.splice(at, 1)
+    const [refusal] = this.#injectedErrors.splice(at, 1)
     throw new DiskError(refusal?.code ?? "EIO", path, kind)
   }
 

@@ -67,9 +67,9 @@ export class SimulatedJobs implements Jobs {
   }
 
   #pause(): Promise<void> {
-    const [least, greatest] = this.#options.delayMs ?? [0.1, 20]
-    const share = this.#options.random?.float() ?? 0
-    return this.#options.clock.sleep(least + share * (greatest - least))
+    const [minMs, maxMs] = this.#options.delayMs ?? [0.1, 20]
+    const fraction = this.#options.random?.float() ?? 0
+    return this.#options.clock.sleep(minMs + fraction * (maxMs - minMs))
   }
 }
 

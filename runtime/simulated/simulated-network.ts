@@ -35,7 +35,7 @@ export interface LinkConditions {
   readonly duplicateRate: number
 }
 
-export const CALM: LinkConditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate: 0, duplicateRate: 0 }
+export const HEALTHY_LINK: LinkConditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate: 0, duplicateRate: 0 }
 
 /** The state of one direction between two machines. */
 interface Pair {
@@ -80,7 +80,7 @@ export class SimulatedHub {
     this.random = options.random
     this.trace = options.trace ?? null
     this.maxQueueBytes = options.maxQueueBytes ?? 16 * 1024 * 1024
-    this.conditions = options.conditions ?? CALM
+    this.conditions = options.conditions ?? HEALTHY_LINK
   }
 
   /**
@@ -236,7 +236,7 @@ export class SimulatedHub {
     if (sender === null) return
     const isCut = this.isCut(from, to)
     const old = pair.linkedTo
-    const peer = receiver === null ? 0 : sender.numberOf(receiver)
+    const peer = receiver === null ? 0 : sender.nodeIdOf(receiver)
     if (old !== null && (isCut || old !== receiver || peer !== pair.linkedAs)) {
       const noticedMs = isCut && old === receiver ? LINK_DOWN_AFTER_MS : this.random.float() * MAX_LINK_LOST_MS
       this.#later(pair, sender, noticedMs, () => {
@@ -249,7 +249,7 @@ export class SimulatedHub {
         pair.linkedTo = receiver
         pair.linkedAs = peer
         pair.queue = { bytes: 0 }
-        receiver?.heard(sender)
+        receiver?.recordHandshake(sender)
         sender.announce(peer, to, true)
       })
     }
@@ -360,7 +360,7 @@ export class SimulatedNetwork implements NodeNetwork {
 
   setPeers(peers: readonly PeerAddress[]): void {
     this.#hasPeers = true
-    this.#book.tell(peers.filter(({ node }) => node !== this.#self))
+    this.#book.updateFromMetadata(peers.filter(({ node }) => node !== this.#self))
     this.#hub.peersChanged(this)
   }
 
@@ -380,7 +380,7 @@ export class SimulatedNetwork implements NodeNetwork {
   }
 
   /** Returns the id by which this node knows `other`, or 0 if `other` is not one of its peers. */
-  numberOf(other: SimulatedNetwork): NodeId {
+  nodeIdOf(other: SimulatedNetwork): NodeId {
     if (!this.#hasPeers) return other.machine === other.self ? other.self : 0
     const peer = this.#book.get(other.self)
     const isThere = peer !== null && `${peer.address}:${peer.port}` === other.endpoint && peer.hostId === other.#hostId
@@ -388,9 +388,16 @@ export class SimulatedNetwork implements NodeNetwork {
   }
 
   /** Records the address of another node, as its handshake would report it. */
-  heard(other: SimulatedNetwork): void {
+  recordHandshake(other: SimulatedNetwork): void {
     if (other.#clusterId !== this.#clusterId) return
-    if (this.#book.heard({ node: other.self, hostId: other.#hostId, address: other.#address, port: other.#port }))
+    if (
+      this.#book.updateFromHandshake({
+        node: other.self,
+        hostId: other.#hostId,
+        address: other.#address,
+        port: other.#port,
+      })
+    )
       this.#hub.peersChanged(this)
   }
 
@@ -421,7 +428,7 @@ export class SimulatedNetwork implements NodeNetwork {
     this.#hub.trace?.message(this.#hub.scheduler.nowMicros, from, this.#self, lane, bytes)
     this.#hub.scheduler.actor = this.#clock
     this.#handlers?.message(from, lane, bytes)
-    spoil(bytes)
+    poison(bytes)
   }
 
   announce(peer: NodeId, machine: NodeId, up: boolean): void {
@@ -448,8 +455,8 @@ export class SimulatedNetwork implements NodeNetwork {
         if (!isAsked || (other.isAlive && other.isPaused)) return
         if (other.isAlive && other.#clusterId !== "" && this.#clusterId !== "" && other.#clusterId !== this.#clusterId)
           return back(() => fail("another cluster"))
-        if (other.isAlive) back(() => this.heard(other))
-        const isTaken = other.answer(copy, (answer) => {
+        if (other.isAlive) back(() => this.recordHandshake(other))
+        const isTaken = other.handleRequest(copy, (answer) => {
           const answerCopy = Buffer.from(answer)
           back(() => resolve(answerCopy))
         })
@@ -464,11 +471,11 @@ export class SimulatedNetwork implements NodeNetwork {
   }
 
   /** Handles a `requestByAddress` request. Returns false if the process is dead or has no handler. */
-  answer(bytes: Buffer, reply: (bytes: Uint8Array) => void): boolean {
+  handleRequest(bytes: Buffer, reply: (bytes: Uint8Array) => void): boolean {
     if (!this.isAlive || this.#anonymous === null) return false
     const own = Buffer.from(bytes)
     this.#anonymous(own, reply)
-    spoil(own)
+    poison(own)
     return true
   }
 
@@ -493,6 +500,6 @@ function copyOf(bytes: Uint8Array): Buffer {
 }
 
 /** Overwrites borrowed bytes, so that code that kept a reference to them fails. */
-function spoil(bytes: Uint8Array): void {
+function poison(bytes: Uint8Array): void {
   Uint8Array.prototype.fill.call(bytes, 0xdd)
 }

@@ -24,10 +24,10 @@ export type DiskOperationKind =
  * Throw this from `onOperation` to simulate a short write: the disk writes this fraction of the bytes and then fails.
  */
 export class ShortWrite extends DiskError {
-  readonly share: number
-  constructor(code: string, path: string, share: number) {
+  readonly fraction: number
+  constructor(code: string, path: string, fraction: number) {
     super(code, path, "write")
-    this.share = share
+    this.fraction = fraction
   }
 }
 
@@ -90,7 +90,7 @@ class WritableFile {
     try {
       return this.#disk.begin("write", this.#path, this.#generation, bytes.length)
     } catch (error) {
-      if (error instanceof ShortWrite) put(bytes.subarray(0, Math.floor(bytes.length * error.share)))
+      if (error instanceof ShortWrite) put(bytes.subarray(0, Math.floor(bytes.length * error.fraction)))
       throw error
     }
   }

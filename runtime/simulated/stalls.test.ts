@@ -1,11 +1,11 @@
 import { expect, test } from "vitest"
-import { CALM } from "./simulated-network.ts"
+import { HEALTHY_LINK } from "./simulated-network.ts"
 import { SimulatedRandom } from "./simulated-random.ts"
 import { createSimulation } from "./simulation.ts"
 import { Stalls } from "./stalls.ts"
 
 test("most stalls are short, some approach the maximum, and polling does not affect them", () => {
-  const options = { everyMs: 1000, longestMs: 3000 }
+  const options = { everyMs: 1000, maxMs: 3000 }
   const often = new Stalls(new SimulatedRandom(1), options, 0)
   const seldom = new Stalls(new SimulatedRandom(1), options, 0)
   const lengths: number[] = []
@@ -22,8 +22,8 @@ test("most stalls are short, some approach the maximum, and polling does not aff
 })
 
 test("a network stall delays messages, and a disk stall delays syncs", async () => {
-  const simulation = createSimulation(5, { conditions: CALM })
-  simulation.hub.setStalls({ everyMs: 1000, longestMs: 2000 })
+  const simulation = createSimulation(5, { conditions: HEALTHY_LINK })
+  simulation.hub.setStalls({ everyMs: 1000, maxMs: 2000 })
   const received: number[] = []
   const one = simulation.start(1)
   const two = simulation.start(2)
@@ -46,15 +46,15 @@ test("a network stall delays messages, and a disk stall delays syncs", async () 
   expect(Math.max(...received)).toBeGreaterThan(300)
 
   const disk = simulation.disk(3)
-  disk.stalls = new Stalls(new SimulatedRandom(2), { everyMs: 300, longestMs: 2000 }, simulation.clock.monotonicMs())
+  disk.stalls = new Stalls(new SimulatedRandom(2), { everyMs: 300, maxMs: 2000 }, simulation.clock.monotonicMs())
   const file = disk.appendFile("file")
-  let longestMs = 0
+  let maxMs = 0
   for (let count = 0; count < 2000; count++) {
     const startedMs = simulation.clock.monotonicMs()
     let isDone = false
     file.sync(() => (isDone = true))
     await simulation.run(() => isDone)
-    longestMs = Math.max(longestMs, simulation.clock.monotonicMs() - startedMs)
+    maxMs = Math.max(maxMs, simulation.clock.monotonicMs() - startedMs)
   }
-  expect(longestMs).toBeGreaterThan(300)
+  expect(maxMs).toBeGreaterThan(300)
 })

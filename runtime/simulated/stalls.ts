@@ -6,12 +6,12 @@
 // workload.
 import type { Random } from "../random.ts"
 
-const SHORTEST_MS = 5
+const MIN_STALL_MS = 5
 
 export interface StallOptions {
   /** The average interval between the starts of two stalls. */
   readonly everyMs: number
-  readonly longestMs: number
+  readonly maxMs: number
 }
 
 export class Stalls {
@@ -30,8 +30,8 @@ export class Stalls {
   /** Returns how long an operation that starts now must wait, which is 0 outside a stall. */
   remainingMs(nowMs: number): number {
     while (this.#nextMs <= nowMs) {
-      const { longestMs } = this.#options
-      const lengthMs = SHORTEST_MS * Math.max(1, longestMs / SHORTEST_MS) ** this.#random.float()
+      const { maxMs } = this.#options
+      const lengthMs = MIN_STALL_MS * Math.max(1, maxMs / MIN_STALL_MS) ** this.#random.float()
       this.#endMs = Math.max(this.#endMs, this.#nextMs + lengthMs)
       this.#nextMs += this.#pauseMs()
     }

@@ -13,7 +13,7 @@ export interface Certificates {
   readonly authority: string
   readonly server: string
   readonly client: string
-  readonly stranger: string
+  readonly untrusted: string
   /** Returns the path for another file in the same temporary directory. */
   path(name: string): string
   /** Signs a new certificate for `name` and overwrites the file at `path` with it. */
@@ -24,7 +24,7 @@ export interface Certificates {
 export function makeCertificates(): Certificates {
   const directory = mkdtempSync(join(tmpdir(), "certificates-"))
   const path = (name: string): string => join(directory, name)
-  const openssl = (...words: string[]): void => void execFileSync("openssl", words, { cwd: directory, stdio: "ignore" })
+  const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: directory, stdio: "ignore" })
   const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"]
   const joined = (name: string): void => writeFileSync(path(`${name}.pem`), Buffer.concat([readFileSync(path(`${name}.key`)), readFileSync(path(`${name}.crt`))]))
   const selfSigned = (name: string): void => openssl("req", "-x509", ...key, "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.crt`)
@@ -40,7 +40,7 @@ export function makeCertificates(): Certificates {
   signed("server")
   signed("client")
   return {
-    authority: path("authority.crt"), server: path("server.pem"), client: path("client.pem"), stranger: path("stranger.pem"), path,
+    authority: path("authority.crt"), server: path("server.pem"), client: path("client.pem"), untrusted: path("stranger.pem"), path,
     renew: (target, name) => {
       signed(name)
       writeFileSync(target, readFileSync(path(`${name}.pem`)))

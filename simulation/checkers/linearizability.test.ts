@@ -1,15 +1,15 @@
 import { expect, test } from "vitest"
 import { type Operation, whyNotLinearizable } from "./linearizability.ts"
 
-const write = (calledMs: number, answeredMs: number, value: number): Operation<number> => ({
+const write = (calledMs: number, respondedMs: number, value: number): Operation<number> => ({
   calledMs,
-  answeredMs,
+  respondedMs,
   text: `write ${value}`,
   apply: () => value,
 })
-const read = (calledMs: number, answeredMs: number, value: number): Operation<number> => ({
+const read = (calledMs: number, respondedMs: number, value: number): Operation<number> => ({
   calledMs,
-  answeredMs,
+  respondedMs,
   text: `read ${value}`,
   apply: (state) => (state === value ? state : null),
 })

@@ -6,7 +6,7 @@
 export interface Operation<State> {
   readonly calledMs: number
   /** The time of the response, or Infinity if the outcome is unknown. */
-  readonly answeredMs: number
+  readonly respondedMs: number
   /** A description for failure messages. */
   readonly text: string
   /** Returns the state after the operation, or null if the observed response is impossible in the given state. */
@@ -21,7 +21,7 @@ const MAX_STEPS = 2_000_000
  */
 export function whyNotLinearizable<State>(history: readonly Operation<State>[], initial: State): string | null {
   const operations = history.toSorted((a, b) => a.calledMs - b.calledMs)
-  const certain = operations.filter(({ answeredMs }) => answeredMs < Infinity).length
+  const certain = operations.filter(({ respondedMs }) => respondedMs < Infinity).length
   const seen = new Set<string>()
   const done = new Uint8Array(operations.length)
   const order: Operation<State>[] = []
@@ -38,8 +38,8 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
       throw new Error(`the search gave up after ${MAX_STEPS} steps on ${operations.length} operations`)
     // Real-time order: the next operation must have been called before the earliest response among the remaining ones.
     let firstAnswerMs = Infinity
-    operations.forEach(({ answeredMs }, index) => {
-      if (done[index] === 0) firstAnswerMs = Math.min(firstAnswerMs, answeredMs)
+    operations.forEach(({ respondedMs }, index) => {
+      if (done[index] === 0) firstAnswerMs = Math.min(firstAnswerMs, respondedMs)
     })
     for (let index = 0; index < operations.length; index++) {
       const operation = operations[index] as Operation<State>
@@ -50,7 +50,7 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
       done[index] = 1
       order.push(operation)
       if (order.length > longest.length) longest = [...order.map(describe), `then: ${JSON.stringify(next)}`]
-      if (search(next, operation.answeredMs < Infinity ? left - 1 : left)) return true
+      if (search(next, operation.respondedMs < Infinity ? left - 1 : left)) return true
       order.pop()
       done[index] = 0
     }
@@ -59,6 +59,6 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
   return search(initial, certain) ? null : [...longest, "of", ...operations.map(describe)].join("\n")
 }
 
-function describe({ calledMs, answeredMs, text }: Omit<Operation<unknown>, "apply">): string {
-  return `  ${calledMs.toFixed(1)}-${answeredMs === Infinity ? "?" : answeredMs.toFixed(1)} ${text}`
+function describe({ calledMs, respondedMs, text }: Omit<Operation<unknown>, "apply">): string {
+  return `  ${calledMs.toFixed(1)}-${respondedMs === Infinity ? "?" : respondedMs.toFixed(1)} ${text}`
 }

@@ -4,7 +4,7 @@
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { SegmentDecoder } from "../../cql/protocol/segment.ts"
 import {
-  type Answer,
+  type ResponseFrame,
   type BatchStatement,
   type QueryParameters,
   authResponseFrame,
@@ -30,10 +30,10 @@ const SUPERUSER: Login = { name: "cassandra", password: "cassandra" }
 
 /** Thrown when the server responds to STARTUP or to authentication with an error. */
 export class RefusedError extends Error {
-  readonly answer: Answer
-  constructor(answer: Answer) {
+  readonly response: ResponseFrame
+  constructor(answer: ResponseFrame) {
     super(errorOf(answer).message)
-    this.answer = answer
+    this.response = answer
   }
 }
 
@@ -43,7 +43,7 @@ export class CqlClient {
   #isSegmented = false
   #received = Buffer.alloc(0)
   #payload = Buffer.alloc(0)
-  #waiting: { resolve(answer: Answer): void; reject(error: Error): void } | null = null
+  #waiting: { resolve(answer: ResponseFrame): void; reject(error: Error): void } | null = null
   #failure: Error | null = null
 
   /** The client writes its bytes to `send`. The caller must pass the server's bytes to `received`. */
@@ -53,29 +53,29 @@ export class CqlClient {
 
   /** Performs the STARTUP handshake, and logs in if the server requires authentication. */
   async start({ name, password }: Login = SUPERUSER): Promise<void> {
-    const hello = await this.#ask(startupFrame(undefined, FRAME))
+    const hello = await this.#request(startupFrame(undefined, FRAME))
     this.#isSegmented = hello.opcode !== OPCODE.error
     const answer =
       hello.opcode === OPCODE.authenticate
-        ? await this.#ask(authResponseFrame(Buffer.from(`\0${name}\0${password}`), FRAME))
+        ? await this.#request(authResponseFrame(Buffer.from(`\0${name}\0${password}`), FRAME))
         : hello
     if (answer.opcode === OPCODE.error) throw new RefusedError(answer)
     if (answer.opcode !== OPCODE.ready && answer.opcode !== OPCODE.authSuccess)
       throw new Error(`opcode ${answer.opcode}`)
   }
 
-  query(text: string, parameters: QueryParameters): Promise<Answer> {
-    return this.#ask(queryFrame(text, parameters, FRAME))
+  query(text: string, parameters: QueryParameters): Promise<ResponseFrame> {
+    return this.#request(queryFrame(text, parameters, FRAME))
   }
-  prepare(text: string): Promise<Answer> {
-    return this.#ask(prepareFrame(text, null, FRAME))
+  prepare(text: string): Promise<ResponseFrame> {
+    return this.#request(prepareFrame(text, null, FRAME))
   }
-  execute(id: Uint8Array, resultMetadataId: Uint8Array, parameters: QueryParameters): Promise<Answer> {
-    return this.#ask(executeFrame(id, resultMetadataId, parameters, FRAME))
+  execute(id: Uint8Array, resultMetadataId: Uint8Array, parameters: QueryParameters): Promise<ResponseFrame> {
+    return this.#request(executeFrame(id, resultMetadataId, parameters, FRAME))
   }
 
-  batch(type: number, statements: readonly BatchStatement[], parameters: QueryParameters): Promise<Answer> {
-    return this.#ask(batchFrame(type, statements, parameters, FRAME))
+  batch(type: number, statements: readonly BatchStatement[], parameters: QueryParameters): Promise<ResponseFrame> {
+    return this.#request(batchFrame(type, statements, parameters, FRAME))
   }
 
   received(bytes: Uint8Array): void {
@@ -117,7 +117,7 @@ export class CqlClient {
     }
   }
 
-  #ask(frame: Buffer): Promise<Answer> {
+  #request(frame: Buffer): Promise<ResponseFrame> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     if (this.#waiting !== null) throw new Error("one request at a time")
     return new Promise((resolve, reject) => {

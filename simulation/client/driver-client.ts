@@ -3,10 +3,10 @@
 import { inspect } from "node:util"
 import driver from "cassandra-driver"
 import type { Consistency } from "../../cql/errors.ts"
-import type { Answer } from "../../cql/protocol/client-side.ts"
+import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import { consistencyOf } from "../../node/faults/reply-faults.ts"
 import type { Client, StatementFailure } from "../public-types.ts"
-import { type AnswerText, answerText } from "./answer-text.ts"
+import { type ResponseText, responseText } from "./response-text.ts"
 import type { CqlClient } from "./cql-client.ts"
 import type { WireType } from "./wire-type.ts"
 
@@ -24,7 +24,11 @@ const { Encoder } = driver as unknown as { Encoder: new (version: number, option
 const ENCODER = new Encoder(4, { encoding: { copyBuffer: true, useBigIntAsLong: true, useBigIntAsVarint: true } })
 
 interface Exchanger {
-  exchange(text: string, consistency: Consistency, send?: (client: CqlClient) => Promise<Answer>): Promise<AnswerText>
+  exchange(
+    text: string,
+    consistency: Consistency,
+    send?: (client: CqlClient) => Promise<ResponseFrame>,
+  ): Promise<ResponseText>
   outcomeOf(error: string): StatementFailure["outcome"]
 }
 
@@ -72,9 +76,9 @@ async function executeBound(
   statement: string,
   parameters: readonly unknown[],
   consistency: Consistency,
-): Promise<Answer> {
+): Promise<ResponseFrame> {
   const answer = await client.prepare(statement)
-  const { prepared, columns = [] } = answerText(answer)
+  const { prepared, columns = [] } = responseText(answer)
   if (prepared === null) return answer
   if (columns.length !== parameters.length) {
     throw new StatementError(`${columns.length} markers but ${parameters.length} parameters: ${statement}`, "invalid")

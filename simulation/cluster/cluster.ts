@@ -27,7 +27,7 @@ import { SimulatedClient } from "./simulated-client.ts"
 import { SimulatedNode, type SimulatedNodeOptions } from "./simulated-node.ts"
 
 /** The average number of obligations (pending view updates) that the outbox invariant check may examine per event. */
-const OWED_PER_EVENT = 50
+const OBLIGATION_CHECKS_PER_EVENT = 50
 
 export interface ClusterOptions {
   readonly seed: number
@@ -49,7 +49,7 @@ export interface ClusterOptions {
   /** The maximum delay of a sync of a node's identity and metadata files. */
   readonly metadataLagMs?: number
   /** Overrides OBLIGATION_CHECKS_PER_EVENT. A lower value runs faster, but detects a broken outbox invariant later. */
-  readonly owedPerEvent?: number
+  readonly obligationChecksPerEvent?: number
   readonly ports?: SimulatedNodeOptions["ports"]
   /**
    * Returns a node's configuration overrides, and is called at each start. By default, each node is in datacenter1, on
@@ -81,7 +81,8 @@ export class SimulatedCluster {
     const eventsLeft: number[] = []
     const check = ({ node, views }: SimulatedNode): void => {
       const left = (eventsLeft[node] ?? 0) - 1
-      eventsLeft[node] = left > 0 ? left : views.check() / (options.owedPerEvent ?? OWED_PER_EVENT)
+      eventsLeft[node] =
+        left > 0 ? left : views.check() / (options.obligationChecksPerEvent ?? OBLIGATION_CHECKS_PER_EVENT)
     }
     scheduler.afterEvent = () => {
       for (const node of this.#nodes.values()) if (node.process.clock === scheduler.actor) return check(node)
@@ -95,7 +96,7 @@ export class SimulatedCluster {
     const nodes = Array.from({ length: options.nodes }, (_, index) => index + 1)
     await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
     if (schema !== undefined && schema.keyspaces.length > 0) await cluster.wait(cluster.startSchema(schema))
-    await cluster.simulation.run(() => cluster.isWhole)
+    await cluster.simulation.run(() => cluster.isStable)
     return cluster
   }
 
@@ -143,7 +144,7 @@ export class SimulatedCluster {
   }
 
   /** True if all running nodes see each other as up and have the newest metadata epoch. */
-  get isWhole(): boolean {
+  get isStable(): boolean {
     const { epoch } = this.state
     return this.running.every(
       (one) =>

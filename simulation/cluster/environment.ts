@@ -60,7 +60,7 @@ export interface Knobs {
 }
 
 /** Knobs under which every request completes in time, for tests that check results and not fault handling. */
-export const PATIENT: Partial<Knobs> = {
+export const NO_TIMEOUT_KNOBS: Partial<Knobs> = {
   lostPerMille: 0,
   linkDelayMs: 0.5,
   diskStallMs: 50,
@@ -69,7 +69,7 @@ export const PATIENT: Partial<Knobs> = {
 }
 
 /** Three nodes without any background faults. */
-export const CALM_KNOBS: Knobs = {
+export const FAULT_FREE_KNOBS: Knobs = {
   nodes: 3,
   dataCenters: 1,
   racks: 1,
@@ -93,7 +93,7 @@ export const CALM_KNOBS: Knobs = {
 export const SLOW_DISK: Partial<StoreOptions> = { alwaysWaitForDisk: true, blockCacheBytes: 1 }
 
 /** The minimum and maximum of the knobs that must be integers. */
-const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
+const INTEGER_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
   nodes: [1, 50],
   dataCenters: [1, 2],
   racks: [1, 50],
@@ -155,7 +155,7 @@ export class Environment {
   }
 
   /** The link conditions that the knobs specify, before any injected fault. */
-  get usual(): LinkConditions {
+  get linkConditions(): LinkConditions {
     const { linkDelayMs, lostPerMille, twicePerMille } = this.knobs
     return {
       delayMinMs: 0.1,
@@ -199,13 +199,13 @@ export class Environment {
   }
 
   /** Turns on the message loss, delays and stalls that the knobs specify. */
-  begin({ simulation }: SimulatedCluster): void {
+  startBackgroundFaults({ simulation }: SimulatedCluster): void {
     const { diskStallMs, linkStallMs, stallEveryMs } = this.knobs
     const { hub, clock } = simulation
-    hub.conditions = this.usual
-    hub.setStalls(linkStallMs === 0 ? null : { everyMs: stallEveryMs, longestMs: linkStallMs })
+    hub.conditions = this.linkConditions
+    hub.setStalls(linkStallMs === 0 ? null : { everyMs: stallEveryMs, maxMs: linkStallMs })
     for (const node of this.nodes) {
-      const options = { everyMs: stallEveryMs, longestMs: diskStallMs }
+      const options = { everyMs: stallEveryMs, maxMs: diskStallMs }
       simulation.disk(node).stalls =
         diskStallMs === 0
           ? null
@@ -215,13 +215,13 @@ export class Environment {
 
   /** Heals links and disks, restarts the nodes that are down, and then advances time by `ms`. */
   async settle(cluster: SimulatedCluster, ms: number): Promise<void> {
-    this.calm(cluster)
+    this.stopBackgroundFaults(cluster)
     for (const node of this.nodes) if (!cluster.isRunning(node)) await cluster.restart(node)
     await cluster.sleep(ms)
   }
 
   /** Heals partitions, and ends all message loss, long delays and stalls. */
-  calm(cluster: SimulatedCluster): void {
+  stopBackgroundFaults(cluster: SimulatedCluster): void {
     const { hub } = cluster.simulation
     cluster.heal()
     hub.conditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate: 0, duplicateRate: 0 }
@@ -246,22 +246,20 @@ function draw(random: Random): Knobs {
 
 /** Parses knobs such as "nodes=3 sync=batch". Throws on an unknown name or an invalid value. */
 export function knobsOf(text: string): Partial<Knobs> {
-  const words = text.split(" ").filter((word) => word !== "")
+  const settings = text.split(" ").filter((setting) => setting !== "")
   return Object.fromEntries(
-    words.map((word) => {
-      const [name = "", value = ""] = word.split("=")
+    settings.map((setting) => {
+      const [name = "", value = ""] = setting.split("=")
       const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
       if (!Object.hasOwn(CHOICES, name))
         throw new Error(`unknown knob ${name}; the knobs are ${Object.keys(CHOICES).join(", ")}`)
-      const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
+      const [min, max] = INTEGER_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
       const isNumber =
-        (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) &&
-        Number(value) >= least &&
-        Number(value) <= most
+        (name in INTEGER_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) && Number(value) >= min && Number(value) <= max
       if (typeof choices[0] !== "string" && !isNumber)
-        throw new Error(`${word}: expected a number from ${least} to ${most}`)
+        throw new Error(`${setting}: expected a number from ${min} to ${max}`)
       if (typeof choices[0] === "string" && !choices.includes(value))
-        throw new Error(`${word}: expected ${[...new Set(choices)].join(", ")}`)
+        throw new Error(`${setting}: expected ${[...new Set(choices)].join(", ")}`)
       return [name, typeof choices[0] === "string" ? value : Number(value)]
     }),
   )

@@ -82,7 +82,7 @@ export class MemoryPartition {
   /** Returns the clustering keys of the stored rows that lie within the slices. */
   clusterings(slices: readonly ClusteringSlice[], table: TableSchema): Uint8Array[] {
     return this.#rows
-      .filter((row) => slices.some((slice) => holds(slice, row.clustering, table)))
+      .filter((row) => slices.some((slice) => sliceContains(slice, row.clustering, table)))
       .map(({ clustering }) => clustering)
   }
 
@@ -98,23 +98,23 @@ export class MemoryPartition {
     )
     const inOrder = reversed ? this.#rows.toReversed() : this.#rows
     const rows = inOrder.filter(({ clustering }) => {
-      if (!slices.some((slice) => holds(slice, clustering, table))) return false
+      if (!slices.some((slice) => sliceContains(slice, clustering, table))) return false
       if (after === null) return true
       const order = compare(table, clustering, after)
       return reversed ? order < 0 : order > 0
     })
-    const most = Math.min(limit, command.perPartitionLimit)
+    const maxRows = Math.min(limit, command.perPartitionLimit)
     if (this.deletion === null && tombstones.length === 0 && rows.length === 0 && this.#static === null) return 0
     sink.partition(this.token, this.key, this.deletion)
     for (const tombstone of tombstones) sink.rangeTombstone(tombstone)
     const isStaticLive = this.#static !== null && isRowLive(table, this.key, this.#static, command.nowSeconds)
-    if (this.#static !== null && !give(this.#static, isStaticLive, sink)) return -1
+    if (this.#static !== null && !emitRow(this.#static, isStaticLive, sink)) return -1
     let live = 0
     for (const row of rows) {
-      if (live >= most) break
+      if (live >= maxRows) break
       const isLive = isRowLive(table, this.key, row, command.nowSeconds)
       if (isLive) live++
-      if (!give(row, isLive, sink)) return -1
+      if (!emitRow(row, isLive, sink)) return -1
     }
     sink.partitionEnd()
     return live === 0 && isStaticLive ? 1 : live
@@ -143,7 +143,7 @@ export class MemoryPartition {
   }
 }
 
-function give(row: Row, live: boolean, sink: RowSink): boolean {
+function emitRow(row: Row, live: boolean, sink: RowSink): boolean {
   const bytes = rowBytes(row)
   return sink.row(bytes, 0, bytes.length, live)
 }
@@ -152,7 +152,7 @@ function compare(table: TableSchema, a: Uint8Array, b: Uint8Array): number {
   return table.compareClustering(a, 0, a.length, b, 0, b.length)
 }
 
-function holds(slice: ClusteringSlice, clustering: Uint8Array, table: TableSchema): boolean {
+function sliceContains(slice: ClusteringSlice, clustering: Uint8Array, table: TableSchema): boolean {
   if (slice.start.length > 0) {
     const order = compare(table, clustering, slice.start)
     if (order < 0 || (order === 0 && !slice.startInclusive)) return false

@@ -27,7 +27,7 @@ import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { compareTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { Buffer, type Maybe, assert } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, assert } from "../../runtime/pure.ts"
 import { MemoryPartition } from "./memory-partition.ts"
 
 /** The decoded update to one table within a mutation. */
@@ -63,7 +63,7 @@ export class MemoryStore implements LocalStore {
     for (const { bytes, position } of this.#obligations) events.obligation(bytes, position, true)
   }
 
-  apply(mutation: MutationBytes, _source: ApplySource, derive: Derive | null): Maybe<LogPosition> {
+  apply(mutation: MutationBytes, _source: ApplySource, derive: Derive | null): MaybePromise<LogPosition> {
     const bytes = Buffer.from(mutation)
     const updates = decodeUpdates(bytes)
     for (const { table } of updates) this.#table(table)
@@ -122,7 +122,7 @@ export class MemoryStore implements LocalStore {
     })
   }
 
-  read(command: ReadCommand, sink: RowSink): Maybe<void> {
+  read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     const { partitions } = this.#table(command.table.id)
     const { target, after } = command
     if (target.kind === "partition") {

@@ -30,5 +30,5 @@ export function drawSizes(seed: number | string, mode: SizesMode = "small"): Int
  * Workloads may rely on reading a small partition atomically, as applications do in production.
  */
 export function withProductionIsolation(sizes: InternalSizes): InternalSizes {
-  return { ...sizes, rowsPerShare: DEFAULT_SIZES.rowsPerShare, selectCommandRows: DEFAULT_SIZES.selectCommandRows }
+  return { ...sizes, rowsPerChunk: DEFAULT_SIZES.rowsPerChunk, selectCommandRows: DEFAULT_SIZES.selectCommandRows }
 }

@@ -61,14 +61,14 @@ export function boundValues(values: readonly (Buffer | null)[]): BoundValues {
 }
 
 export class SimulatedClient {
-  readonly state: ClientState & { takesAnswers: boolean } = {
+  readonly state: ClientState & { acceptsResponses: boolean } = {
     remote: "10.0.0.99:40000",
     version: 4,
     keyspace: null,
     role: null,
     driverName: "test",
     driverVersion: "1",
-    takesAnswers: true,
+    acceptsResponses: true,
   }
   readonly #handler: RequestHandler
 

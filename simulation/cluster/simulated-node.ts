@@ -14,7 +14,7 @@ import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "../../storage/tables/s
 import { lendToCoordinator, lendToStore } from "./borrowed-buffers.ts"
 import type { MemoryStore } from "./memory-store.ts"
 
-const USUAL_LAG_MS = 200
+const DEFAULT_METADATA_LAG_MS = 200
 
 /** The delay of each sync of a node's metadata file. While `ms` is null, a random delay is drawn for each sync. */
 export interface MetadataLag {
@@ -50,7 +50,7 @@ export function configOf(node: number): NodeConfig {
     adminPort: 7199,
     seeds: ["10.0.0.1:7000"],
     begin: node === 1,
-    wishedNumber: node,
+    preferredNodeNumber: node,
     dataCenter: "datacenter1",
     rack: `rack${node}`,
     tokensPerNode: 16,
@@ -124,7 +124,7 @@ export class SimulatedNode {
 function portsOf(
   process: SimulatedProcess,
   config: NodeConfig,
-  { memory, storeOptions, metadataLagMs = USUAL_LAG_MS }: SimulatedNodeOptions,
+  { memory, storeOptions, metadataLagMs = DEFAULT_METADATA_LAG_MS }: SimulatedNodeOptions,
   lag: MetadataLag,
 ): NodePorts {
   const { clock, random, jobs, listener, network, node } = process

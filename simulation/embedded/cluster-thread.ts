@@ -12,14 +12,14 @@ const scripts = new Scripts()
 const loaded = import.meta.url.endsWith(".ts")
   ? await import("./embedded-nodes.ts")
   : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
-const { EmbeddedNodes, freePlaces } = loaded as typeof Nodes
+const { EmbeddedNodes, findFreeEndpoints } = loaded as typeof Nodes
 // Flush explicitly, because a terminated thread does not write its compile cache.
 flushCompileCache()
 const options = workerData as { nodes: number; activity: boolean }
-const nodes = new EmbeddedNodes(await freePlaces(options.nodes), options.activity)
+const nodes = new EmbeddedNodes(await findFreeEndpoints(options.nodes), options.activity)
 const port = parentPort as MessagePort
-port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "pacer">, ...unknown[]]) =>
-  nodes.pacer.inject(() => {
+port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "runner">, ...unknown[]]) =>
+  nodes.runner.inject(() => {
     const answer = Reflect.apply(nodes[method], nodes, values) as Promise<unknown>
     void answer.then(
       () => scripts.keep("started"),
@@ -31,4 +31,4 @@ port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "pacer">, 
     )
   }),
 )
-await nodes.pacer.run()
+await nodes.runner.run()

@@ -3,7 +3,7 @@
 import { randomInt } from "node:crypto"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
-import { splitWords } from "../../node/faults/fault-words.ts"
+import { splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
 import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"
@@ -12,10 +12,10 @@ import type { Activity } from "../public-types.ts"
 import { SimulatedClient } from "../cluster/simulated-client.ts"
 import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import { type NodeVerb, eventually, named } from "../testbeds/testbed.ts"
-import { PacedListener } from "./paced-listener.ts"
-import { Pacer } from "./pacer.ts"
+import { BridgedListener } from "./bridged-listener.ts"
+import { RealTimeRunner } from "./real-time-runner.ts"
 
-export interface Place {
+export interface Endpoint {
   readonly address: string
   readonly port: number
 }
@@ -28,7 +28,7 @@ const PORT_ATTEMPTS = 50
  * Finds a free endpoint for each node. Nodes get separate loopback addresses and one common port, because some drivers
  * support only one port per cluster. If only 127.0.0.1 exists, they get separate ports.
  */
-export async function freePlaces(nodes: number): Promise<Place[]> {
+export async function findFreeEndpoints(nodes: number): Promise<Endpoint[]> {
   const hasOwnAddresses = await canBind(`127.0.0.${nodes}`)
   for (let left = PORT_ATTEMPTS; left > 0; left--) {
     // Stay below the ephemeral port range, where an outgoing connection could take the port of a node that is down.
@@ -46,11 +46,11 @@ export async function freePlaces(nodes: number): Promise<Place[]> {
  * REQUIRES: each is called inside an event injected through `runner`, and one at a time.
  */
 export class EmbeddedNodes {
-  readonly pacer: Pacer
+  readonly runner: RealTimeRunner
   readonly #bed: SimulatedTestbed
-  readonly #places: readonly Place[]
+  readonly #places: readonly Endpoint[]
 
-  constructor(places: readonly Place[], hasActivity: boolean) {
+  constructor(places: readonly Endpoint[], hasActivity: boolean) {
     this.#places = places
     const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
     this.#bed = new SimulatedTestbed({
@@ -61,7 +61,7 @@ export class EmbeddedNodes {
       onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
       simulation: { conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 } },
       configure: (node) => {
-        const { address, port } = places[node - 1] as Place
+        const { address, port } = places[node - 1] as Endpoint
         return {
           clusterName: "Test Cluster",
           rack: "rack1",
@@ -76,17 +76,17 @@ export class EmbeddedNodes {
       ports: (ports, { clock, disk }) => {
         clock.skewMicros = skewMicros
         disk.readLatencyMs = disk.syncLatencyMs = [LATENCY_MS, LATENCY_MS]
-        const listener = new PacedListener((fn) => this.pacer.inject(fn, clock))
+        const listener = new BridgedListener((fn) => this.runner.inject(fn, clock))
         clock.onKill = () => void listener.stop()
         return { ...ports, listener }
       },
     })
     const { scheduler } = this.#bed.cluster.simulation
     scheduler.afterEvent = null
-    this.pacer = new Pacer(scheduler, () => this.#bed.advancedMs)
+    this.runner = new RealTimeRunner(scheduler, () => this.#bed.advancedMs)
   }
 
-  async begin(): Promise<readonly Place[]> {
+  async begin(): Promise<readonly Endpoint[]> {
     await this.#bed.begin()
     return this.#places
   }
@@ -99,13 +99,13 @@ export class EmbeddedNodes {
     for (const text of rest === "" ? statements : [...statements, rest]) await client.query(text)
   }
 
-  async fault(words: string): Promise<void> {
-    await this.#bed.faults.add(splitWords(words))
+  async fault(args: string): Promise<void> {
+    await this.#bed.faults.add(splitArgs(args))
   }
 
   async command(verb: NodeVerb, name: string): Promise<void> {
     await this.#bed.command(verb, name)
-    if (verb === "start" || verb === "resume") await this.#untilWholeIfUnbroken()
+    if (verb === "start" || verb === "resume") await this.#untilStableIfFaultFree()
     if (verb !== "kill") return
     const { node } = named(this.#bed.machines, name)
     await eventually(this.#bed.time, async () => {
@@ -118,7 +118,7 @@ export class EmbeddedNodes {
 
   async heal(): Promise<void> {
     await this.#bed.heal()
-    await this.#bed.untilWhole()
+    await this.#bed.untilStable()
   }
 
   async reset(dropsSchema: boolean): Promise<void> {
@@ -154,10 +154,10 @@ export class EmbeddedNodes {
       .toSorted((a, b) => a.startedAtMicros - b.startedAtMicros)
   }
 
-  async #untilWholeIfUnbroken(): Promise<void> {
+  async #untilStableIfFaultFree(): Promise<void> {
     const { faults, machines } = this.#bed
     const isBroken =
       faults.list.some(({ fault }) => fault.kind !== "advance") || machines.some(({ isPaused }) => isPaused)
-    if (!isBroken) await this.#bed.untilWhole()
+    if (!isBroken) await this.#bed.untilStable()
   }
 }

@@ -115,7 +115,7 @@ export async function startCluster({
       },
       execute: (script) => call("execute", script),
       partition: (...groups) => call("fault", `partition ${groups.map((group) => [group].flat().join(",")).join(" ")}`),
-      fault: (words) => call("fault", words),
+      fault: (args) => call("fault", args),
       heal: () => call("heal"),
       kill: command("kill"),
       start: command("start"),

@@ -3,7 +3,7 @@
 // cluster rejects.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
-import type { Refusal } from "../../node/members/admission.ts"
+import type { Rejection } from "../../node/members/admission.ts"
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import type { NodePorts } from "../../node/ports.ts"
@@ -80,7 +80,7 @@ export class Fleet {
       simulation: { bodies: { flush, ingest, compact, digest } },
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20,
-      owedPerEvent: 1,
+      obligationChecksPerEvent: 1,
       storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
       warned: (id, line) => events.logged(`node${id}`, line),
       configure: (id) => this.#configOf(this.#machine(id)),
@@ -105,8 +105,8 @@ export class Fleet {
   }
 
   /** Returns why the peers reject a node that has already started, or null if they accept it. */
-  refusalOf(machine: Machine): Refusal | null {
-    return this.cluster.isRunning(machine.id) ? this.partsOf(machine).admission.refusal : null
+  rejectionOf(machine: Machine): Rejection | null {
+    return this.cluster.isRunning(machine.id) ? this.partsOf(machine).admission.rejection : null
   }
 
   partsOf({ id }: Machine): NodeParts {

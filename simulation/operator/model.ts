@@ -82,8 +82,8 @@ export class RowModel {
    */
   allows(value: Value, nowMs: number, clockErrorMs: number): boolean {
     if (this.#isCounter) {
-      const least = this.exemption === null ? this.#sum(["done"]) : 0
-      return least <= (value ?? 0) && (value ?? 0) <= this.#sum(["done", "unknown"])
+      const min = this.exemption === null ? this.#sum(["done"]) : 0
+      return min <= (value ?? 0) && (value ?? 0) <= this.#sum(["done", "unknown"])
     }
     if (this.exemption !== null) return value === null || this.#versions.some((each) => each.value === value)
     const candidates = this.#candidates()

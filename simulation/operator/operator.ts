@@ -12,7 +12,7 @@ import { DAY_MS, HOUR_MS, type World } from "./world.ts"
 /**
  * The longest single jump in time. Scheduled repair is due every 2.5 days, and gets a chance to run after each jump.
  */
-const LONGEST_JUMP_MS = DAY_MS
+const MAX_JUMP_MS = DAY_MS
 /** How long the nodes run after a jump: long enough for a heartbeat and a round of scheduled repair. */
 const AWAKE_MS = 700
 /** How long to wait for an operation that a fault may be blocking. */
@@ -96,7 +96,7 @@ export class Operator {
   /**
    * Call this after requesting a range movement. It randomly aborts the movement, leaves it running or waits for it.
    */
-  async follow(): Promise<void> {
+  async superviseMove(): Promise<void> {
     const {
       random,
       supervisor,
@@ -144,13 +144,13 @@ export class Operator {
     if (ms === 0) return
     await this.#endFaults(({ isBrief }) => isBrief)
     if (ms >= HOUR_MS) world.note(`  ${ms >= DAY_MS ? `${ms / DAY_MS} days` : `${ms / HOUR_MS} hours`} pass`)
-    for (let leftMs = ms; leftMs > 0; leftMs -= LONGEST_JUMP_MS) {
+    for (let leftMs = ms; leftMs > 0; leftMs -= MAX_JUMP_MS) {
       await this.traffic.stop()
-      await this.supervisor.quiet()
-      world.fleet.cluster.simulation.scheduler.jump(Math.min(leftMs, LONGEST_JUMP_MS) * 1000)
+      await this.supervisor.untilIdle()
+      world.fleet.cluster.simulation.scheduler.jump(Math.min(leftMs, MAX_JUMP_MS) * 1000)
       if (this.#faults.length > 0) world.model.expireBatches(world.nowMs)
       await this.wait(AWAKE_MS)
-      if (ms >= DAY_MS && oneIn(random, leftMs <= LONGEST_JUMP_MS ? 1 : 8)) await this.compact()
+      if (ms >= DAY_MS && oneIn(random, leftMs <= MAX_JUMP_MS ? 1 : 8)) await this.compact()
     }
   }
 

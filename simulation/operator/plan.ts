@@ -53,8 +53,8 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
   // A slow link matters most during range movements, and for coordinators that are not replicas.
   const isSlow = kinds.includes("slow-link")
   if (isSlow && !kinds.includes("move")) kinds.push("move")
-  const [least, most] = range ?? (isSlow ? [4, 5] : [usual, usual])
-  const nodes = least + random.below(most - least + 1)
+  const [min, max] = range ?? (isSlow ? [4, 5] : [usual, usual])
+  const nodes = min + random.below(max - min + 1)
   const count = 4 + random.below(4)
   return {
     seed,

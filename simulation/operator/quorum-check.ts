@@ -6,7 +6,7 @@
 // sees them as up.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
-import { type ReplicaAnswer, mergeAnswers } from "../../coordinator/reads/read-merge.ts"
+import { type DecodedResponse, mergeResponses } from "../../coordinator/reads/read-merge.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { sumOfShards } from "../../data/counters.ts"
@@ -27,7 +27,7 @@ export interface FoundRow {
 }
 
 /** The merged response of one quorum for one partition. `reader` describes the quorum. */
-export interface QuorumAnswer {
+export interface QuorumResponse {
   readonly reader: string
   readonly partition: number
   readonly rows: readonly FoundRow[]
@@ -59,7 +59,7 @@ export async function readQuorums(
   world: World,
   table: TableSchema,
   partitions: readonly number[],
-): Promise<QuorumAnswer[]> {
+): Promise<QuorumResponse[]> {
   const { snapshot } = world.fleet
   const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + world.nowMs) / 1000))
   const nodes = readableNodes(world, snapshot)
@@ -68,7 +68,7 @@ export async function readQuorums(
   const replication = snapshot.replication("ks")
   const size = quorum((replication.readers ?? replication).factor)
   const byNode = new Map(
-    (answers as ReplicaAnswer[]).map(({ node, partitions: held }) => [
+    (answers as DecodedResponse[]).map(({ node, partitions: held }) => [
       node,
       new Map(held.map((partition) => [partition.key.readInt32BE(), partition])),
     ]),
@@ -94,7 +94,7 @@ function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
   return views.toSorted((a, b) => b.length - a.length)[0] ?? []
 }
 
-async function readReplica({ fleet }: World, parts: NodeParts, command: ReadCommand): Promise<ReplicaAnswer | null> {
+async function readReplica({ fleet }: World, parts: NodeParts, command: ReadCommand): Promise<DecodedResponse | null> {
   const own = parts.metadata.current().schema.tableById(command.table.id)
   const machine = fleet.machines.find(({ hostId }) => hostId === parts.identity.hostId)
   if (own === null || machine === undefined) return null
@@ -104,8 +104,8 @@ async function readReplica({ fleet }: World, parts: NodeParts, command: ReadComm
   return { node: parts.self, partitions: readResponse(writer.out.take()) }
 }
 
-function mergedRows(command: ReadCommand, partition: number, versions: readonly ReplicaAnswer[]): FoundRow[] {
-  const rows = mergeAnswers(command, versions).partitions[0]?.rows ?? []
+function mergedRows(command: ReadCommand, partition: number, versions: readonly DecodedResponse[]): FoundRow[] {
+  const rows = mergeResponses(command, versions).partitions[0]?.rows ?? []
   return rows
     .filter(({ live }) => live)
     .map(({ row: { clustering, cells } }) => ({

@@ -54,7 +54,7 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
   const copies = new Map<Machine, DiskCopy>()
   for (const machine of shuffled(random, fleet.machines)) {
     copies.set(machine, copyDisk(operator, machine))
-    if (oneIn(random, 2)) await workOn(operator)
+    if (oneIn(random, 2)) await runBetweenCopies(operator)
   }
   await operator.passTime(pick(random, [0, 0, HOUR_MS, 2 * DAY_MS]))
   await operator.traffic.stop()
@@ -79,7 +79,7 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
 }
 
 /** Changes the cluster between two disk copies of a backup, so that the copies are from different moments. */
-async function workOn(operator: Operator): Promise<void> {
+async function runBetweenCopies(operator: Operator): Promise<void> {
   const kind = operator.random.below(4)
   if (kind === 0) await operator.missWrites()
   else if (kind === 1) await operator.traffic.burst(100)

@@ -6,20 +6,20 @@ import type { Operator } from "./operator.ts"
 import { type Factors, replicationText } from "./supervisor.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
-const MOST_MACHINES = 6
+const MAX_MACHINES = 6
 
 export async function addNode(operator: Operator): Promise<boolean> {
   const { fleet } = operator.world
-  if (fleet.machines.length >= MOST_MACHINES) return false
-  startNew(operator, shortDataCenter(operator) ?? pick(operator.random, fleet.machines).dataCenter)
-  await operator.follow()
+  if (fleet.machines.length >= MAX_MACHINES) return false
+  startNew(operator, underReplicatedDataCenter(operator) ?? pick(operator.random, fleet.machines).dataCenter)
+  await operator.superviseMove()
   return true
 }
 
 /** Adds nodes until every data centre has as many as its replication factor. */
 export async function addMissingNodes(operator: Operator): Promise<void> {
-  for (let left = MOST_MACHINES; left > 0; left--) {
-    const dataCenter = shortDataCenter(operator)
+  for (let left = MAX_MACHINES; left > 0; left--) {
+    const dataCenter = underReplicatedDataCenter(operator)
     if (dataCenter === null) return
     startNew(operator, dataCenter)
     operator.traffic.start()
@@ -32,8 +32,8 @@ export async function removeNode(operator: Operator): Promise<boolean> {
   if (machine === null) return false
   operator.world.note(`removenode ${machine.name}`)
   operator.world.fleet.retire(machine)
-  await operator.follow()
-  if (shortDataCenter(operator) !== null && !oneIn(operator.random, 4)) await addNode(operator)
+  await operator.superviseMove()
+  if (underReplicatedDataCenter(operator) !== null && !oneIn(operator.random, 4)) await addNode(operator)
   return true
 }
 
@@ -46,13 +46,13 @@ export async function replaceNode(operator: Operator): Promise<boolean> {
   const dead = await destroyMachine(operator)
   if (dead === null) return false
   const { hostId } = dead
-  const heir = oneIn(random, 2) ? dead : fleet.add(dead.dataCenter, dead.rack)
-  world.note(`replace ${dead.name} by ${heir === dead ? "an empty disk" : heir.name}`)
-  if (heir === dead) fleet.wipe(dead)
+  const replacement = oneIn(random, 2) ? dead : fleet.add(dead.dataCenter, dead.rack)
+  world.note(`replace ${dead.name} by ${replacement === dead ? "an empty disk" : replacement.name}`)
+  if (replacement === dead) fleet.wipe(dead)
   else fleet.retire(dead)
-  heir.options = { replace: hostId }
-  fleet.start(heir)
-  await operator.follow()
+  replacement.options = { replace: hostId }
+  fleet.start(replacement)
+  await operator.superviseMove()
   return true
 }
 
@@ -61,14 +61,14 @@ export async function decommission(operator: Operator): Promise<boolean> {
   if (healthy.length < 3) return false
   const machine = pick(random, healthy)
   const others = world.fleet.machines.filter((other) => other !== machine && !supervisor.leaving.has(other))
-  const isForced = shortDataCenter(operator, others) !== null
+  const isForced = underReplicatedDataCenter(operator, others) !== null
   const isLast = !others.some(({ dataCenter }) => dataCenter === machine.dataCenter)
   if (isForced && (!oneIn(random, 2) || isLast)) return false
   world.note(`decommission ${machine.name}${isForced ? " --force" : ""}`)
   supervisor.leaving.set(machine, isForced ? { force: "true" } : {})
   // A forced decommission loses a replica, because no other node takes over its ranges.
   if (isForced) supervisor.loseCopy(machine)
-  await operator.follow()
+  await operator.superviseMove()
   return true
 }
 
@@ -89,7 +89,7 @@ export async function alterKeyspace(operator: Operator): Promise<boolean> {
     supervisor,
   } = operator
   const sizes = [...Map.groupBy(fleet.machines, ({ dataCenter }) => dataCenter)]
-  const draw = (most: number): number => Math.min(most, pick(random, [1, 2, 2, 3, 3, 3, 4]))
+  const draw = (max: number): number => Math.min(max, pick(random, [1, 2, 2, 3, 3, 3, 4]))
   const factors =
     sizes.length === 1 && oneIn(random, 2)
       ? { replication_factor: draw(fleet.machines.length) }
@@ -103,7 +103,7 @@ export async function alterKeyspace(operator: Operator): Promise<boolean> {
     await supervisor.until(() => supervisor.unfinished === null, 5000)
   }
   alter(operator, factors)
-  await operator.follow()
+  await operator.superviseMove()
   return true
 }
 
@@ -132,7 +132,7 @@ export async function changeDataCenters(operator: Operator): Promise<boolean> {
   for (const machine of added.filter((each) => fleet.serving.includes(each))) {
     void fleet.operate(machine, "rebuild", { datacenter: old })
   }
-  await operator.follow()
+  await operator.superviseMove()
   return true
 }
 
@@ -156,7 +156,7 @@ async function loseDataCenter(operator: Operator, name: string): Promise<boolean
 }
 
 /** Returns a data centre that has fewer of `machines` than its replication factor, or null if there is none. */
-function shortDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
+function underReplicatedDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
   for (const [name, factor] of Object.entries(operator.factors)) {
     const isSimple = name === "replication_factor"
     const { length } = machines.filter(({ dataCenter }) => isSimple || dataCenter === name)
@@ -214,6 +214,6 @@ async function command(operator: Operator, verb: string, parameters: Record<stri
   })
   operator.traffic.start()
   await operator.supervisor.until(() => isAnswered, 2000)
-  await operator.follow()
+  await operator.superviseMove()
   return true
 }

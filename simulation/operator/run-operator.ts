@@ -30,7 +30,7 @@ const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise
   "restore-all": restoreAll,
   "full-disk": fillDisk,
   "wrong-clock": setWrongClock,
-  outage: outage,
+  outage,
   "slow-link": slowLink,
 }
 const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
@@ -107,7 +107,7 @@ async function begin({ world, world: { fleet, plan } }: Operator): Promise<void>
     fleet.start(machine)
   }
   const isUp = (): boolean => fleet.serving.length === plan.nodes && fleet.snapshot.nodes.size === plan.nodes
-  while (!isUp() || !fleet.cluster.isWhole) await world.sleep(20)
+  while (!isUp() || !fleet.cluster.isStable) await world.sleep(20)
   const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
   const replication = replicationText(factors)
   world.note(`start ${plan.nodes} nodes with replication ${replication}${plan.keepsHints ? "" : ", without hints"}`)

@@ -22,7 +22,7 @@ import { type World, placementOf } from "./world.ts"
 /** Replication factors by data centre, or under the key "replication_factor" for SimpleStrategy. */
 export type Factors = Readonly<Record<string, number>>
 
-const ATTEND_EVERY_MS = 100
+const RECONCILE_EVERY_MS = 100
 const RETRY_MS = 1000
 
 export class Supervisor {
@@ -44,7 +44,7 @@ export class Supervisor {
   readonly #notBeforeMs = new Map<string, number>()
   #altering: Promise<void> | null = null
   #isRecovering = false
-  #leastQuorum = Infinity
+  #minQuorum = Infinity
 
   constructor(world: World, random: Random) {
     this.#world = world
@@ -85,20 +85,20 @@ export class Supervisor {
   /** Calls `reconcile` periodically until the condition holds. Resolves with false if `maxMs` passes first. */
   async until(isDone: () => boolean, maxMs: number): Promise<boolean> {
     const world = this.#world
-    for (const deadlineMs = world.nowMs + maxMs; world.nowMs < deadlineMs; await world.sleep(ATTEND_EVERY_MS)) {
-      this.attend()
+    for (const deadlineMs = world.nowMs + maxMs; world.nowMs < deadlineMs; await world.sleep(RECONCILE_EVERY_MS)) {
+      this.reconcile()
       if (isDone()) return true
     }
     return false
   }
 
   /** Resolves when the supervisor has no statement in flight, so that time can safely jump. */
-  async quiet(): Promise<void> {
+  async untilIdle(): Promise<void> {
     await this.#altering
   }
 
   /** Takes the next steps towards the desired state, as listed in the file header. */
-  attend(): void {
+  reconcile(): void {
     const { fleet } = this.#world
     fleet.checkForBugs()
     this.#noteQuorum()
@@ -128,7 +128,7 @@ export class Supervisor {
     for (const machine of this.#world.fleet.machines) {
       if (machine.startError instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
     }
-    this.#countLoss(hostId, this.#leastQuorum)
+    this.#countLoss(hostId, this.#minQuorum)
   }
 
   /** Records that the machine's replicas disappear without a successor, although its disk is intact. */
@@ -147,7 +147,7 @@ export class Supervisor {
     const isShort = snapshot.ranges("ks").some(({ placement }) => placement.read.length < factor)
     if (isShort || this.lostMembers.length > 0) return
     model.redundancyRestored()
-    this.#leastQuorum = Infinity
+    this.#minQuorum = Infinity
   }
 
   #countLoss(hostId: string, tolerated: number): void {
@@ -164,7 +164,7 @@ export class Supervisor {
   #noteQuorum(): void {
     const replication = this.#world.fleet.snapshot.replication("ks")
     const factors = [replication.factor, replication.readers?.factor ?? 0].filter((factor) => factor > 0)
-    this.#leastQuorum = minOf(factors.map(quorum), this.#leastQuorum)
+    this.#minQuorum = minOf(factors.map(quorum), this.#minQuorum)
   }
 
   #isDue(what: string): boolean {
@@ -190,17 +190,17 @@ export class Supervisor {
     // A node's own decision to replace itself does not excuse lost writes: it may discard its data only if the other
     // replicas have that data.
     if (error instanceof SupersededError) {
-      this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#leastQuorum : Infinity)
+      this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#minQuorum : Infinity)
     }
-    const refusal = fleet.refusalOf(machine)
+    const refusal = fleet.rejectionOf(machine)
     const reason =
       error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
     const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
-    if (typeof reason === "string" && !isWaiting) this.#answerRefusal(machine)
+    if (typeof reason === "string" && !isWaiting) this.#handleRejection(machine)
     if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
   }
 
-  #answerRefusal(machine: Machine): void {
+  #handleRejection(machine: Machine): void {
     const world = this.#world
     const { fleet } = world
     const members = [...fleet.snapshot.nodes.values()]
@@ -218,7 +218,7 @@ export class Supervisor {
       return fleet.retire(machine)
     }
     world.note(`  ${machine.name} is rejected: empty its disk and start it with --replace`)
-    this.#countLoss(predecessor.hostId, this.#leastQuorum)
+    this.#countLoss(predecessor.hostId, this.#minQuorum)
     fleet.wipe(machine)
     machine.options = { replace: predecessor.hostId }
   }

@@ -6,7 +6,7 @@ import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
 import { type Machine, SEGMENT_BYTES } from "./fleet.ts"
 import type { RowModel, Write } from "./model.ts"
-import { type Answer, DAY_MS, HOUR_MS, type World } from "./world.ts"
+import { type StatementResult, DAY_MS, HOUR_MS, type World } from "./world.ts"
 
 export const COLUMNS = "(k int, c int, v int, PRIMARY KEY (k, c))"
 export const SCHEMA: readonly string[] = [
@@ -26,7 +26,7 @@ const TABLES = ["registers", "registers", "locks", "locks", "locks", "counters",
 const TTLS_MS = [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS]
 const COUNTERS = 12
 const RECENT_ROWS = 3
-const LEAST_PAUSE_MS = 10
+const MIN_PAUSE_MS = 10
 /** The pause between two statements on the same row, which keeps their timestamps in order. */
 const ROW_PAUSE_MS = 1
 
@@ -56,7 +56,7 @@ export class Traffic {
     const next = (): void => {
       if (this.#loop !== loop) return
       this.#launch((machine) => this.#step(machine))
-      const pauseMs = LEAST_PAUSE_MS + (this.#world.nowMs - begunMs) / (this.favorite === null ? 8 : 60)
+      const pauseMs = MIN_PAUSE_MS + (this.#world.nowMs - begunMs) / (this.favorite === null ? 8 : 60)
       this.#world.fleet.cluster.simulation.clock.after(2 * pauseMs * this.#random.float(), next)
     }
     next()
@@ -86,7 +86,7 @@ export class Traffic {
 
   /** Writes a new value to the row, through any node. */
   async write(row: RowModel): Promise<void> {
-    await this.#launch((machine) => this.#on(machine, [row], () => this.#insert(machine, row)))
+    await this.#launch((machine) => this.#withRows(machine, [row], () => this.#insert(machine, row)))
   }
 
   /** Adds to every counter once. REQUIRES: the machine is serving. */
@@ -103,7 +103,7 @@ export class Traffic {
     const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)
     await Promise.all(
       rows.map((row) =>
-        this.#launch((machine) => this.#on(machine, [row], () => this.read(machine, row, CONSISTENCY.serial))),
+        this.#launch((machine) => this.#withRows(machine, [row], () => this.read(machine, row, CONSISTENCY.serial))),
       ),
     )
   }
@@ -133,14 +133,16 @@ export class Traffic {
     if (table === "counters") return this.#increment(machine, model.row(table, random.below(COUNTERS)))
     if (table === "series") {
       const point = model.row(table, random.below(4), model.nextValue())
-      return this.#on(machine, [point], () => this.#insert(machine, point, pick(random, TTLS_MS)))
+      return this.#withRows(machine, [point], () => this.#insert(machine, point, pick(random, TTLS_MS)))
     }
     const row = this.#chooseRow(table)
     if (table === "batches") {
       const pair = [row, model.row(table, row.k + BATCH_OFFSET)]
-      return this.#on(machine, pair, () => this.#batch(machine, pair))
+      return this.#withRows(machine, pair, () => this.#batch(machine, pair))
     }
-    return this.#on(machine, [row], () => (table === "locks" ? this.#lock(machine, row) : this.#register(machine, row)))
+    return this.#withRows(machine, [row], () =>
+      table === "locks" ? this.#lock(machine, row) : this.#register(machine, row),
+    )
   }
 
   #chooseRow(table: string): RowModel {
@@ -150,7 +152,7 @@ export class Traffic {
   }
 
   /** Runs `work` with exclusive use of the rows. Does nothing if another statement is running on one of them. */
-  async #on(machine: Machine, rows: readonly RowModel[], work: () => Promise<unknown>): Promise<void> {
+  async #withRows(machine: Machine, rows: readonly RowModel[], work: () => Promise<unknown>): Promise<void> {
     if (rows.some(({ isBusy }) => isBusy)) return
     for (const row of rows) {
       row.isBusy = true
@@ -167,7 +169,7 @@ export class Traffic {
     return this.#write(machine, [row], { value: null }, this.#deletion(row))
   }
 
-  #insert(machine: Machine, row: RowModel, ttlMs?: number): Promise<Answer> {
+  #insert(machine: Machine, row: RowModel, ttlMs?: number): Promise<StatementResult> {
     const value = this.#world.model.nextValue()
     if (ttlMs === undefined) return this.#write(machine, [row], { value }, insertion(row, value))
     return this.#write(machine, [row], { value, ttlMs }, `${insertion(row, value)} USING TTL ${ttlMs / 1000}`)
@@ -178,7 +180,7 @@ export class Traffic {
     return `DELETE FROM ks.${table} WHERE k = ${k}${pick(this.#random, ["", " AND c = 0", " AND c >= 0"])}`
   }
 
-  #batch(machine: Machine, rows: readonly RowModel[]): Promise<Answer> {
+  #batch(machine: Machine, rows: readonly RowModel[]): Promise<StatementResult> {
     const value = oneIn(this.#random, 3) ? null : this.#world.model.nextValue()
     const texts = rows.map((row) => (value === null ? this.#deletion(row) : insertion(row, value)))
     return this.#write(machine, rows, { value }, `BEGIN BATCH ${texts.join("; ")}; APPLY BATCH`)
@@ -223,7 +225,7 @@ export class Traffic {
     if (isApplied) ended("done", world.nowMs)
   }
 
-  async #write(machine: Machine, rows: readonly RowModel[], write: Write, text: string): Promise<Answer> {
+  async #write(machine: Machine, rows: readonly RowModel[], write: Write, text: string): Promise<StatementResult> {
     const world = this.#world
     const ends = rows.map((row) => row.begin(write, world.nowMs))
     const answer = await world.ask(machine, text)

@@ -21,9 +21,9 @@ import type { Plan } from "./plan.ts"
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
 /** The client's timeout, which is far longer than any timeout in a node. */
-const ANSWER_TIMEOUT_MS = 120_000
+const RESPONSE_TIMEOUT_MS = 120_000
 
-export interface Answer {
+export interface StatementResult {
   readonly outcome: Outcome | "invalid"
   /** The rows, with every column as a number. A boolean true is 1. */
   readonly rows: readonly (readonly Value[])[]
@@ -101,11 +101,11 @@ export class World {
    * Executes one statement with the machine's node as coordinator.
    * REQUIRES: the node is serving, and time does not jump before the response.
    */
-  async ask(machine: Machine, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<Answer> {
+  async ask(machine: Machine, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<StatementResult> {
     const { clock } = this.fleet.cluster.simulation
     const ended = this.history.begin("client", `${machine.name} ${consistencyName(consistency)} ${text.slice(0, 200)}`)
-    const gaveUp = Promise.withResolvers<Answer>()
-    const timer = clock.after(ANSWER_TIMEOUT_MS, () => {
+    const gaveUp = Promise.withResolvers<StatementResult>()
+    const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
       // A timeout is a failure, except for a schema change without a majority: once that is in the leader's log, it
       // gets no response until a majority can decide it (decision 29).
       if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
@@ -126,7 +126,7 @@ export class World {
     return able.filter((machine) => voters.includes(fleet.partsOf(machine).self)).length * 2 > voters.length
   }
 
-  async #query(machine: Machine, text: string, consistency: Consistency): Promise<Answer> {
+  async #query(machine: Machine, text: string, consistency: Consistency): Promise<StatementResult> {
     const { fleet } = this
     try {
       const result = await fleet.whileRunning(machine, fleet.cluster.client(machine.id).query(text, { consistency }))

@@ -8,7 +8,7 @@ import { type Time, eventually } from "../testbeds/testbed.ts"
 import type { Rows, Session, Workload } from "../workloads/workload.ts"
 import { rowDifferences } from "../workloads/same-rows.ts"
 
-const TOLD = 10
+const MAX_REPORTED_PROBLEMS = 10
 
 /** Runs the checks with one session per node, keyed by node name. Throws an error that lists the problems. */
 export async function checkConvergence(
@@ -19,27 +19,27 @@ export async function checkConvergence(
   const [firstName, first] = [...sessions][0] as [string, Session]
   const read = (session: Session, consistency: Consistency): Promise<Rows[]> => readAll(workload, session, consistency)
   const atQuorum = await eventually(time, () => read(first, CONSISTENCY.quorum))
-  refuseAny(`${workload.name}: wrong at QUORUM once all nodes were back`, workload.judge(atQuorum).wrong)
+  failIfAny(`${workload.name}: wrong at QUORUM once all nodes were back`, workload.judge(atQuorum).wrong)
   await eventually(time, () => read(first, CONSISTENCY.all))
   await eventually(time, async () => {
     let reference: Rows[] | null = null
     for (const [name, session] of sessions) {
       const answers = await read(session, CONSISTENCY.one)
       const { wrong, unfinished } = workload.judge(answers)
-      refuseAny(`${workload.name}: did not converge at ONE through ${name}`, [...wrong, ...unfinished])
+      failIfAny(`${workload.name}: did not converge at ONE through ${name}`, [...wrong, ...unfinished])
       reference ??= answers
       const differences = reference.flatMap((rows, index) => rowDifferences(rows, answers[index] ?? []))
-      refuseAny(`${workload.name}: ${name} did not converge to the same rows as ${firstName}`, differences)
+      failIfAny(`${workload.name}: ${name} did not converge to the same rows as ${firstName}`, differences)
     }
     await workload.check?.(first)
   })
 }
 
 /** Throws an Error with the title and the first problems, if there are any. */
-export function refuseAny(title: string, problems: readonly string[]): void {
+export function failIfAny(title: string, problems: readonly string[]): void {
   if (problems.length === 0) return
-  const more = problems.length > TOLD ? [`and ${problems.length - TOLD} more`] : []
-  throw new Error([title, ...problems.slice(0, TOLD), ...more].join("\n  "))
+  const more = problems.length > MAX_REPORTED_PROBLEMS ? [`and ${problems.length - MAX_REPORTED_PROBLEMS} more`] : []
+  throw new Error([title, ...problems.slice(0, MAX_REPORTED_PROBLEMS), ...more].join("\n  "))
 }
 
 async function readAll(workload: Workload, session: Session, consistency: Consistency): Promise<Rows[]> {

@@ -50,10 +50,10 @@ const FAULT_KINDS: readonly FaultKind[] = [
 /** Returns the text of the seed's scenario file. */
 export function drawScenario(
   seed: number,
-  { nodes: [least, most] = [3, 7], workloads, faults = 4, knobs: fixed }: DrawOptions = {},
+  { nodes: [min, max] = [3, 7], workloads, faults = 4, knobs: fixed }: DrawOptions = {},
 ): string {
   const random = new SimulatedRandom(`faults ${seed}`)
-  const { knobs } = new Environment(seed, { nodes: least + random.below(most - least + 1), ...fixed })
+  const { knobs } = new Environment(seed, { nodes: min + random.below(max - min + 1), ...fixed })
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T
   const possible = FAULT_KINDS.filter(({ fits }) => fits?.(knobs) ?? true)
   const kinds = [pick(possible), ...possible.filter(() => random.below(3) === 0)]

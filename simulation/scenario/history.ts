@@ -11,7 +11,7 @@ export interface HistoryEntry {
   endedMs: number | null
   /** The statement's outcome (see StatementFailure.outcome), or "step" for an entry that is not a statement. */
   outcome: "done" | "unknown" | "refused" | "invalid" | "step"
-  answer: string
+  response: string
 }
 
 const MAX_ANSWER_LENGTH = 300
@@ -33,13 +33,13 @@ export class History {
       begunMs: this.#nowMs(),
       endedMs: null,
       outcome: "unknown",
-      answer: "no response",
+      response: "no response",
     }
     this.entries.push(entry)
     return (outcome, answer) => {
       entry.endedMs = this.#nowMs()
       entry.outcome = outcome
-      entry.answer = answer.length > MAX_ANSWER_LENGTH ? `${answer.slice(0, MAX_ANSWER_LENGTH)}…` : answer
+      entry.response = answer.length > MAX_ANSWER_LENGTH ? `${answer.slice(0, MAX_ANSWER_LENGTH)}…` : answer
     }
   }
 

@@ -3,7 +3,7 @@
 //
 // Any change shifts all later events, so a smaller scenario may need a different seed to show the same failure. A few
 // seeds are tried for each candidate.
-import { CALM_KNOBS, type Knobs } from "../cluster/environment.ts"
+import { FAULT_FREE_KNOBS, type Knobs } from "../cluster/environment.ts"
 import { type Scenario, ScenarioSyntaxError, parseScenario, scenarioText } from "./parse-scenario.ts"
 import { type SimulationResult, simulate } from "./simulate.ts"
 
@@ -16,7 +16,7 @@ export interface FailingRun {
 
 const SEEDS_PER_CANDIDATE = 3
 const MAX_RUNS = 400
-const LEAST_WAIT_MS = 50
+const MIN_WAIT_MS = 50
 
 /** Returns the smallest failing scenario that is found within MAX_RUNS simulations. */
 export async function minimise(failing: FailingRun): Promise<FailingRun> {
@@ -55,14 +55,14 @@ function signature({ failure }: SimulationResult): string | null {
 /** Yields simpler variants of the scenario, the most aggressive ones first. */
 function* candidates({ knobs, steps }: Scenario): Generator<string> {
   const lines = steps.map(({ text }) => text)
-  const calm: Knobs = { ...CALM_KNOBS, nodes: Math.min(knobs.nodes, 3), copies: Math.min(knobs.copies, 3) }
-  const rough = (Object.keys(calm) as (keyof Knobs)[]).filter((name) => knobs[name] !== calm[name])
+  const faultFree: Knobs = { ...FAULT_FREE_KNOBS, nodes: Math.min(knobs.nodes, 3), copies: Math.min(knobs.copies, 3) }
+  const rough = (Object.keys(faultFree) as (keyof Knobs)[]).filter((name) => knobs[name] !== faultFree[name])
   // Keep the sync mode if there is a power loss. It determines which writes may be lost, so changing it could cause a
   // different failure.
   const turnable = rough.filter((name) => name !== "sync" || !lines.some((line) => line.startsWith("power-loss")))
   const turned = (names: readonly (keyof Knobs)[]): Knobs => ({
     ...knobs,
-    ...Object.fromEntries(names.map((name) => [name, calm[name]])),
+    ...Object.fromEntries(names.map((name) => [name, faultFree[name]])),
   })
   const allButNodes = turnable.filter((name) => name !== "nodes")
   if (allButNodes.length > 1) yield scenarioText(turned(allButNodes), lines)
@@ -82,7 +82,7 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
   }
   for (const name of turnable) yield scenarioText(turned([name]), lines)
   for (const [at, { action }] of steps.entries()) {
-    if (action.kind === "wait" && action.ms > LEAST_WAIT_MS)
+    if (action.kind === "wait" && action.ms > MIN_WAIT_MS)
       yield scenarioText(knobs, lines.with(at, `wait ${Math.floor(action.ms / 2)}ms`))
   }
 }

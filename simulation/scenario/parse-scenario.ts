@@ -7,9 +7,9 @@
 //
 // Steps begin in lower case, statements in upper case. An indented line continues the one before.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import { FAULT_USAGE, duration, parseFault, splitWords } from "../../node/faults/fault-words.ts"
+import { FAULT_USAGE, parseDuration, parseFault, splitArgs } from "../../node/faults/fault-parser.ts"
 import { consistencyOf } from "../../node/faults/reply-faults.ts"
-import { CALM_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
+import { FAULT_FREE_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
 
 export interface Statement {
@@ -29,7 +29,7 @@ export type Action =
   | { readonly kind: "repeat"; readonly actions: readonly Action[] }
   | { readonly kind: "nodes"; readonly verbs: readonly NodeVerb[]; readonly nodes: readonly string[] }
   | { readonly kind: "nodetool"; readonly verb: string; readonly nodes: readonly string[] }
-  | { readonly kind: "fault"; readonly words: readonly string[] }
+  | { readonly kind: "fault"; readonly args: readonly string[] }
   | { readonly kind: "load"; readonly workloads: readonly string[] }
   | { readonly kind: "wait"; readonly ms: number }
   | { readonly kind: "add" | "heal" | "check" }
@@ -56,7 +56,7 @@ const MAX_REPEATS = 100_000
 
 /** Parses a scenario file. Throws a ScenarioSyntaxError that includes the line number. */
 export function parseScenario(source: string): Scenario {
-  let knobs = CALM_KNOBS
+  let knobs = FAULT_FREE_KNOBS
   let nodes = knobs.nodes
   const steps: Step[] = []
   for (const [index, { line, text }] of logicalLines(source).entries()) {
@@ -88,7 +88,7 @@ export function parseScenario(source: string): Scenario {
 /** Builds a scenario file from knobs and step lines. Knobs at their default value are omitted, except `nodes`. */
 export function scenarioText(knobs: Knobs, lines: readonly string[]): string {
   const unusual = Object.entries(knobs).filter(
-    ([name, value]) => name === "nodes" || value !== CALM_KNOBS[name as keyof Knobs],
+    ([name, value]) => name === "nodes" || value !== FAULT_FREE_KNOBS[name as keyof Knobs],
   )
   return [`cluster ${unusual.map(([name, value]) => `${name}=${value}`).join(" ")}`, ...lines, ""].join("\n")
 }
@@ -106,12 +106,12 @@ function logicalLines(source: string): { line: number; text: string }[] {
 
 function parseAction(text: string, names: readonly string[]): Action {
   if (/^(node\d|[A-Z])/.test(text)) return parseExpectation(text, names)
-  const [verb = "", ...words] = splitWords(text)
+  const [verb = "", ...args] = splitArgs(text)
   const rest = text.slice(verb.length).trim()
   const nodesOf = (list: string): string[] => list.split(",").map((name) => knownNode(name.trim(), names))
   if (FAULT_VERBS.has(verb)) {
-    parseFault([verb, ...words], names)
-    return { kind: "fault", words: [verb, ...words] }
+    parseFault([verb, ...args], names)
+    return { kind: "fault", args: [verb, ...args] }
   }
   switch (verb) {
     case "eventually":
@@ -126,10 +126,10 @@ function parseAction(text: string, names: readonly string[]): Action {
       }
     }
     case "wait":
-      return { kind: verb, ms: duration(rest) }
+      return { kind: verb, ms: parseDuration(rest) }
     case "load":
-      if (words.length === 0) throw new Error("expected the name of a workload")
-      return { kind: verb, workloads: words }
+      if (args.length === 0) throw new Error("expected the name of a workload")
+      return { kind: verb, workloads: args }
     case "restart":
       return { kind: "nodes", verbs: ["stop", "start"], nodes: nodesOf(rest) }
     case "add":

@@ -3,10 +3,10 @@
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { checkConvergence, refuseAny } from "./convergence.ts"
+import { checkConvergence, failIfAny } from "./convergence.ts"
 import { rowDifferences } from "../workloads/same-rows.ts"
-import type { AnswerText } from "../client/answer-text.ts"
-import { RoamingSession, answerLine } from "./session.ts"
+import type { ResponseText } from "../client/response-text.ts"
+import { RoamingSession, responseLine } from "./session.ts"
 import type { Environment } from "../cluster/environment.ts"
 import { type Testbed, eventually, sleep } from "../testbeds/testbed.ts"
 import { findWorkload } from "../workloads/find-workload.ts"
@@ -22,7 +22,7 @@ const MAX_PAUSE_MS = 200
  */
 const STEPS_PER_CONNECTION = 20
 /** The liveness check: after the last fault, every workload must complete this many steps with a known outcome. */
-const STEPS_AFTERWARDS = 5
+const STEPS_AFTER_LAST_FAULT = 5
 
 export interface RunResult {
   /**
@@ -33,13 +33,13 @@ export interface RunResult {
   readonly history: readonly HistoryEntry[]
 }
 
-type Makers = ReadonlyMap<string, () => Workload>
+type WorkloadFactories = ReadonlyMap<string, () => Workload>
 
 /**
  * Imports the scenario's workloads. Call this before a simulation starts, because importing takes real time. Error
  * messages are meant for the user.
  */
-export async function workloadsOf({ steps }: Scenario): Promise<Makers> {
+export async function workloadsOf({ steps }: Scenario): Promise<WorkloadFactories> {
   const names = steps.flatMap(({ action }) => (action.kind === "load" ? action.workloads : []))
   return new Map(await Promise.all(names.map(async (name) => [name, await findWorkload(name)] as const)))
 }
@@ -48,7 +48,7 @@ export class ScenarioRun {
   readonly history: History
   readonly #bed: Testbed
   readonly #environment: Environment
-  readonly #makers: Makers
+  readonly #factories: WorkloadFactories
   readonly #random: Random
   readonly #workloads = new Map<string, Workload>()
   readonly #sessions = new Set<RoamingSession>()
@@ -59,10 +59,10 @@ export class ScenarioRun {
   #step: Step | null = null
   #failure: RunResult["failure"] = null
 
-  constructor(bed: Testbed, environment: Environment, makers: Makers) {
+  constructor(bed: Testbed, environment: Environment, factories: WorkloadFactories) {
     this.#bed = bed
     this.#environment = environment
-    this.#makers = makers
+    this.#factories = factories
     this.#random = new SimulatedRandom(`scenario ${environment.seed}`)
     this.history = new History(() => bed.time.nowMs())
   }
@@ -81,7 +81,7 @@ export class ScenarioRun {
   async run(steps: readonly Step[]): Promise<void> {
     try {
       await this.#bed.begin()
-      await this.#make(`CREATE KEYSPACE ks WITH replication = ${this.#environment.replicationText}`)
+      await this.#executeDdl(`CREATE KEYSPACE ks WITH replication = ${this.#environment.replicationText}`)
       // Nodes that start together report ready before each has heard from all the others, so wait for that.
       for (const node of this.#bed.names) await eventually(this.#bed.time, () => this.#seesAll(node))
       for (const step of steps) {
@@ -113,7 +113,7 @@ export class ScenarioRun {
       case "nodetool":
         return void (await Promise.all(action.nodes.map((node) => bed.operate(node, action.verb, []))))
       case "fault":
-        return void (await bed.faults.add(action.words))
+        return void (await bed.faults.add(action.args))
       case "wait":
         return sleep(bed.time, action.ms)
       case "load":
@@ -132,13 +132,13 @@ export class ScenarioRun {
       throw new Error(`${node} still sees another node as down`)
   }
 
-  #make(text: string): Promise<void> {
+  #executeDdl(text: string): Promise<void> {
     return this.#expect({ node: null, consistency: CONSISTENCY.quorum, text }, null)
   }
 
   async #expect(statement: Statement, expected: string | Statement | null): Promise<void> {
     const answer = await this.#ask(statement)
-    const line = answerLine(answer)
+    const line = responseLine(answer)
     if (typeof expected === "string") {
       const isMet = /^error\b/.test(expected) ? line.startsWith(expected) : line === expected
       if (!isMet) throw new Error(`expected ${expected}\n  but got ${line}`)
@@ -147,13 +147,13 @@ export class ScenarioRun {
     if (answer.kind === "error") throw new Error(line)
     if (expected === null) return
     const other = await this.#ask(expected)
-    if (other.kind === "error") throw new Error(answerLine(other))
-    const rowsOf = ({ lines }: AnswerText): string[][] => lines.slice(1).map((row) => [row])
-    refuseAny("the rows are not the same", rowDifferences(rowsOf(other), rowsOf(answer)))
+    if (other.kind === "error") throw new Error(responseLine(other))
+    const rowsOf = ({ lines }: ResponseText): string[][] => lines.slice(1).map((row) => [row])
+    failIfAny("the rows are not the same", rowDifferences(rowsOf(other), rowsOf(answer)))
   }
 
   /** Executes the statement on a new connection, because an earlier connection may have died with its node. */
-  async #ask({ node, consistency, text }: Statement): Promise<AnswerText> {
+  async #ask({ node, consistency, text }: Statement): Promise<ResponseText> {
     const name = node ?? this.#bed.names.find((each) => this.#bed.isRunning(each))
     if (name === undefined || !this.#bed.isRunning(name))
       throw new Error(name === undefined ? "no node is running" : `${name} is not running`)
@@ -179,7 +179,7 @@ export class ScenarioRun {
   async #load(names: readonly string[]): Promise<void> {
     const workloads = new Set<Workload>()
     for (const name of names) workloads.add(this.#workloads.get(name) ?? (await this.#setUp(name)))
-    this.#bed.setRough?.(true)
+    this.#bed.setBackgroundFaults?.(true)
     for (const workload of workloads) {
       if (this.#loading.has(workload) || this.#failure !== null) continue
       this.#loading.add(workload)
@@ -190,9 +190,9 @@ export class ScenarioRun {
   }
 
   async #setUp(name: string): Promise<Workload> {
-    const workload = (this.#makers.get(name) as () => Workload)()
+    const workload = (this.#factories.get(name) as () => Workload)()
     this.#workloads.set(name, workload)
-    for (const text of workload.schema) await this.#make(text)
+    for (const text of workload.schema) await this.#executeDdl(text)
     await workload.renew?.(this.#session("scenario", this.#random))
     return workload
   }
@@ -211,11 +211,11 @@ export class ScenarioRun {
 
   async #check(): Promise<void> {
     const bed = this.#bed
-    bed.setRough?.(false)
+    bed.setBackgroundFaults?.(false)
     await bed.heal()
     await Promise.all(bed.names.map((node) => bed.command("start", node)))
     for (const node of bed.names) await eventually(bed.time, () => this.#seesAll(node))
-    await Promise.all([...this.#loading].map((workload) => this.#goesOn(workload)))
+    await Promise.all([...this.#loading].map((workload) => this.#awaitProgress(workload)))
     this.#loading.clear()
     await Promise.all(this.#clients)
     this.#clients = []
@@ -224,8 +224,8 @@ export class ScenarioRun {
       if (this.#failure === null) await checkConvergence(bed.time, workload, sessions)
   }
 
-  #goesOn(workload: Workload): Promise<void> {
-    const wanted = workload.steps - workload.unknown + STEPS_AFTERWARDS
+  #awaitProgress(workload: Workload): Promise<void> {
+    const wanted = workload.steps - workload.unknown + STEPS_AFTER_LAST_FAULT
     return eventually(this.#bed.time, async () => {
       if (this.#failure === null && workload.steps - workload.unknown < wanted)
         throw new Error(`${workload.name}: makes no progress after the last fault`)

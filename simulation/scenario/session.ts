@@ -2,13 +2,13 @@
 // another. A statement ends only with a response or a lost connection. The session never abandons a statement and
 // continues, so no old request can still be waiting in a socket when it sends the next one.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
-import type { Answer } from "../../cql/protocol/client-side.ts"
+import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Client, StatementFailure } from "../public-types.ts"
 import type { History } from "./history.ts"
-import { PATIENCE_MS, type Testbed, eventually } from "../testbeds/testbed.ts"
+import { TESTBED_TIMEOUT_MS, type Testbed, eventually } from "../testbeds/testbed.ts"
 import type { Outcome, Session } from "../workloads/workload.ts"
-import { type AnswerText, answerText } from "../client/answer-text.ts"
+import { type ResponseText, responseText } from "../client/response-text.ts"
 import type { CqlClient } from "../client/cql-client.ts"
 import { driverClient } from "../client/driver-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
@@ -18,9 +18,9 @@ import type { SocketClient } from "../client/socket-client.ts"
  * one of NOT_APPLIED it never will. A read or write failure is expected from a replica whose schema is lagging. A
  * replica that fails because of a bug also logs an error.
  */
-const EXPECTED = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
-const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
-const CLOSED: AnswerText = {
+const UNKNOWN_OUTCOME = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
+const NOT_APPLIED = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
+const CLOSED: ResponseText = {
   kind: "error",
   lines: ["error closed: the connection was lost"],
   pagingState: null,
@@ -68,15 +68,15 @@ export class RoamingSession implements Session {
   async exchange(
     text: string,
     consistency: Consistency,
-    send = (client: CqlClient): Promise<Answer> => client.query(text, { consistency }),
-  ): Promise<AnswerText> {
+    send = (client: CqlClient): Promise<ResponseFrame> => client.query(text, { consistency }),
+  ): Promise<ResponseText> {
     this.#connection ??= await eventually(this.#bed.time, () => this.#connect())
     if (this.#connection === null) return CLOSED
     const { client, node } = this.#connection
     const { history, actor = "client" } = this.#options
     const ended = history?.begin(actor, `${node} ${consistencyName(consistency)} ${text}`)
-    const answer = await this.#withinPatience(
-      send(client).then(answerText, (error: unknown) => {
+    const answer = await this.#withTimeout(
+      send(client).then(responseText, (error: unknown) => {
         if (!client.isClosed) throw error
         this.disconnect()
         return CLOSED
@@ -84,7 +84,7 @@ export class RoamingSession implements Session {
       text,
     )
     const lines = answer.lines.filter((line) => !line.startsWith("warning: "))
-    ended?.(answer.kind === "error" ? outcomeOf(lines[0] ?? "") : "done", answerLine({ ...answer, lines }))
+    ended?.(answer.kind === "error" ? outcomeOf(lines[0] ?? "") : "done", responseLine({ ...answer, lines }))
     return { ...answer, lines }
   }
 
@@ -105,13 +105,13 @@ export class RoamingSession implements Session {
     const node = nodes[this.#random.below(Math.max(nodes.length, 1))]
     if (node === undefined)
       throw new Error(this.#options.node === undefined ? "no node is running" : `${this.#options.node} is not running`)
-    return { ...(await this.#withinPatience(this.#bed.connect(node), "STARTUP")), node }
+    return { ...(await this.#withTimeout(this.#bed.connect(node), "STARTUP")), node }
   }
 
-  #withinPatience<T>(answer: Promise<T>, text: string): Promise<T> {
+  #withTimeout<T>(answer: Promise<T>, text: string): Promise<T> {
     const late = Promise.withResolvers<never>()
-    const cancel = this.#bed.time.after(PATIENCE_MS, () =>
-      late.reject(new Error(`no response within ${PATIENCE_MS / 1000} s to ${text}`)),
+    const cancel = this.#bed.time.after(TESTBED_TIMEOUT_MS, () =>
+      late.reject(new Error(`no response within ${TESTBED_TIMEOUT_MS / 1000} s to ${text}`)),
     )
     return Promise.race([answer, late.promise]).finally(cancel)
   }
@@ -120,10 +120,10 @@ export class RoamingSession implements Session {
 /**
  * Formats a response in the syntax of scenario files: `1 | 'a'; 2 | 'b'`, `nothing`, `ok` or `error unavailable: ...`.
  */
-export function answerLine({ kind, lines }: AnswerText): string {
+export function responseLine({ kind, lines }: ResponseText): string {
   return kind === "rows" ? lines.slice(1).join("; ") || "nothing" : (lines[0] ?? "")
 }
 
 function outcomeOf(error: string): StatementFailure["outcome"] {
-  return NOT_DONE.test(error) ? "refused" : EXPECTED.test(error) ? "unknown" : "invalid"
+  return NOT_APPLIED.test(error) ? "refused" : UNKNOWN_OUTCOME.test(error) ? "unknown" : "invalid"
 }

@@ -27,12 +27,13 @@ export async function simulate(scenario: Scenario, seed: number): Promise<Simula
     environment.clusterOptions({
       sizes: withProductionIsolation(drawSizes(seed, environment.knobs.sizes)),
       metadataLagMs: 20,
-      owedPerEvent: 1,
+      obligationChecksPerEvent: 1,
       warned: (node, line) => run.history.note(`node${node}`, line),
     }),
   )
   const { cluster } = bed
-  bed.setRough = (isRough) => (isRough ? environment.begin(cluster) : environment.calm(cluster))
+  bed.setBackgroundFaults = (isEnabled) =>
+    isEnabled ? environment.startBackgroundFaults(cluster) : environment.stopBackgroundFaults(cluster)
   const run: ScenarioRun = new ScenarioRun(bed, environment, makers)
   const { scheduler, trace } = cluster.simulation
   let isOver = false

@@ -4,10 +4,10 @@ import type { RunResult } from "./scenario-run.ts"
 
 /** Formats one line per entry: the start time in seconds, the actor, the statement, the response and the duration. */
 export function textTimeLine(history: readonly HistoryEntry[]): string {
-  const width = history.reduce((most, { actor }) => Math.max(most, actor.length), 0)
+  const width = history.reduce((max, { actor }) => Math.max(max, actor.length), 0)
   return history
     .map((entry) => {
-      const what = entry.outcome === "step" ? `== ${entry.text}` : `${entry.text} => ${entry.answer}  ${took(entry)}`
+      const what = entry.outcome === "step" ? `== ${entry.text}` : `${entry.text} => ${entry.response}  ${took(entry)}`
       return `${`${seconds(entry.begunMs).padStart(8)}  ${entry.actor.padEnd(width)}  ${what}`.trimEnd()}\n`
     })
     .join("")
@@ -36,7 +36,7 @@ export function htmlTimeLine(title: string, scenario: string, { history, failure
       seconds(entry.begunMs),
       entry.actor,
       entry.text,
-      entry.answer,
+      entry.response,
       entry.outcome === "step" ? "" : took(entry),
     ]
     return `<tr id="e${index}" class="${entry.outcome}">${cells.map((cell) => `<td>${escaped(cell)}`).join("")}`
@@ -61,7 +61,7 @@ function lanes(history: readonly HistoryEntry[]): string {
   // Omit the final check. A failing check retries for minutes, which would squeeze the rest of the chart into a corner.
   const shown = [...history.entries()].filter(([, { actor }]) => actor !== "check")
   const actors = [...new Set(shown.map(([, { actor }]) => actor))].toSorted()
-  const endMs = shown.reduce((most, [, { begunMs, endedMs }]) => Math.max(most, endedMs ?? begunMs), 1)
+  const endMs = shown.reduce((max, [, { begunMs, endedMs }]) => Math.max(max, endedMs ?? begunMs), 1)
   const x = (ms: number): number => Math.round(LEFT + (ms / endMs) * WIDTH)
   const y = (lane: number): number => (LABEL_ROWS + 1) * LABEL + lane * LANE
   const bottom = y(actors.length)
@@ -72,14 +72,14 @@ function lanes(history: readonly HistoryEntry[]): string {
     )
   }
   let labels = 0
-  for (const [index, { actor, text, answer, outcome, begunMs, endedMs }] of shown) {
+  for (const [index, { actor, text, response, outcome, begunMs, endedMs }] of shown) {
     const from = x(begunMs)
     let shape = `<rect x="${from}" y="${y(actors.indexOf(actor))}" width="${Math.max(2, x(endedMs ?? endMs) - from)}" height="16"/>`
     if (outcome === "step" && actor === "scenario") {
       const top = (labels++ % LABEL_ROWS) * LABEL
       shape = `<line x1="${from}" x2="${from}" y1="${top}" y2="${bottom}"/><text x="${from + 3}" y="${top + 10}">${escaped(text)}</text>`
     }
-    parts.push(`<a href="#e${index}" class="${outcome}"><title>${escaped(`${text}\n${answer}`)}</title>${shape}</a>`)
+    parts.push(`<a href="#e${index}" class="${outcome}"><title>${escaped(`${text}\n${response}`)}</title>${shape}</a>`)
   }
   return `<svg viewBox="0 0 ${LEFT + WIDTH + 60} ${bottom + 30}">\n${parts.join("\n")}\n</svg>`
 }

@@ -63,7 +63,7 @@ export class ContainerTestbed implements Testbed {
     this.#knobs = knobs
     this.#image = image
     this.#logged = logged
-    for (let left = knobs.nodes; left > 0; left--) this.#layOut()
+    for (let left = knobs.nodes; left > 0; left--) this.#allocateNode()
   }
 
   get names(): readonly string[] {
@@ -106,7 +106,7 @@ export class ContainerTestbed implements Testbed {
         return
       case "resume":
         await node.resume()
-        return this.faults.tell(node)
+        return this.faults.sendTo(node)
       case "replace":
         await this.#erase(node)
         return this.#start(node, ["--replace", node.address])
@@ -127,7 +127,7 @@ export class ContainerTestbed implements Testbed {
   }
 
   add(): Promise<void> {
-    return this.#start(this.#layOut(), [])
+    return this.#start(this.#allocateNode(), [])
   }
   operate(name: string, verb: string, parameters: Parameters): Promise<Record<string, unknown>> {
     return askNode({ host: named(this.#nodes, name).address, port: String(DEFAULTS.adminPort) }, verb, parameters)
@@ -152,13 +152,13 @@ export class ContainerTestbed implements Testbed {
     await engine("network", "rm", this.#network).catch(() => undefined)
   }
 
-  #layOut(): Container {
+  #allocateNode(): Container {
     const node = new Container(++this.#lastNode, this.#network, this.#subnet)
     this.#nodes.push(node)
     return node
   }
 
-  async #start(node: Container, words: readonly string[]): Promise<void> {
+  async #start(node: Container, args: readonly string[]): Promise<void> {
     const faults = this.faults.of(node)
     const environment = [
       "BELVEDERE_TESTING=1",
@@ -184,7 +184,7 @@ export class ContainerTestbed implements Testbed {
       this.#image,
       "--commitlog-sync",
       this.#knobs.sync,
-      ...words,
+      ...args,
       ...(faults === null ? [] : ["--faults", JSON.stringify(faults)]),
     ])
     await eventually(this.time, async () => {
@@ -228,11 +228,11 @@ function route(node: Container, verb: "add" | "del", address: string): Promise<s
   return engine("exec", "--user", "root", node.id, "ip", "route", verb, "blackhole", address)
 }
 
-function engine(...words: readonly string[]): Promise<string> {
-  return engineWith(words)
+function engine(...args: readonly string[]): Promise<string> {
+  return engineWith(args)
 }
 
-async function engineWith(words: readonly string[]): Promise<string> {
+async function engineWith(args: readonly string[]): Promise<string> {
   const options = { timeout: 60_000, maxBuffer: 64 << 20 }
-  return (await promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", words, options)).stdout
+  return (await promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", args, options)).stdout
 }

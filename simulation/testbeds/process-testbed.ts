@@ -75,7 +75,7 @@ export class ProcessTestbed implements Testbed {
         return node.state === "running" && !node.isPaused ? node.pause() : undefined
       case "resume":
         if (node.isPaused) node.resume()
-        return this.faults.tell(node)
+        return this.faults.sendTo(node)
       case "replace":
         return this.#local.replace(node)
       case "remove":

@@ -77,7 +77,7 @@ export class SimulatedMachine implements FaultyNode {
     }
   }
 
-  take(faults: NodeFaults): void {
+  applyFaults(faults: NodeFaults): void {
     if (this.#clock !== null)
       this.#clock.skewMicros += Math.round((faults.clock.wallMs - this.#faults.clock.wallMs) * 1000)
     this.#faults = faults
@@ -85,11 +85,11 @@ export class SimulatedMachine implements FaultyNode {
     this.#disk?.set(faults.disk)
     this.#replies?.set(faults.replies)
     this.#world.advanced(faults.clock.advancedMs)
-    for (const peer of this.#world.machines) if (peer !== this) this.#strikeLink(peer)
+    for (const peer of this.#world.machines) if (peer !== this) this.#applyLinkFault(peer)
   }
 
   /** Applies the fault of the outgoing link to a peer. The peer's machine handles the opposite direction. */
-  #strikeLink({ node, place }: SimulatedMachine): void {
+  #applyLinkFault({ node, place }: SimulatedMachine): void {
     const { hub } = this.#world
     const fault = this.#faults.links[place]
     const { losesSent, delayMs, jitterMs, dropShare } = fault ?? NO_LINK_FAULT

@@ -4,7 +4,7 @@ import type { NodeConfig } from "../../node/settings/config.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
-import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
+import { type OperationResponse, OPERATIONS } from "../../node/admin/operations.ts"
 import type { NodePorts } from "../../node/ports.ts"
 import { stopNode } from "../../node/wiring/start-node.ts"
 import type { NodeParts } from "../../node/wiring/wire-node.ts"
@@ -19,7 +19,16 @@ import type { SocketClient } from "../client/socket-client.ts"
 import { type ClusterOptions, SimulatedCluster } from "../cluster/cluster.ts"
 import { configOf } from "../cluster/simulated-node.ts"
 import { type MachineWorld, SimulatedMachine } from "./simulated-machine.ts"
-import { type NodeVerb, PATIENCE_MS, type Testbed, type Time, endFaults, leaveRing, named, sleep } from "./testbed.ts"
+import {
+  type NodeVerb,
+  TESTBED_TIMEOUT_MS,
+  type Testbed,
+  type Time,
+  endFaults,
+  leaveRing,
+  named,
+  sleep,
+} from "./testbed.ts"
 
 export class SimulatedTestbed implements Testbed {
   readonly cluster: SimulatedCluster
@@ -58,7 +67,7 @@ export class SimulatedTestbed implements Testbed {
         this.#advancedMs = ms
       },
     }
-    for (let left = options.nodes; left > 0; left--) this.#layOut()
+    for (let left = options.nodes; left > 0; left--) this.#allocateNode()
   }
 
   get names(): readonly string[] {
@@ -71,13 +80,13 @@ export class SimulatedTestbed implements Testbed {
 
   async begin(): Promise<void> {
     await Promise.all(this.machines.map(({ node }) => this.#start(node)))
-    await this.untilWhole()
+    await this.untilStable()
   }
 
   /** Resolves when all running nodes see each other as up and have the same metadata, including the schema. */
-  async untilWhole(): Promise<void> {
-    const deadlineMs = this.time.nowMs() + PATIENCE_MS
-    while (!this.cluster.isWhole) {
+  async untilStable(): Promise<void> {
+    const deadlineMs = this.time.nowMs() + TESTBED_TIMEOUT_MS
+    while (!this.cluster.isStable) {
       if (this.time.nowMs() > deadlineMs) throw new Error("the nodes did not all see each other as up in time")
       await sleep(this.time, 2)
     }
@@ -137,12 +146,12 @@ export class SimulatedTestbed implements Testbed {
   }
 
   async add(): Promise<void> {
-    const node = this.#layOut()
-    await this.faults.tellAll()
+    const node = this.#allocateNode()
+    await this.faults.sendToAll()
     await this.#start(node)
   }
 
-  async operate(name: string, verb: string, parameters: Parameters): Promise<Answer> {
+  async operate(name: string, verb: string, parameters: Parameters): Promise<OperationResponse> {
     const operation = OPERATIONS[verb]
     if (operation === undefined) throw new Error(`there is no operation ${verb}`)
     return operation(operationParts(this.partsOf(name)), new URLSearchParams(parameters as [string, string][]))
@@ -166,7 +175,7 @@ export class SimulatedTestbed implements Testbed {
     return () => clock.cancel(timer)
   }
 
-  #layOut(): number {
+  #allocateNode(): number {
     const node = ++this.#lastNode
     this.machines.push(new SimulatedMachine(node, this.#configOf(node), this.#world))
     return node
@@ -175,7 +184,7 @@ export class SimulatedTestbed implements Testbed {
   async #start(node: number): Promise<void> {
     if (this.cluster.isRunning(node)) return
     const late = Promise.withResolvers<never>()
-    const cancel = this.time.after(PATIENCE_MS, () => late.reject(new Error(`node${node} did not become ready`)))
+    const cancel = this.time.after(TESTBED_TIMEOUT_MS, () => late.reject(new Error(`node${node} did not become ready`)))
     try {
       await Promise.race([this.cluster.startNode(node), late.promise])
     } catch (error) {
@@ -190,7 +199,7 @@ export class SimulatedTestbed implements Testbed {
     const seeds = this.machines.map(({ place }) => place)
     const config = { ...configOf(node), hasViewExtensions: true, seeds, ...this.#options.configure?.(node) }
     if (!this.#replacing.has(node)) return config
-    return { ...config, begin: false, wishedNumber: 0, replace: `${config.address}:${config.listenPort}` }
+    return { ...config, begin: false, preferredNodeNumber: 0, replace: `${config.address}:${config.listenPort}` }
   }
 
   #portsOf(ports: NodePorts, process: SimulatedProcess): NodePorts {

@@ -45,7 +45,7 @@ export interface Testbed {
   /** Ends all faults and resumes paused nodes. It does not undo `clock advance`. */
   heal(): Promise<void>
   /** Turns random link and disk faults on or off, on testbeds that have them. */
-  setRough?(isRough: boolean): void
+  setBackgroundFaults?(isEnabled: boolean): void
 }
 
 export const REAL_TIME: Time = {
@@ -60,7 +60,7 @@ export const REAL_TIME: Time = {
  * The timeout for a response or a node's start. It is longer than the nodes' timeouts, replay and reconnection
  * together.
  */
-export const PATIENCE_MS = 90_000
+export const TESTBED_TIMEOUT_MS = 90_000
 /**
  * Long enough for hints, batches and views to catch up. With a much longer wait, the view scrub would repair a wrong
  * view before the test could detect it.

@@ -36,10 +36,10 @@ export class Counters implements Workload {
     const found = new Map(answer.map(([id, n]) => [Number(id), Number(n)]))
     const wrong: string[] = []
     for (let id = 0; id < COUNTERS; id++) {
-      const least = this.#acknowledged[id] as number
-      const most = least + (this.#uncertain[id] as number)
+      const min = this.#acknowledged[id] as number
+      const max = min + (this.#uncertain[id] as number)
       const n = found.get(id) ?? 0
-      if (n < least || n > most) wrong.push(`counter ${id} is ${n}; ${least} acknowledged, ${most} attempted`)
+      if (n < min || n > max) wrong.push(`counter ${id} is ${n}; ${min} acknowledged, ${max} attempted`)
     }
     return { wrong, unfinished: [] }
   }

@@ -17,7 +17,7 @@ import { type Rows, type Session, type Verdict, type Workload, differing } from 
  * The errors for a metadata leader that did not respond in time. The TRUNCATE may have taken effect, or may still do
  * so.
  */
-const UNANSWERED =
+const METADATA_TIMEOUT =
   /^error server: (The node that orders schema and topology changes did not answer in time|Metadata epoch \d+ did not arrive in time)$/
 
 /** The range of the random number of steps that client 0 takes between two truncations. */
@@ -41,7 +41,7 @@ export class Truncations implements Workload {
   #lastId = 0
   #now = 0
   #pause = 10
-  #isSpoiled = true
+  #needsNewTable = true
   /** The logical times at which the last acknowledged TRUNCATE was sent and acknowledged. */
   #truncated = { asked: 0, answered: 0 }
   #inserts: Insert[] = []
@@ -64,19 +64,19 @@ export class Truncations implements Workload {
 
   async #truncate(session: Session): Promise<void> {
     const asked = ++this.#now
-    const { kind } = await session.ask(`TRUNCATE ks.truncated_${this.#table}`, CONSISTENCY.quorum, UNANSWERED)
+    const { kind } = await session.ask(`TRUNCATE ks.truncated_${this.#table}`, CONSISTENCY.quorum, METADATA_TIMEOUT)
     // A rejected TRUNCATE must not have removed anything, so only an unknown outcome suspends invariant 2.
-    if (kind === "unknown") this.#isSpoiled = true
+    if (kind === "unknown") this.#needsNewTable = true
     if (kind !== "done") return
     this.#truncated = { asked, answered: ++this.#now }
     // The truncation must already be visible to a read that follows immediately.
     const { kind: read, rows } = await session.ask(`SELECT id FROM ks.truncated_${this.#table}`)
     if (read !== "done") return
-    const back = this.#back(new Set(rows.map(([id]) => Number(id))))
+    const back = this.#resurrectedRows(new Set(rows.map(([id]) => Number(id))))
     if (back.length > 0) throw new Error(`right after TRUNCATE: ${back.slice(0, 5).join("; ")} (${back.length} in all)`)
   }
 
-  #back(found: ReadonlySet<number>): string[] {
+  #resurrectedRows(found: ReadonlySet<number>): string[] {
     const { asked } = this.#truncated
     return this.#inserts
       .filter(({ id, ended }) => ended < asked && found.has(id))
@@ -92,11 +92,11 @@ export class Truncations implements Workload {
 
   judge([base = [], view = []]: readonly Rows[]): Verdict {
     const found = new Set(base.map(([id]) => Number(id)))
-    const wrong = this.#back(found)
+    const wrong = this.#resurrectedRows(found)
     const lost = this.#inserts.filter(
       ({ id, begun, isAcknowledged }) => begun > this.#truncated.answered && isAcknowledged && !found.has(id),
     )
-    if (!this.#isSpoiled)
+    if (!this.#needsNewTable)
       pushAll(
         wrong,
         lost.map(({ id }) => `row ${id}, written after TRUNCATE was acknowledged, is missing`),
@@ -110,7 +110,7 @@ export class Truncations implements Workload {
   }
 
   async renew(session: Session): Promise<void> {
-    if (!this.#isSpoiled) return
+    if (!this.#needsNewTable) return
     const name = `ks.truncated_${++this.#table}`
     for (const text of [
       `CREATE TABLE ${name} (id int PRIMARY KEY, a int)`,
@@ -119,7 +119,7 @@ export class Truncations implements Workload {
       const { kind } = await session.ask(text)
       if (kind !== "done") throw new Error(`without any fault: ${text}`)
     }
-    this.#isSpoiled = false
+    this.#needsNewTable = false
     this.#inserts = []
     this.#truncated = { asked: 0, answered: 0 }
   }

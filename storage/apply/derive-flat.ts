@@ -36,15 +36,15 @@ export class FlatDerivation {
   readonly #merged = new FlatRow()
 
   /** Whether the fast path can handle this update. `row` may still decline individual rows. */
-  takes(
+  supports(
     bytes: Buffer,
     update: number,
     table: TableStore,
     tables: ReadonlyMap<TableId, TableStore>,
     derive: FlatDerive,
   ): boolean {
-    if (hasPartitionDeletion(bytes, update) || !derive.takes(table.schema)) return false
-    const over = table.withheld.memtable
+    if (hasPartitionDeletion(bytes, update) || !derive.supports(table.schema)) return false
+    const over = table.deferred.memtable
     if (
       over !== null &&
       over.find(

@@ -41,9 +41,9 @@ import { EVERY_ROW, PartitionMerge, STEP } from "../merge/partition-merge.ts"
 import { slicesAfter } from "../read/read-run.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
-import type { WithheldDeletion } from "../tables/withheld-deletions.ts"
+import type { DeferredDeletion } from "../tables/deferred-deletions.ts"
 
-const KEPT_BYTES = 1 << 20
+const MAX_RETAINED_BYTES = 1 << 20
 
 /**
  * Collects what a `Derive` adds to a mutation's commit log record: view entries that this node stores itself, and
@@ -62,7 +62,7 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
   /** Reads existing rows. It is reused because a new one for each write would cost 0.5 us. */
   readonly merge = new PartitionMerge()
   /** Reads the deferred deletions that cover those rows. */
-  readonly withheld = new PartitionMerge()
+  readonly deferredMerge = new PartitionMerge()
   readonly contexts: RowContexts
 
   constructor(contexts: RowContexts) {
@@ -77,8 +77,8 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
     this.entries.reset()
     this.obligations.reset()
     // Deleting a huge partition grows these buffers. Shrink them, or the memory would stay allocated.
-    if (this.entries.buffer.length > KEPT_BYTES) this.entries.shrink(64)
-    if (this.obligations.buffer.length > KEPT_BYTES) this.obligations.shrink(64)
+    if (this.entries.buffer.length > MAX_RETAINED_BYTES) this.entries.shrink(64)
+    if (this.obligations.buffer.length > MAX_RETAINED_BYTES) this.obligations.shrink(64)
     this.entryCount = 0
     this.obligationCount = 0
     this.mustCheckEntries = false
@@ -118,14 +118,14 @@ interface DecodedUpdate {
 }
 
 /** Limits on one chunk of the scan over rows that a deletion covers. A chunk runs in one turn of the event loop. */
-export interface ShareLimits {
+export interface ChunkLimits {
   /** The maximum number of rows to derive view updates from. */
   readonly rows: number
   /** The maximum number of rows to examine, including dead ones. See PartitionMerge.work. */
   readonly work: number
 }
 /** A chunk also ends at this size, so that rows with huge values do not make the commit log record too large. */
-const SHARE_BYTES = 1 << 20
+const MAX_CHUNK_BYTES = 1 << 20
 
 /**
  * Derives the view updates of a whole mutation into `out`. `covered` limits how many existing rows its tombstones may
@@ -139,7 +139,7 @@ export function deriveMutation(
   tables: ReadonlyMap<TableId, TableStore>,
   derive: Derive,
   out: DerivedRecord,
-  covered: ShareLimits | null,
+  covered: ChunkLimits | null,
 ): boolean {
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
@@ -174,12 +174,12 @@ function deriveFlat(
   out: DerivedRecord,
 ): boolean {
   const { flat } = derive
-  if (flat === undefined || !out.flat.takes(bytes, update, table, tables, flat)) return false
+  if (flat === undefined || !out.flat.supports(bytes, update, table, tables, flat)) return false
   const items = itemsAt(bytes, update)
   let item = items + 4
   for (let left = readUint32(bytes, items); left > 0; left--) {
     if ((itemFlags(bytes, item) & FLAG.static) === 0 && !out.flat.row(bytes, item, table, flat, out.merge, out)) {
-      const row = shownRow(decodeRow(new ByteReader(bytes, item)), table)
+      const row = withoutDroppedCells(decodeRow(new ByteReader(bytes, item)), table)
       const alone = { deletion: null, rows: row === null ? [] : [row], tombstones: [] }
       new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), alone, derive, out).writtenRows(bytes)
     }
@@ -192,13 +192,13 @@ function deriveFlat(
  * Derives view updates from the next chunk of rows that a deferred deletion covers. Starts after the clustering
  * `after`, or at the first row if that is null. Returns the last clustering examined, or null if no rows remain.
  */
-export function deriveShare(
+export function deriveChunk(
   table: TableStore,
-  deletion: WithheldDeletion,
+  deletion: DeferredDeletion,
   after: Buffer | null,
   derive: Derive,
   out: DerivedRecord,
-  most: ShareLimits,
+  limits: ChunkLimits,
 ): Buffer | null {
   return new UpdateDerivation(
     table,
@@ -207,7 +207,7 @@ export function deriveShare(
     decodeUpdate(deletion.mutation, deletion.update, table),
     derive,
     out,
-  ).coveredRows(after, most)
+  ).coveredRows(after, limits)
 }
 
 function keyOf(bytes: Buffer): Buffer {
@@ -250,9 +250,9 @@ export function addMissingForDerive(
 }
 
 /** Adds to `into` the uncached SSTable blocks that deriveChunk will read first. */
-export function addMissingForShare(
+export function addMissingForChunk(
   table: TableStore,
-  { key, token, mutation, update }: WithheldDeletion,
+  { key, token, mutation, update }: DeferredDeletion,
   after: Buffer | null,
   into: MissingBlock[],
 ): void {
@@ -271,7 +271,7 @@ function deletedSlices(
 }
 
 /** Removes the cells of dropped columns, which must not reach views. Returns null if nothing of the row remains. */
-function shownRow(row: Row, { schema: { dropped } }: TableStore): Row | null {
+function withoutDroppedCells(row: Row, { schema: { dropped } }: TableStore): Row | null {
   return dropped === null ? row : dropped.hidden.filter(row)
 }
 
@@ -284,7 +284,7 @@ function decodeUpdate(bytes: Buffer, update: number, table: TableStore): Decoded
     const flags = bytes[reader.at + 4] as number
     if ((flags & FLAG.range) !== 0) tombstones.push(decodeRangeTombstone(reader))
     else {
-      const row = shownRow(decodeRow(reader), table)
+      const row = withoutDroppedCells(decodeRow(reader), table)
       if (row !== null) rows.push(row)
     }
   }
@@ -327,7 +327,7 @@ class UpdateDerivation {
     const { contexts } = this.#out
     const { clustering } = row
     const place = { table: this.#table, token: this.#token, key: this.#key, clustering }
-    const mayAdd = this.#withheldCover(clustering) === null
+    const mayAdd = this.#deferredCover(clustering) === null
     const known = mayAdd ? contexts.find(mutation, place, row) : null
     if (known !== null) return this.#callPartial(known, row)
     const slice = { start: row.clustering, startInclusive: true, end: row.clustering, endInclusive: true }
@@ -347,7 +347,7 @@ class UpdateDerivation {
    * Derives from the local rows that the update's tombstones cover, except rows that it also writes. The arguments and
    * the result are those of deriveChunk.
    */
-  coveredRows(after: Buffer | null, most: ShareLimits): Buffer | null {
+  coveredRows(after: Buffer | null, limits: ChunkLimits): Buffer | null {
     const slices = deletedSlices(this.#update, after, this.#table)
     if (slices.length === 0) return null
     const { schema } = this.#table
@@ -364,7 +364,7 @@ class UpdateDerivation {
           if (!this.#isWritten(clustering)) this.#call(clustering, this.#covered(clustering, existing), null)
           rows++
         }
-        const isEnough = rows >= most.rows || merge.work >= most.work || this.#out.size >= SHARE_BYTES
+        const isEnough = rows >= limits.rows || merge.work >= limits.work || this.#out.size >= MAX_CHUNK_BYTES
         // A table without clustering columns has one row per partition, so there is no position to resume from.
         if (isEnough && schema.clustering.length > 0)
           return Buffer.from(
@@ -414,7 +414,7 @@ class UpdateDerivation {
 
   #call(clustering: Uint8Array, existing: Row | null, written: Row | null): void {
     const schema = this.#table.schema
-    const cover = strongerDeletion(this.#incomingCover(clustering), this.#withheldCover(clustering))
+    const cover = strongerDeletion(this.#incomingCover(clustering), this.#deferredCover(clustering))
     // Do not drop shadowed cells from the incoming row: the view key of a losing write must be notified too.
     const incoming =
       written === null
@@ -441,10 +441,10 @@ class UpdateDerivation {
     )
   }
 
-  #withheldCover(clustering: Uint8Array): Deletion | null {
-    const merge = this.#out.withheld
+  #deferredCover(clustering: Uint8Array): Deletion | null {
+    const merge = this.#out.deferredMerge
     merge.open(this.#table.schema)
-    if (!this.#table.addWithheld(merge, this.#token.high, this.#token.low, this.#key)) return null
+    if (!this.#table.addDeferred(merge, this.#token.high, this.#token.low, this.#key)) return null
     merge.begin([], false, this.#table.tombstones)
     const cover = merge.covering(clustering, 0, clustering.length)
     merge.close()

@@ -1,14 +1,14 @@
 // The local write path for tables with views. View updates are derived first and go into the same commit log record as
 // the mutation, so that a crash cannot keep one without the other.
 import type { Derive, LogPosition } from "../../data/local-store.ts"
-import { ofSharedState } from "../../runtime/bugs.ts"
-import type { Buffer, Maybe } from "../../runtime/pure.ts"
+import { escalateIfBug } from "../../runtime/bugs.ts"
+import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { copyOf, readUint32 } from "../../data/bytes.ts"
 import { RECORD_KIND, type RecordKind } from "../log/commit-log-format.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
-import { DerivedRecord, type ShareLimits, deriveMutation } from "./derive-rows.ts"
+import { DerivedRecord, type ChunkLimits, deriveMutation } from "./derive-rows.ts"
 import { LargeDeletions } from "./large-deletions.ts"
 import { applyMutation, checkMutation } from "./mutation-apply.ts"
 import { RowContexts } from "./row-contexts.ts"
@@ -18,7 +18,7 @@ export class DerivedWrites {
   readonly #files: TableFiles
   readonly #failures: ReadFailures
   readonly #derived: DerivedRecord
-  readonly #share: ShareLimits
+  readonly #chunkLimits: ChunkLimits
   readonly largeDeletions: LargeDeletions
   readonly contexts: RowContexts
 
@@ -28,8 +28,8 @@ export class DerivedWrites {
     this.#failures = failures
     this.contexts = new RowContexts(state.options.largeRowBytes)
     this.#derived = new DerivedRecord(this.contexts)
-    this.#share = { rows: state.options.deletedRowsPerShare, work: state.options.rowsPerShare }
-    this.largeDeletions = new LargeDeletions(state, files, failures, this.#share, this.#derived, (mutation) =>
+    this.#chunkLimits = { rows: state.options.deletedRowsPerChunk, work: state.options.rowsPerChunk }
+    this.largeDeletions = new LargeDeletions(state, files, failures, this.#chunkLimits, this.#derived, (mutation) =>
       this.#record(mutation, RECORD_KIND.mutation),
     )
   }
@@ -38,24 +38,26 @@ export class DerivedWrites {
    * Derives the view updates, then logs and applies the mutation. Returns a promise in the cases that LocalStore.apply
    * lists. REQUIRES: checkMutation has passed, and the memtables have room.
    */
-  apply(bytes: Buffer, derive: Derive): Maybe<LogPosition> {
+  apply(bytes: Buffer, derive: Derive): MaybePromise<LogPosition> {
     const { log, space } = this.#state
-    const isLarge = !this.#derive(bytes, derive, this.#share)
+    const isLarge = !this.#derive(bytes, derive, this.#chunkLimits)
     // The mutation deletes too many rows for one turn of the event loop. Derive again without the covered rows;
     // LargeDeletions processes all of them later.
     if (isLarge) this.#derive(bytes, derive, null)
     const position = this.#record(bytes, isLarge ? RECORD_KIND.largeDeletion : RECORD_KIND.mutation)
     this.contexts.applied()
     if (space.isFull) this.#files.makeRoom()
-    return isLarge ? this.largeDeletions.work(derive).then(() => log.acknowledge(position)) : log.acknowledge(position)
+    return isLarge
+      ? this.largeDeletions.startPending(derive).then(() => log.acknowledge(position))
+      : log.acknowledge(position)
   }
 
-  #derive(bytes: Buffer, derive: Derive, covered: ShareLimits | null): boolean {
+  #derive(bytes: Buffer, derive: Derive, covered: ChunkLimits | null): boolean {
     this.#derived.reset()
     try {
       return deriveMutation(bytes, this.#state.tables, derive, this.#derived, covered)
     } catch (error) {
-      throw this.#failures.noted(error)
+      throw this.#failures.report(error)
     }
   }
 
@@ -81,7 +83,7 @@ export class DerivedWrites {
       }
       return position
     } catch (error) {
-      throw ofSharedState(error)
+      throw escalateIfBug(error)
     }
   }
 }

@@ -17,12 +17,12 @@ import { COLUMN, TextSink, clusteringOf, commandOf, deletionAt, mutationOf, rowT
 const SIDE = testTable({ id: 1001 })
 const BASE = testTable({ id: 1000, views: [SIDE] })
 const ROWS = 50
-const SHARE = 7
-const OPTIONS = { tables: [BASE, SIDE], deletedRowsPerShare: SHARE, commitlogSegmentBytes: 4096 }
+const CHUNK_ROWS = 7
+const OPTIONS = { tables: [BASE, SIDE], deletedRowsPerChunk: CHUNK_ROWS, commitlogSegmentBytes: 4096 }
 const DELETION = mutationOf({ key: "k", deletion: 5 })
 
 /** Provides a Derive callback that records its calls, and counts them per event loop iteration. */
-class Told {
+class DeriveRecorder {
   /** The text "existing row + incoming row" for each clustering value. */
   readonly rows = new Map<number, string>()
   readonly perTurn = new Map<number, number>()
@@ -57,33 +57,35 @@ function rowsOf(store: Store, key: string | null): number {
   return sink.lines.filter((line) => line.includes("=")).length
 }
 
-async function untilTold(machine: Machine, store: Store): Promise<void> {
-  await machine.simulation.run(() => store.untoldDeletions() === 0, { maxMs: 20_000 })
+async function untilDerived(machine: Machine, store: Store): Promise<void> {
+  await machine.simulation.run(() => store.deferredDeletionCount() === 0, { maxMs: 20_000 })
 }
 
 /**
  * Opens a store with ROWS rows, on disk and in memory, and deletes them. Returns while the deletion is still deferred.
  */
-async function halfTold(machine: Machine): Promise<{ store: Store; told: Told; answer: Promise<unknown> }> {
+async function startDeletion(
+  machine: Machine,
+): Promise<{ store: Store; recorder: DeriveRecorder; answer: Promise<unknown> }> {
   const store = await machine.open(OPTIONS)
-  const told = new Told(machine)
+  const recorder = new DeriveRecorder(machine)
   fill(store, ROWS / 2)
   await machine.settle(store.flush())
   fill(store)
-  const answer = store.apply(DELETION, "client", told.derive) as Promise<unknown>
+  const answer = store.apply(DELETION, "client", recorder.derive) as Promise<unknown>
   await machine.pass(2)
-  told.perTurn.clear()
-  return { store, told, answer }
+  recorder.perTurn.clear()
+  return { store, recorder, answer }
 }
 
 test("derives one chunk per iteration, serves other writes in between, and acknowledges after the last", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
-  const told = new Told(machine)
+  const recorder = new DeriveRecorder(machine)
   fill(store)
   store.writeOut()
   const before = machine.disk.contents(`${LOG}/${logs(machine).at(-1) as string}`).length
-  const answer = store.apply(DELETION, "client", told.derive)
+  const answer = store.apply(DELETION, "client", recorder.derive)
   expect(isPromise(answer)).toBe(true)
   store.writeOut()
   expect(
@@ -102,19 +104,19 @@ test("derives one chunk per iteration, serves other writes in between, and ackno
     await machine.pass(1)
     turns++
   }
-  expect(turns).toBeGreaterThanOrEqual(Math.floor(ROWS / SHARE))
-  expect(Math.max(...told.perTurn.values())).toBe(SHARE)
-  expect(Array.from(told.rows.keys()).toSorted((a, b) => a - b)).toEqual(
+  expect(turns).toBeGreaterThanOrEqual(Math.floor(ROWS / CHUNK_ROWS))
+  expect(Math.max(...recorder.perTurn.values())).toBe(CHUNK_ROWS)
+  expect(Array.from(recorder.rows.keys()).toSorted((a, b) => a - b)).toEqual(
     Array.from({ length: ROWS }, (_, index) => index),
   )
-  expect(told.rows.get(33)).toBe("33 marker@1 3=v33@1 + 33 deleted@5")
+  expect(recorder.rows.get(33)).toBe("33 marker@1 3=v33@1 + 33 deleted@5")
   await machine.settle(store.close())
 })
 
 test("concurrent large deletions process only one chunk per iteration in total", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
-  const told = new Told(machine)
+  const recorder = new DeriveRecorder(machine)
   const keys = ["k1", "k2", "k3"]
   for (const key of keys)
     void store.apply(
@@ -126,20 +128,20 @@ test("concurrent large deletions process only one chunk per iteration in total",
       null,
     )
   for (const key of [...keys, ...keys]) {
-    void store.apply(mutationOf({ key, deletion: 5 }), "client", told.derive)
+    void store.apply(mutationOf({ key, deletion: 5 }), "client", recorder.derive)
     await machine.pass(0.1)
     // Do not count the rows that apply itself derives before it finds that the deletion is large.
-    told.perTurn.clear()
+    recorder.perTurn.clear()
   }
-  await untilTold(machine, store)
-  expect(Math.max(...told.perTurn.values())).toBe(SHARE)
+  await untilDerived(machine, store)
+  expect(Math.max(...recorder.perTurn.values())).toBe(CHUNK_ROWS)
   expect(rowsOf(store, null)).toBe(0)
 })
 
 test("every read path sees a deferred deletion immediately", async () => {
   const machine = new Machine()
-  const { store } = await halfTold(machine)
-  expect(store.untoldDeletions()).toBe(1)
+  const { store } = await startDeletion(machine)
+  expect(store.deferredDeletionCount()).toBe(1)
   expect([rowsOf(store, "k"), rowsOf(store, null)]).toEqual([0, 0])
   const key = Buffer.from("k")
   const { high, low } = tokenOf(key)
@@ -156,26 +158,26 @@ test("every read path sees a deferred deletion immediately", async () => {
     nowSeconds: 0,
   }
   let rows = 0
-  const isAnswered = store.readDirect(read, { directRow: () => ++rows < 0, answersAlone: () => true })
+  const isAnswered = store.readDirect(read, { directRow: () => ++rows < 0, isSufficientAlone: () => true })
   expect(isAnswered && rows > 0).toBe(false)
-  await untilTold(machine, store)
+  await untilDerived(machine, store)
   expect([rowsOf(store, "k"), rowsOf(store, null)]).toEqual([0, 0])
 })
 
 test("a write to a covered row is derived from the row before the deletion, and includes the deletion", async () => {
   const machine = new Machine()
-  const { store, told } = await halfTold(machine)
+  const { store, recorder } = await startDeletion(machine)
   for (const clustering of [0, 40])
     void store.apply(
       mutationOf({ key: "k", rows: [{ clustering, timestamp: 9, cells: [{ column: COLUMN.a, value: "new" }] }] }),
       "client",
-      told.derive,
+      recorder.derive,
     )
-  expect([told.rows.get(0), told.rows.get(40)]).toEqual([
+  expect([recorder.rows.get(0), recorder.rows.get(40)]).toEqual([
     "0 marker@1 3=v0@1 + 0 deleted@5 3=new@9",
     "40 marker@1 3=v40@1 + 40 deleted@5 3=new@9",
   ])
-  await untilTold(machine, store)
+  await untilDerived(machine, store)
   expect(rowsOf(store, "k")).toBe(2)
 })
 
@@ -183,32 +185,32 @@ test.each(["kill", "losePower"] as const)(
   "a restart after %s derives the whole deletion, despite flushes and compactions",
   async (end) => {
     const machine = new Machine()
-    const { store, answer } = await halfTold(machine)
+    const { store, answer } = await startDeletion(machine)
     answer.catch(() => undefined)
     await machine.settle(Promise.race([store.flush().then(() => store.compact(BASE.id)), answer]))
-    const isHalfTold = store.untoldDeletions() === 1
+    const isPartlyDerived = store.deferredDeletionCount() === 1
     await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
     machine[end]()
     const again = await machine.open(OPTIONS)
     expect(rowsOf(again, "k")).toBe(0)
-    const told = new Told(machine)
-    again.obligationsTaken(told.derive)
-    await untilTold(machine, again)
-    if (isHalfTold) expect(told.rows.size).toBe(ROWS)
+    const recorder = new DeriveRecorder(machine)
+    again.obligationsTaken(recorder.derive)
+    await untilDerived(machine, again)
+    if (isPartlyDerived) expect(recorder.rows.size).toBe(ROWS)
     expect(rowsOf(again, "k")).toBe(0)
     // Once derived, the deletion is flushed like any other write and no longer needs its log segment.
     await machine.settle(again.flush())
     machine.kill()
     const last = await machine.open(OPTIONS)
-    expect([rowsOf(last, "k"), last.untoldDeletions()]).toEqual([0, 0])
+    expect([rowsOf(last, "k"), last.deferredDeletionCount()]).toEqual([0, 0])
   },
 )
 
 test("a restart replays a deferred deletion from an old segment, although everything else was flushed", async () => {
   const machine = new Machine()
-  const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
+  const store = await machine.open({ ...OPTIONS, deletedRowsPerChunk: 1 })
   fill(store, 300)
-  void store.apply(DELETION, "client", new Told(machine).derive)
+  void store.apply(DELETION, "client", new DeriveRecorder(machine).derive)
   const segments = (): number => Number(logs(machine).at(-1)?.slice(0, 10))
   const before = segments()
   for (let key = 0; key < 300; key++)
@@ -219,14 +221,14 @@ test("a restart replays a deferred deletion from an old segment, although everyt
     )
   await machine.settle(store.flush())
   await machine.settle(store.compact(BASE.id))
-  expect([store.untoldDeletions(), segments() > before + 1]).toEqual([1, true])
+  expect([store.deferredDeletionCount(), segments() > before + 1]).toEqual([1, true])
   machine.kill()
   const again = await machine.open(OPTIONS)
   expect(rowsOf(again, "k")).toBe(0)
-  const told = new Told(machine)
-  again.obligationsTaken(told.derive)
-  await untilTold(machine, again)
-  expect(told.rows.size).toBe(300)
+  const recorder = new DeriveRecorder(machine)
+  again.obligationsTaken(recorder.derive)
+  await untilDerived(machine, again)
+  expect(recorder.rows.size).toBe(300)
   // Once the deletion is complete, the old segments are released.
   await machine.settle(again.flush())
   await machine.settle(again.flush())
@@ -235,13 +237,13 @@ test("a restart replays a deferred deletion from an old segment, although everyt
 
 test("a completed deletion keeps its log segment until its memtable is flushed", async () => {
   const machine = new Machine()
-  const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
-  const { derive } = new Told(machine)
+  const store = await machine.open({ ...OPTIONS, deletedRowsPerChunk: 1 })
+  const { derive } = new DeriveRecorder(machine)
   fill(store, 300)
   void store.apply(DELETION, "client", derive)
   await machine.settle(store.flush())
-  expect(store.untoldDeletions()).toBe(1)
-  await untilTold(machine, store)
+  expect(store.deferredDeletionCount()).toBe(1)
+  await untilDerived(machine, store)
   await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
   // This releases all segments that are no longer needed.
   store.obligationsTaken(derive)
@@ -251,15 +253,15 @@ test("a completed deletion keeps its log segment until its memtable is flushed",
 
 test("a restart replays a deletion that moved to the next segment after a failed write", async () => {
   const machine = new Machine()
-  const options = { ...OPTIONS, commitFailurePolicy: "ignore", deletedRowsPerShare: 1 } as const
+  const options = { ...OPTIONS, commitFailurePolicy: "ignore", deletedRowsPerChunk: 1 } as const
   const store = await machine.open(options)
   fill(store, 300)
   store.writeOut()
-  void store.apply(DELETION, "client", new Told(machine).derive)
+  void store.apply(DELETION, "client", new DeriveRecorder(machine).derive)
   machine.disk.failNext("write", "EIO", LOG)
   store.writeOut()
   await machine.settle(store.flush())
-  expect(store.untoldDeletions()).toBe(1)
+  expect(store.deferredDeletionCount()).toBe(1)
   machine.kill()
   const again = await machine.open(options)
   expect(rowsOf(again, "k")).toBe(0)
@@ -271,10 +273,10 @@ test("two deferred deletions survive a replay that flushes between them", async 
   const store = await machine.open({
     ...OPTIONS,
     tables: [BASE, SIDE, other],
-    deletedRowsPerShare: 1,
+    deletedRowsPerChunk: 1,
     commitlogSegmentBytes: 1 << 20,
   })
-  const { derive } = new Told(machine)
+  const { derive } = new DeriveRecorder(machine)
   const put = (key: string, table: TableSchema, clustering: number, value: string): void => {
     void store.apply(
       mutationOf({ key, table, rows: [{ clustering, timestamp: 1, cells: [{ column: COLUMN.a, value }] }] }),
@@ -287,7 +289,7 @@ test("two deferred deletions survive a replay that flushes between them", async 
   for (let row = 0; row < 1200; row++) put("k", other, row, "x".repeat(1000))
   void store.apply(mutationOf({ key: "k2", deletion: 5 }), "client", derive)
   await machine.settle(store.flush(BASE.id))
-  expect(store.untoldDeletions()).toBe(2)
+  expect(store.deferredDeletionCount()).toBe(2)
   expect(rowsOf(store, null)).toBe(0)
   // The view is dropped before the restart, so the first deletion goes straight into the memtable, which the small
   // memory limit flushes at once.
@@ -304,17 +306,17 @@ test("replaying a deferred deletion does not resurrect other data that was flush
     { gcGraceSeconds: 10, compaction: strategyOf("SizeTiered", { enabled: "false" }) },
     { views: [SIDE] },
   )
-  const options = { ...OPTIONS, tables: [table, SIDE], deletedRowsPerShare: 1 }
-  const store = await machine.open(options, { owed: () => [] })
+  const options = { ...OPTIONS, tables: [table, SIDE], deletedRowsPerChunk: 1 }
+  const store = await machine.open(options, { pendingViewTokens: () => [] })
   fill(store)
   void store.apply(mutationOf({ key: "other", rows: [{ clustering: 1, timestamp: 9, deletion: 9 }] }), "client", null)
   await machine.settle(store.flush())
-  void store.apply(DELETION, "client", new Told(machine).derive)
+  void store.apply(DELETION, "client", new DeriveRecorder(machine).derive)
   // This write is already shadowed when it arrives, as a hint can be.
   void store.apply(mutationOf({ key: "other", rows: [{ clustering: 1, timestamp: 8, marker: true }] }), "hint", null)
   await machine.settle(store.flush())
-  expect(store.untoldDeletions()).toBe(1)
-  await untilTold(machine, store)
+  expect(store.deferredDeletionCount()).toBe(1)
+  await untilDerived(machine, store)
   await machine.pass(20_000)
   await machine.settle(store.compact(table.id))
   const sink = new TextSink()
@@ -329,12 +331,12 @@ test("replaying a deferred deletion does not resurrect other data that was flush
 test("TRUNCATE, DROP TABLE and dropping the last view end a deferred deletion", async () => {
   for (const end of ["truncate", "drop", "drop view"] as const) {
     const machine = new Machine()
-    const { store, told, answer } = await halfTold(machine)
+    const { store, recorder, answer } = await startDeletion(machine)
     if (end === "truncate") void store.truncate(BASE.id)
     else store.setTables(end === "drop" ? [SIDE] : [testTable({ id: 1000 })])
     await machine.settle(answer)
-    await untilTold(machine, store)
-    expect(told.perTurn.size, end).toBe(0)
+    await untilDerived(machine, store)
+    expect(recorder.perTurn.size, end).toBe(0)
     if (end === "drop view") expect(rowsOf(store, "k")).toBe(0)
   }
 })
@@ -344,31 +346,31 @@ test("a chunk that a full disk rejects is retried", async () => {
   let kept = 0
   const store = await machine.open({ ...OPTIONS, commitlogSegmentBytes: 1024 }, { obligation: () => kept++ })
   fill(store)
-  void store.apply(DELETION, "client", new Told(machine).derive)
+  void store.apply(DELETION, "client", new DeriveRecorder(machine).derive)
   machine.disk.onOperation = ({ kind, path }) => {
     if (kind === "writeFile" && path.startsWith(LOG)) throw new DiskError("ENOSPC", path, kind)
   }
   await machine.pass(3000)
   expect([machine.failures.length, kept < ROWS]).toEqual([3, true])
   machine.disk.onOperation = null
-  await untilTold(machine, store)
+  await untilDerived(machine, store)
   expect(kept).toBe(ROWS)
 })
 
 test("a very large deletion is acknowledged after one second, before it completes", async () => {
   const machine = new Machine()
-  const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
+  const store = await machine.open({ ...OPTIONS, deletedRowsPerChunk: 1 })
   fill(store, 3000)
   const begunMs = machine.simulation.clock.monotonicMs()
-  await machine.settle(store.apply(DELETION, "client", new Told(machine).derive) as Promise<unknown>)
+  await machine.settle(store.apply(DELETION, "client", new DeriveRecorder(machine).derive) as Promise<unknown>)
   expect(machine.simulation.clock.monotonicMs() - begunMs).toBe(1000)
-  expect([store.untoldDeletions(), rowsOf(store, "k")]).toEqual([1, 0])
-  await untilTold(machine, store)
+  expect([store.deferredDeletionCount(), rowsOf(store, "k")]).toEqual([1, 0])
+  await untilDerived(machine, store)
 })
 
 test("a snapshot contains no rows that were deleted before it", async () => {
   const machine = new Machine()
-  const { store } = await halfTold(machine)
+  const { store } = await startDeletion(machine)
   await machine.settle(store.operations.snapshot("s", [{ id: BASE.id, createStatement: null }], { isFlushed: true }))
   await machine.settle(store.truncate(BASE.id))
   await machine.settle(
@@ -379,7 +381,7 @@ test("a snapshot contains no rows that were deleted before it", async () => {
   fill(store, ROWS, 6)
   let calls = 0
   const stuck: Derive = () => {
-    if (++calls > SHARE) throw new DiskError("EIO", "some file", "read")
+    if (++calls > CHUNK_ROWS) throw new DiskError("EIO", "some file", "read")
   }
   await machine.settle(store.apply(mutationOf({ key: "k", deletion: 7 }), "client", stuck) as Promise<unknown>)
   await expect(
@@ -389,8 +391,8 @@ test("a snapshot contains no rows that were deleted before it", async () => {
 
 test("a snapshot also includes a deletion that arrives while it waits for an earlier one", async () => {
   const machine = new Machine()
-  const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
-  const { derive } = new Told(machine)
+  const store = await machine.open({ ...OPTIONS, deletedRowsPerChunk: 1 })
+  const { derive } = new DeriveRecorder(machine)
   const put = (key: string, clustering: number, timestamp: number): void => {
     void store.apply(
       mutationOf({ key, rows: [{ clustering, timestamp, cells: [{ column: COLUMN.a, value: "v" }] }] }),
@@ -427,7 +429,7 @@ test("a chunk whose disk read fails is retried", async () => {
     diskFailurePolicy: "ignore",
     commitlogSegmentBytes: 1 << 20,
   })
-  const told = new Told(machine)
+  const recorder = new DeriveRecorder(machine)
   for (let from = 0; from < 3000; from += 500) {
     void store.apply(
       mutationOf({
@@ -443,20 +445,20 @@ test("a chunk whose disk read fails is retried", async () => {
     )
   }
   await machine.settle(store.flush())
-  void store.apply(mutationOf({ key: "k", deletion: 5 }), "client", told.derive)
+  void store.apply(mutationOf({ key: "k", deletion: 5 }), "client", recorder.derive)
   let refused = 0
   machine.disk.onOperation = ({ kind, path }) => {
     if (kind === "read" && path.includes("tables") && refused++ < 2) throw new DiskError("EIO", path, kind)
   }
-  await untilTold(machine, store)
+  await untilDerived(machine, store)
   expect(refused).toBeGreaterThan(2)
-  expect([told.rows.size, machine.failures.length]).toEqual([3000, 2])
+  expect([recorder.rows.size, machine.failures.length]).toEqual([3000, 2])
 })
 
 test("range deletions derive only the rows that they cover and the rows of the same mutation", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
-  const told = new Told(machine)
+  const recorder = new DeriveRecorder(machine)
   fill(store)
   const ranges = [
     [5, 15],
@@ -475,14 +477,14 @@ test("range deletions derive only the rows that they cover and the rows of the s
       rows: [7, 40].map((clustering) => ({ clustering, timestamp: 8, cells: [{ column: COLUMN.b, value: "b" }] })),
     }),
     "client",
-    told.derive,
+    recorder.derive,
   )
   expect(rowsOf(store, "k")).toBe(ROWS - 20 + 1)
-  await untilTold(machine, store)
+  await untilDerived(machine, store)
   const covered = Array.from({ length: ROWS }, (_, index) => index).filter(
     (row) => (row >= 5 && row < 15) || (row >= 20 && row < 30) || row === 40,
   )
-  expect(Array.from(told.rows.keys()).toSorted((a, b) => a - b)).toEqual(covered)
-  expect(told.rows.get(7)).toBe("7 marker@1 3=v7@1 + 7 deleted@5 4=b@8")
+  expect(Array.from(recorder.rows.keys()).toSorted((a, b) => a - b)).toEqual(covered)
+  expect(recorder.rows.get(7)).toBe("7 marker@1 3=v7@1 + 7 deleted@5 4=b@8")
   expect(rowsOf(store, "k")).toBe(ROWS - 20 + 1)
 })

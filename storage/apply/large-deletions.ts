@@ -19,17 +19,17 @@ import { DiskError } from "../../runtime/disk.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { CommitLogError, CorruptFileError, UnknownTableError, WriteRefusedError } from "../directory/errors.ts"
 import { putInMemtable } from "./mutation-apply.ts"
-import { type DerivedRecord, type ShareLimits, addMissingForShare, deriveShare } from "./derive-rows.ts"
+import { type DerivedRecord, type ChunkLimits, addMissingForChunk, deriveChunk } from "./derive-rows.ts"
 import { PART } from "../memtable/put-update.ts"
-import { bringIn } from "../sstable/missing-blocks.ts"
+import { loadMissingBlocks } from "../sstable/missing-blocks.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
-import type { WithheldDeletion } from "../tables/withheld-deletions.ts"
+import type { DeferredDeletion } from "../tables/deferred-deletions.ts"
 
 /** Half of the time that clients wait for a write. */
-const PATIENCE_MS = 1000
+const ACKNOWLEDGE_AFTER_MS = 1000
 /** The pause between two chunks. It lets other requests run, however many deletions are in progress. */
 const PAUSE_MS = 1
 /** The delay before retrying a chunk that failed, for example on a disk read or a commit log write. */
@@ -38,7 +38,7 @@ const RETRY_MS = 1000
 /** A deferred deletion whose view updates are being derived. */
 interface Work {
   readonly table: TableStore
-  readonly deletion: WithheldDeletion
+  readonly deletion: DeferredDeletion
   readonly derive: Derive
   /** The clustering at which the previous chunk ended, or null before the first chunk. */
   after: Buffer | null
@@ -48,12 +48,12 @@ export class LargeDeletions {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #failures: ReadFailures
-  readonly #share: ShareLimits
+  readonly #chunkLimits: ChunkLimits
   readonly #derived: DerivedRecord
   readonly #record: (mutation: Buffer) => LogPosition
   /** The queue of deletions for each table and partition, in commit log order. The map's first entry runs next. */
   readonly #partitions = new Map<string, Work[]>()
-  readonly #nothing = new MutationWriter(64)
+  readonly #emptyMutationWriter = new MutationWriter(64)
   #isRunning = false
   #isClosed = false
 
@@ -62,14 +62,14 @@ export class LargeDeletions {
     state: StoreState,
     files: TableFiles,
     failures: ReadFailures,
-    share: ShareLimits,
+    chunkLimits: ChunkLimits,
     derived: DerivedRecord,
     record: (mutation: Buffer) => LogPosition,
   ) {
     this.#state = state
     this.#files = files
     this.#failures = failures
-    this.#share = share
+    this.#chunkLimits = chunkLimits
     this.#derived = derived
     this.#record = record
   }
@@ -78,11 +78,11 @@ export class LargeDeletions {
    * Starts processing every deferred deletion that is not in progress yet. Resolves when they are complete, or after
    * ACKNOWLEDGE_AFTER_MS.
    */
-  work(derive: Derive): Promise<void> {
+  startPending(derive: Derive): Promise<void> {
     const { clock, tables } = this.#state
     const taken: Promise<void>[] = []
     for (const table of tables.values()) {
-      for (const deletion of table.withheld.all) {
+      for (const deletion of table.deferred.all) {
         if (deletion.isTaken) continue
         deletion.isTaken = true
         taken.push(deletion.ended)
@@ -96,9 +96,9 @@ export class LargeDeletions {
     if (taken.length === 0) return Promise.resolve()
     if (!this.#isRunning) void this.#run()
     return new Promise((resolve) => {
-      const patience = clock.after(PATIENCE_MS, resolve)
+      const timer = clock.after(ACKNOWLEDGE_AFTER_MS, resolve)
       void Promise.all(taken).then(() => {
-        clock.cancel(patience)
+        clock.cancel(timer)
         resolve()
       })
     })
@@ -123,14 +123,14 @@ export class LargeDeletions {
       await clock.sleep(PAUSE_MS)
       const [name, [work]] = this.#partitions.entries().next().value as [string, [Work]]
       try {
-        if (space.isOverfull) await this.#files.room(0, clock.monotonicMs())
-        await this.#bringIn(work)
+        if (space.isOverfull) await this.#files.waitForRoom(0, clock.monotonicMs())
+        await this.#prefetch(work)
         if (this.#isClosed) return
-        this.#next(name, work, this.#tellShare(work))
+        this.#next(name, work, this.#processChunk(work))
       } catch (error) {
         if (this.#isClosed) return
-        if (!mayPass(error)) throw error
-        this.#state.events.failed?.(this.#failures.noted(error) as Error)
+        if (!isTransient(error)) throw error
+        this.#state.events.failed?.(this.#failures.report(error) as Error)
         this.#next(name, work, true)
         await clock.sleep(RETRY_MS)
       }
@@ -147,19 +147,21 @@ export class LargeDeletions {
   }
 
   /** Prefetches the blocks that the next chunk reads first, if the disk is too slow for blocking reads. */
-  #bringIn({ table, deletion, after }: Work): Promise<void> | null {
-    return this.#state.pace.shouldWait() ? bringIn((into) => addMissingForShare(table, deletion, after, into)) : null
+  #prefetch({ table, deletion, after }: Work): Promise<void> | null {
+    return this.#state.readPolicy.shouldWait()
+      ? loadMissingBlocks((into) => addMissingForChunk(table, deletion, after, into))
+      : null
   }
 
   /** Processes one chunk. Returns false if the deletion is complete. */
-  #tellShare(work: Work): boolean {
+  #processChunk(work: Work): boolean {
     const { table, deletion, derive } = work
     // The table was truncated or dropped in the meantime.
-    if (!table.withheld.has(deletion)) return false
+    if (!table.deferred.has(deletion)) return false
     if (table.schema.immediateViews.length > 0) {
       this.#derived.reset()
-      const after = deriveShare(table, deletion, work.after, derive, this.#derived, this.#share)
-      if (this.#derived.size > 0) this.#record(this.#mutationOfNothing(deletion.key))
+      const after = deriveChunk(table, deletion, work.after, derive, this.#derived, this.#chunkLimits)
+      if (this.#derived.size > 0) this.#record(this.#emptyMutation(deletion.key))
       // Advance only after the append, so that the chunk is repeated if the commit log rejects its record.
       work.after = after
       if (this.#state.space.isFull) this.#files.makeRoom()
@@ -168,19 +170,19 @@ export class LargeDeletions {
     // From here on a merge may drop the covered rows. The deletion's commit log record is kept until this memtable is
     // flushed.
     putInMemtable(table, deletion.mutation, 0, deletion.update, deletion.position, PART.deletions)
-    table.withheld.applied(table.schema, deletion)
+    table.deferred.applied(table.schema, deletion)
     return false
   }
 
-  #mutationOfNothing(key: Buffer): Buffer {
-    this.#nothing.reset()
-    this.#nothing.begin(key, 0, key.length)
-    return this.#nothing.end()
+  #emptyMutation(key: Buffer): Buffer {
+    this.#emptyMutationWriter.reset()
+    this.#emptyMutationWriter.begin(key, 0, key.length)
+    return this.#emptyMutationWriter.end()
   }
 }
 
 /** Whether a retry may succeed: the disk could not be read or written, or the store does not know a new view yet. */
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return [DiskError, CorruptFileError, CommitLogError, WriteRefusedError, UnknownTableError].some(
     (kind) => error instanceof kind,
   )

@@ -86,18 +86,18 @@ export function applyMutation(
   tables: ReadonlyMap<TableId, TableStore>,
   position: LogPosition,
   replayed: boolean,
-  withholds: boolean,
+  defersDeletions: boolean,
 ): void {
   let update = keyEnd(bytes, at)
   for (let left = readUint16(bytes, at + MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(readUint32(bytes, update))
     if (table !== undefined) {
       if (!(replayed && isBefore(position, table.replayFrom)))
-        applyUpdate(bytes, at, update, table, position, withholds, PART.all)
+        applyUpdate(bytes, at, update, table, position, defersDeletions, PART.all)
       // The record's rows were flushed, but its deletion was still deferred. Replay the deletion only if the manifest
       // lists this record: the deletions of other records may have been purged since.
-      else if (withholds && table.withheld.isUnflushed(position))
-        applyUpdate(bytes, at, update, table, position, withholds, PART.deletions)
+      else if (defersDeletions && table.deferred.isUnflushed(position))
+        applyUpdate(bytes, at, update, table, position, defersDeletions, PART.deletions)
       // Indexes are flushed separately, so an index may lack entries for data that its table has already flushed.
       if (table.schema.indexes.length > 0) applyIndexEntries(bytes, at, update, table, tables, position, replayed)
     }
@@ -111,13 +111,13 @@ function applyUpdate(
   update: number,
   table: TableStore,
   position: LogPosition,
-  withholds: boolean,
+  defersDeletions: boolean,
   part: Part,
 ): void {
   if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
-  const isWithheld = withholds && table.schema.views.length > 0 && hasDeletions(bytes, update)
-  if (isWithheld) table.withheld.add(table.schema, bytes, mutation, update, position)
-  if (!isWithheld) putInMemtable(table, bytes, mutation, update, position, part)
+  const isDeferred = defersDeletions && table.schema.views.length > 0 && hasDeletions(bytes, update)
+  if (isDeferred) table.deferred.add(table.schema, bytes, mutation, update, position)
+  if (!isDeferred) putInMemtable(table, bytes, mutation, update, position, part)
   else if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
 }
 
@@ -139,7 +139,7 @@ export function putInMemtable(
   else table.observed.put(bytes, mutation, update, part)
   table.changes++
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
-  if (table.late.horizon !== null && table.schema.views.length > 0) table.late.look(bytes, mutation, update)
+  if (table.late.horizon !== null && table.schema.views.length > 0) table.late.check(bytes, mutation, update)
 }
 
 function hasDeletions(bytes: Buffer, update: number): boolean {

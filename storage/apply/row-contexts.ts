@@ -28,7 +28,7 @@ interface Stamp {
   readonly timestampLow: number
 }
 
-export interface RowPlace {
+export interface RowLocation {
   readonly table: TableStore
   readonly token: Token
   readonly key: Buffer
@@ -37,7 +37,7 @@ export interface RowPlace {
 
 interface Cached {
   readonly schema: TableSchema
-  readonly filesAside: number
+  readonly quarantinedFiles: number
   readonly context: Row
   readonly bytes: number
   /**
@@ -86,13 +86,14 @@ export class RowContexts {
   }
 
   /** Returns the row's cached context if that is enough to derive view updates for `written`, a row of `mutation`. */
-  find(mutation: Buffer, place: RowPlace, written: Row): Row | null {
+  find(mutation: Buffer, place: RowLocation, written: Row): Row | null {
     if (this.#rows.size === 0) return null
     const name = nameOf(place)
     const cached = this.#rows.get(name)
     if (cached === undefined) return null
-    const { schema, filesAside } = place.table
-    const isCurrent = cached.watch.isUntouched && cached.schema === schema && cached.filesAside === filesAside
+    const { schema, quarantinedFiles } = place.table
+    const isCurrent =
+      cached.watch.isUntouched && cached.schema === schema && cached.quarantinedFiles === quarantinedFiles
     if (!isCurrent || !isNewer(written, cached.newestPurgeable) || !this.#addsOnly(mutation, place.table)) return null
     this.#rows.delete(name)
     this.#rows.set(name, cached)
@@ -101,7 +102,7 @@ export class RowContexts {
   }
 
   /** Caches the context of a row of `size` bytes that was read in full, if it is large and the write is an addition. */
-  learn(mutation: Buffer, place: RowPlace, existing: Row, size: number, written: Row): void {
+  learn(mutation: Buffer, place: RowLocation, existing: Row, size: number, written: Row): void {
     const { table, token } = place
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
     const name = nameOf(place)
@@ -115,7 +116,7 @@ export class RowContexts {
     const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + own.length)
     const cached: Cached = {
       schema: table.schema,
-      filesAside: table.filesAside,
+      quarantinedFiles: table.quarantinedFiles,
       context,
       bytes,
       newestPurgeable: newestPurgeable(existing, null),
@@ -170,7 +171,7 @@ function isContext({ immediateViews }: TableSchema, column: ColumnId): boolean {
   return immediateViews.some((view) => view.view === null || viewShape(view).contextOf.has(column))
 }
 
-function nameOf({ table, key, clustering }: RowPlace): string {
+function nameOf({ table, key, clustering }: RowLocation): string {
   return `${table.id} ${key.length} ${Buffer.concat([key, clustering]).toString("latin1")}`
 }
 

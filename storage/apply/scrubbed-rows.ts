@@ -17,7 +17,7 @@ import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { tokenOf, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { VIEW_MESSAGE_MAX_AGE_MS } from "../../data/view-message-age.ts"
-import { type Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { readUint32 } from "../../data/bytes.ts"
 import { UnknownTableError } from "../directory/errors.ts"
 import { keyEnd } from "../merge/mutation-layout.ts"
@@ -30,14 +30,14 @@ import type { RowContexts } from "./row-contexts.ts"
 export class ScrubbedRows implements ScrubStore {
   readonly #state: StoreState
   readonly #files: TableFiles
-  readonly #apply: (mutation: MutationBytes) => Maybe<LogPosition>
+  readonly #apply: (mutation: MutationBytes) => MaybePromise<LogPosition>
   readonly #contexts: RowContexts
 
   /** `apply` writes a view entry to the store. */
   constructor(
     state: StoreState,
     files: TableFiles,
-    apply: (mutation: MutationBytes) => Maybe<LogPosition>,
+    apply: (mutation: MutationBytes) => MaybePromise<LogPosition>,
     contexts: RowContexts,
   ) {
     this.#contexts = contexts
@@ -59,7 +59,7 @@ export class ScrubbedRows implements ScrubStore {
     if (!watches.isEmpty) watches.reached(schema, bytes, 0, update)
   }
 
-  applyUntouched(watch: RowWatch, mutation: Buffer): Maybe<LogPosition> | null {
+  applyUntouched(watch: RowWatch, mutation: Buffer): MaybePromise<LogPosition> | null {
     // If the memtables are overfull, the write would be applied later, when the row may have been touched.
     return watch.isUntouched && !this.#state.space.isOverfull ? this.#apply(mutation) : null
   }
@@ -68,11 +68,13 @@ export class ScrubbedRows implements ScrubStore {
     const table = this.#table(view)
     await this.#files.flush(table)
     let replaced: readonly RowReplacement[] = []
-    await this.#files.forget(table, () => {
+    await this.#files.removeRows(table, () => {
       // Replace nothing while an old view update could still reach the row. An update that arrived in time but is
       // waiting for memtable space counts as still in flight.
       const isFenced =
-        this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && table.filesAside === 0
+        this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS &&
+        !this.#state.space.isOverfull &&
+        table.quarantinedFiles === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
       const applied = replaced
         .map(({ mutation }) => (mutation === null ? null : this.#apply(mutation)))
@@ -93,8 +95,8 @@ export class ScrubbedRows implements ScrubStore {
     this.#contexts.clear()
   }
 
-  filesAside(table: TableId): number {
-    return this.#state.tables.get(table)?.filesAside ?? 0
+  quarantinedFiles(table: TableId): number {
+    return this.#state.tables.get(table)?.quarantinedFiles ?? 0
   }
 
   changes(table: TableId): number {

@@ -2,7 +2,7 @@
 // would leave there. This is the extra cost of a read. SSTables with disjoint token ranges, such as streamed ones or
 // those of one level, count as one.
 import type { CompactionOptions, SizeTieredOptions } from "./compaction-options.ts"
-import type { CompactionTable } from "./choice.ts"
+import type { SSTableInfo } from "./choice.ts"
 import { sizeTiers } from "./size-tiered.ts"
 import { windowsOf } from "./time-window.ts"
 import { densityOf, levelOfDensity, overlapSets, scalingOfLevel, threshold } from "./unified.ts"
@@ -11,22 +11,18 @@ import { densityOf, levelOfDensity, overlapSets, scalingOfLevel, threshold } fro
  * Returns the backlog in SSTables, which is 0 if the strategy has nothing to merge or is disabled. Inputs of running
  * compactions count, because reads still use them.
  */
-export function sstablesBehind(
-  tables: readonly CompactionTable[],
-  options: CompactionOptions,
-  flushBytes: number,
-): number {
+export function sstablesBehind(tables: readonly SSTableInfo[], options: CompactionOptions, flushBytes: number): number {
   if (!options.enabled) return 0
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
-      return ofTiers(tables, options.tiers)
+      return tieredBacklog(tables, options.tiers)
     case "LeveledCompactionStrategy":
       return excess(
         tables.filter(({ level }) => level === 0),
         options.tiers.minThreshold,
       )
     case "TimeWindowCompactionStrategy":
-      return sum(windowsOf(tables, options.windows).map((window) => ofTiers(window, options.tiers)))
+      return sum(windowsOf(tables, options.windows).map((window) => tieredBacklog(window, options.tiers)))
     case "UnifiedCompactionStrategy": {
       const { unified } = options
       const levels = Map.groupBy(tables, (table) => levelOfDensity(densityOf([table]), unified, flushBytes))
@@ -35,13 +31,13 @@ export function sstablesBehind(
   }
 }
 
-function ofTiers(tables: readonly CompactionTable[], options: SizeTieredOptions): number {
+function tieredBacklog(tables: readonly SSTableInfo[], options: SizeTieredOptions): number {
   return sum(sizeTiers(tables, options).map((tier) => excess(tier, options.minThreshold)))
 }
 
 /** The backlog of a group of SSTables that the strategy merges once `mergedAt` of them overlap. */
-function excess(tables: readonly CompactionTable[], mergedAt: number): number {
-  return overlapSets(tables).reduce((most, { length }) => Math.max(most, length - mergedAt + 1), 0)
+function excess(tables: readonly SSTableInfo[], mergedAt: number): number {
+  return overlapSets(tables).reduce((max, { length }) => Math.max(max, length - mergedAt + 1), 0)
 }
 
 function sum(numbers: readonly number[]): number {

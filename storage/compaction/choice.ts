@@ -7,7 +7,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { ForgottenRow } from "./forgotten-rows.ts"
 
 /** The metadata of one SSTable that a compaction strategy needs. */
-export interface CompactionTable {
+export interface SSTableInfo {
   readonly number: number
   readonly bytes: number
   readonly level: number
@@ -38,7 +38,7 @@ export interface ChoiceContext {
    * Retractions (view entries that only record that the row is not at this key) may be purged if they arrived before
    * this time, in seconds. Null if the table is not a view.
    */
-  readonly masksBefore: number | null
+  readonly retractionsBefore: number | null
   /** The lowest timestamp in the table's memtables, or null if they are empty. */
   readonly memtableMinTimestamp: bigint | null
   /** The approximate size of a flushed SSTable. */
@@ -72,7 +72,7 @@ export interface Choice {
 
 export function merge(
   reason: string,
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   more: Partial<Omit<Choice, "kind" | "reason" | "inputs">> = {},
 ): Choice {
   return {
@@ -86,12 +86,12 @@ export function merge(
   }
 }
 
-export function totalBytes(tables: readonly CompactionTable[]): number {
+export function totalBytes(tables: readonly SSTableInfo[]): number {
   return tables.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
 /** Whether the token ranges of two SSTables overlap. */
-export function overlap(a: CompactionTable, b: CompactionTable): boolean {
+export function overlap(a: SSTableInfo, b: SSTableInfo): boolean {
   return a.firstToken <= b.lastToken && b.firstToken <= a.lastToken
 }
 

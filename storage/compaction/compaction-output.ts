@@ -45,7 +45,7 @@ export class CompactionOutput {
   readonly #options: SSTableWriterOptions
   readonly #purger: Purger | null
   /** Removes the cells of dropped columns, even if the compaction may not purge tombstones. */
-  readonly #gone: CellFilter | null
+  readonly #droppedCells: CellFilter | null
   readonly #forgotten: ForgottenRows | null
   readonly #scratch = new ByteWriter(256)
   readonly #written: WrittenSSTable[] = []
@@ -69,7 +69,7 @@ export class CompactionOutput {
     spec: OutputSpec,
     options: SSTableWriterOptions,
     purger: Purger | null,
-    gone: CellFilter | null,
+    droppedCells: CellFilter | null,
     forgotten: ForgottenRows | null = null,
   ) {
     this.#disk = disk
@@ -77,7 +77,7 @@ export class CompactionOutput {
     this.#boundaries = spec.boundaries.map((token) => ({ high: highOfBigInt(token), low: lowOfBigInt(token) }))
     this.#options = options
     this.#purger = purger
-    this.#gone = gone
+    this.#droppedCells = droppedCells
     this.#forgotten = forgotten
   }
 
@@ -113,7 +113,7 @@ export class CompactionOutput {
    * writes nothing and returns false.
    */
   copy({ tokenHigh, tokenLow, block: { bytes }, from, to }: SSTableCursor): boolean {
-    if (to < 0 || this.#gone !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG)
+    if (to < 0 || this.#droppedCells !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG)
       return false
     for (let at = from + itemSize(bytes, from); at < to; at += itemSize(bytes, at)) {
       if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0 || this.#purger?.mayChange(bytes, at) === true)
@@ -160,10 +160,10 @@ export class CompactionOutput {
   }
 
   /** Writes up to `maxRows` rows. Returns false when the partition is complete. */
-  rows(most: number): boolean {
+  rows(maxRows: number): boolean {
     const plain = this.#plain
     if (plain !== null) {
-      for (let left = most; left > 0; left--) {
+      for (let left = maxRows; left > 0; left--) {
         if (!plain.nextRow()) {
           plain.close()
           this.#plain = null
@@ -174,7 +174,7 @@ export class CompactionOutput {
       return true
     }
     const merge = this.#merge as PartitionMerge
-    for (let left = most; left > 0; left--) {
+    for (let left = maxRows; left > 0; left--) {
       if (!merge.next()) {
         merge.close()
         return false
@@ -204,8 +204,8 @@ export class CompactionOutput {
 
   #row({ bytes, at }: { readonly bytes: Buffer; readonly at: number }): void {
     if (this.#forgotten?.has(bytes, at) === true) return
-    if (this.#gone === null || !this.#gone.touches(bytes, at)) return this.#write(bytes, at)
-    const row = this.#gone.filterAt(bytes, at)
+    if (this.#droppedCells === null || !this.#droppedCells.touches(bytes, at)) return this.#write(bytes, at)
+    const row = this.#droppedCells.filterAt(bytes, at)
     if (row === null) return
     this.#left.reset()
     encodeRow(row, this.#left)

@@ -14,24 +14,24 @@
 // overlaps no busy SSTable. SSTables that do overlap, for example because an operator copied files in, are treated as
 // level 0.
 import type { LeveledOptions, SizeTieredOptions } from "./compaction-options.ts"
-import { type Choice, type CompactionTable, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
+import { type Choice, type SSTableInfo, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 
 /** Level 0 has fallen behind if it has more SSTables than this. */
 export const LEVEL_0_LIMIT = 32
 const TOP_LEVEL = 8
-const LARGER = 1.001
+const MIN_PROMOTION_SCORE = 1.001
 
 export function maxLevelBytes(level: number, options: LeveledOptions): number {
   return options.sstableBytes * options.fanout ** level
 }
 
 /** Groups the SSTables by level. One that overlaps another in its level is assigned to level 0. */
-export function levelsOf(tables: readonly CompactionTable[]): CompactionTable[][] {
-  const levels: CompactionTable[][] = Array.from({ length: TOP_LEVEL + 2 }, () => [])
-  const zero = levels[0] as CompactionTable[]
+export function levelsOf(tables: readonly SSTableInfo[]): SSTableInfo[][] {
+  const levels: SSTableInfo[][] = Array.from({ length: TOP_LEVEL + 2 }, () => [])
+  const zero = levels[0] as SSTableInfo[]
   for (const table of tables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
-    const level = levels[Math.min(table.level, TOP_LEVEL)] as CompactionTable[]
+    const level = levels[Math.min(table.level, TOP_LEVEL)] as SSTableInfo[]
     const before = level.at(-1)
     if (level !== zero && before !== undefined && overlap(before, table)) zero.push(table)
     else level.push(table)
@@ -40,12 +40,12 @@ export function levelsOf(tables: readonly CompactionTable[]): CompactionTable[][
 }
 
 export function chooseLeveled(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: LeveledOptions,
   tiers: SizeTieredOptions,
 ): Choice | null {
   const levels = levelsOf(tables)
-  const zero = (levels[0] as CompactionTable[]).filter(({ busy }) => !busy)
+  const zero = (levels[0] as SSTableInfo[]).filter(({ busy }) => !busy)
   if (zero.length > LEVEL_0_LIMIT) {
     const behind = chooseSizeTiered(zero, tiers)
     if (behind !== null) return { ...behind, reason: "level 0 is behind" }
@@ -55,7 +55,7 @@ export function chooseLeveled(
     score: totalBytes(level.filter(({ busy }) => !busy)) / maxLevelBytes(index, options),
   }))
   for (const { index, score } of scores.slice(1, TOP_LEVEL).toSorted((a, b) => b.score - a.score)) {
-    if (score <= LARGER) break
+    if (score <= MIN_PROMOTION_SCORE) break
     const choice = promote(levels, index, options)
     if (choice !== null) return choice
   }
@@ -69,13 +69,13 @@ interface Span {
 }
 
 /** Chooses the SSTable of level `from` that overlaps the least data in the next level, relative to its own size. */
-function promote(levels: readonly CompactionTable[][], from: number, options: LeveledOptions): Choice | null {
-  const next = levels[from + 1] as CompactionTable[]
-  let best: { readonly table: CompactionTable; readonly below: CompactionTable[]; readonly cost: number } | null = null
-  for (const table of levels[from] as CompactionTable[]) {
+function promote(levels: readonly SSTableInfo[][], from: number, options: LeveledOptions): Choice | null {
+  const next = levels[from + 1] as SSTableInfo[]
+  let best: { readonly table: SSTableInfo; readonly below: SSTableInfo[]; readonly cost: number } | null = null
+  for (const table of levels[from] as SSTableInfo[]) {
     if (table.busy) continue
     const below = within(next, table)
-    if (isCrossed([table, ...below], levels, from + 1)) continue
+    if (overlapsRunningCompaction([table, ...below], levels, from + 1)) continue
     const cost = totalBytes(below) / table.bytes
     if (best === null || cost < best.cost) best = { table, below, cost }
   }
@@ -88,30 +88,30 @@ function promote(levels: readonly CompactionTable[][], from: number, options: Le
 }
 
 function compactZero(
-  levels: readonly CompactionTable[][],
-  zero: readonly CompactionTable[],
+  levels: readonly SSTableInfo[][],
+  zero: readonly SSTableInfo[],
   options: LeveledOptions,
   tiers: SizeTieredOptions,
 ): Choice | null {
   if (zero.length < tiers.minThreshold) return null
   const inputs = zero.toSorted((a, b) => a.number - b.number).slice(0, LEVEL_0_LIMIT)
   if (totalBytes(inputs) < options.sstableBytes) return merge("level 0", inputs)
-  const below = within(levels[1] as CompactionTable[], spanOf(inputs))
-  if (isCrossed([...inputs, ...below], levels, 1)) return null
+  const below = within(levels[1] as SSTableInfo[], spanOf(inputs))
+  if (overlapsRunningCompaction([...inputs, ...below], levels, 1)) return null
   return merge("level 0 to 1", [...inputs, ...below], { level: 1, maxOutputBytes: options.sstableBytes })
 }
 
 /** Returns the SSTables of a level that overlap the span. REQUIRES: they are disjoint and sorted, as above level 0. */
-function within(level: readonly CompactionTable[], { firstToken, lastToken }: Span): CompactionTable[] {
+function within(level: readonly SSTableInfo[], { firstToken, lastToken }: Span): SSTableInfo[] {
   let low = 0
   let high = level.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if ((level[middle] as CompactionTable).lastToken < firstToken) low = middle + 1
+    if ((level[middle] as SSTableInfo).lastToken < firstToken) low = middle + 1
     else high = middle
   }
   let end = low
-  while (end < level.length && (level[end] as CompactionTable).firstToken <= lastToken) end++
+  while (end < level.length && (level[end] as SSTableInfo).firstToken <= lastToken) end++
   return level.slice(low, end)
 }
 
@@ -119,18 +119,22 @@ function within(level: readonly CompactionTable[], { firstToken, lastToken }: Sp
  * Whether a busy SSTable in any level up to `level` overlaps the inputs' token span. If so, the outputs of the two
  * compactions could overlap.
  */
-function isCrossed(inputs: readonly CompactionTable[], levels: readonly CompactionTable[][], level: number): boolean {
+function overlapsRunningCompaction(
+  inputs: readonly SSTableInfo[],
+  levels: readonly SSTableInfo[][],
+  level: number,
+): boolean {
   if (inputs.some(({ busy }) => busy)) return true
   const { firstToken, lastToken } = spanOf(inputs)
   for (let index = 0; index <= level; index++) {
-    for (const other of levels[index] as CompactionTable[])
+    for (const other of levels[index] as SSTableInfo[])
       if (other.busy && other.firstToken <= lastToken && other.lastToken >= firstToken) return true
   }
   return false
 }
 
-function spanOf(tables: readonly CompactionTable[]): Span {
-  let { firstToken, lastToken } = tables[0] as CompactionTable
+function spanOf(tables: readonly SSTableInfo[]): Span {
+  let { firstToken, lastToken } = tables[0] as SSTableInfo
   for (const table of tables) {
     if (table.firstToken < firstToken) firstToken = table.firstToken
     if (table.lastToken > lastToken) lastToken = table.lastToken

@@ -27,11 +27,11 @@ const side = testTable({ id: 1001 })
 
 /** Opens a store with a base table and a view. `pending` returns the tokens that have pending view updates. */
 async function rigOf(
-  owed: (() => readonly Token[] | "all") | null,
+  pending: (() => readonly Token[] | "all") | null,
   compaction = strategyOf("SizeTiered", { enabled: "false" }),
 ): Promise<StoreRig> {
   const base = tableWith({ gcGraceSeconds: GRACE, compaction }, { views: [side] })
-  return new StoreRig([base, side], { events: owed === null ? {} : { owed } }).open()
+  return new StoreRig([base, side], { events: pending === null ? {} : { pendingViewTokens: pending } }).open()
 }
 async function compacted(rig: StoreRig): Promise<string[]> {
   await rig.settle(rig.store.compact(1000))
@@ -95,42 +95,42 @@ describe("F2: pending view updates", () => {
   })
 
   test.each([
-    ["everything is owed", (): "all" => "all"],
-    ["nobody knows what is owed", null],
-  ] as const)("nothing is purged when %s", async (_, owed) => {
-    const rig = await rigOf(owed)
+    ["all partitions have pending view updates", (): "all" => "all"],
+    ["the pending view updates are unknown", null],
+  ] as const)("nothing is purged when %s", async (_, pending) => {
+    const rig = await rigOf(pending)
     rig.write(itemMutation("k", 5, TOMBSTONE))
     await rig.flush()
     expect(await compacted(rig)).not.toEqual([])
   })
 
   test("a compaction waits for view updates that become pending while it runs", async () => {
-    let owed: Token[] = []
-    const rig = await rigOf(() => owed)
+    let pending: Token[] = []
+    const rig = await rigOf(() => pending)
     rig.write(itemMutation("k", 5, TOMBSTONE))
     await rig.flush()
     const compaction = rig.store.compact(1000)
     await rig.settle(rig.process.clock.sleep(0.05))
-    owed = [tokenOf(Buffer.from("k"))]
+    pending = [tokenOf(Buffer.from("k"))]
     await rig.pass(2)
     expect(rig.raw()).not.toEqual([])
     expect(rig.store.compactions().length).toBe(1)
-    owed = []
+    pending = []
     await rig.settle(compaction)
     expect(rig.raw()).toEqual([])
   })
 
   test("if the wait times out, the output is discarded and purging is suspended for a minute", async () => {
-    let owed: Token[] = []
-    const rig = await rigOf(() => owed)
+    let pending: Token[] = []
+    const rig = await rigOf(() => pending)
     rig.write(itemMutation("k", 5, TOMBSTONE))
     await rig.flush()
     const compaction = rig.store.compact(1000)
     await rig.settle(rig.process.clock.sleep(0.05))
-    owed = [tokenOf(Buffer.from("k"))]
+    pending = [tokenOf(Buffer.from("k"))]
     await rig.settle(compaction)
     expect(rig.raw()).not.toEqual([])
-    owed = []
+    pending = []
     expect(await compacted(rig)).not.toEqual([])
     expect(rig.process.disk.list("data/tables/1000").length).toBe(1)
     await rig.pass(60)
@@ -138,15 +138,15 @@ describe("F2: pending view updates", () => {
   })
 
   test("an expired SSTable is not dropped while one of its partitions has pending view updates", async () => {
-    let owed = [tokenOf(Buffer.from("k"))]
-    const rig = await rigOf(() => owed, strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: "60" }))
+    let pending = [tokenOf(Buffer.from("k"))]
+    const rig = await rigOf(() => pending, strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: "60" }))
     rig.write(
       itemMutation("k", 5, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second: rig.nowSeconds }),
     )
     await rig.flush()
     await rig.pass(300)
     expect(rig.store.stats(1000).sstables).toBe(1)
-    owed = []
+    pending = []
     await rig.pass(130)
     expect(rig.store.stats(1000).sstables).toBe(0)
   })
@@ -164,7 +164,7 @@ describe("F3: view messages in flight", () => {
   })
   const deletion = { timestampHigh: 0, timestampLow: 5, localDeletionTime: 1 }
 
-  function mask(): Buffer {
+  function retraction(): Buffer {
     const row: Row = {
       isStatic: false,
       clustering: encodeClustering([Buffer.from("p"), Buffer.from("q")]),
@@ -184,7 +184,7 @@ describe("F3: view messages in flight", () => {
 
   test("a tombstone stays for twice the maximum message age after it arrives, however old it is", async () => {
     const rig = await new StoreRig([view]).open()
-    await rig.settle(Promise.resolve(rig.store.apply(mask(), "view", null)))
+    await rig.settle(Promise.resolve(rig.store.apply(retraction(), "view", null)))
     await rig.flush()
     await rig.pass((2 * VIEW_MESSAGE_MAX_AGE_MS) / 1000 - 5)
     await rig.settle(rig.store.compact(view.id))
@@ -201,7 +201,7 @@ describe("F3: view messages in flight", () => {
     const events = { purgeableBefore: (): number => rig.nowSeconds - lagSeconds }
     const rig: StoreRig = new StoreRig([view], { events })
     await rig.open()
-    await rig.settle(Promise.resolve(rig.store.apply(mask(), "view", null)))
+    await rig.settle(Promise.resolve(rig.store.apply(retraction(), "view", null)))
     await rig.flush()
     await rig.pass(lagSeconds)
     await rig.settle(rig.store.compact(view.id))

@@ -60,9 +60,9 @@ class History {
   readonly #definition: ViewDefinition
   readonly #random: (below: number) => number
   readonly #missing: Fence
-  readonly #bases: { row: Row | null; owed: Map<string, Obligation> }[] = [
-    { row: null, owed: new Map() },
-    { row: null, owed: new Map() },
+  readonly #bases: { row: Row | null; pending: Map<string, Obligation> }[] = [
+    { row: null, pending: new Map() },
+    { row: null, pending: new Map() },
   ]
   readonly #views: Map<string, { key: readonly Buffer[]; entry: Row }>[] = [new Map(), new Map()]
   #messages: Message[] = []
@@ -82,7 +82,7 @@ class History {
   /** Runs a random history. Returns null if the views end up correct, and a description of the mismatch otherwise. */
   run(steps: number): string | null {
     for (let left = steps; left > 0; left--) this.#step()
-    this.#calm()
+    this.#drain()
     for (const now of [this.now, this.now + 6, this.now + LATER]) {
       const want = this.#evaluate(now)
       for (const [index, entries] of this.#views.entries()) {
@@ -94,14 +94,14 @@ class History {
   }
 
   /** Delivers all outstanding writes, obligations and messages, some messages twice. */
-  #calm(): void {
+  #drain(): void {
     while (this.#undelivered.length > 0) this.#deliverWrite(0)
-    for (const index of [0, 1]) for (const name of this.#base(index).owed.keys()) this.#send(index, name)
+    for (const index of [0, 1]) for (const name of this.#base(index).pending.keys()) this.#send(index, name)
     for (const message of this.#messages) if (!message.delivered || this.#random(2) === 0) this.#deliver(message)
   }
 
-  #base(index: number): { row: Row | null; owed: Map<string, Obligation> } {
-    return this.#bases[index] as { row: Row | null; owed: Map<string, Obligation> }
+  #base(index: number): { row: Row | null; pending: Map<string, Obligation> } {
+    return this.#bases[index] as { row: Row | null; pending: Map<string, Obligation> }
   }
 
   #step(): void {
@@ -112,7 +112,7 @@ class History {
     else if (kind < 13 && this.#messages.length > 0)
       this.#deliver(this.#messages[this.#random(this.#messages.length)] as Message)
     else if (kind === 13) {
-      if (this.#random(3) === 0) this.#calm()
+      if (this.#random(3) === 0) this.#drain()
       // F1: delivered messages expire, and can no longer be duplicated.
       if (this.#random(3) === 0) this.#messages = this.#messages.filter(({ delivered }) => !delivered)
     } else if (kind === 14) for (const index of [0, 1]) this.#purgeBase(index)
@@ -165,20 +165,20 @@ class History {
       view(incoming),
       view(merged),
     )) {
-      replica.owed.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
+      replica.pending.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
     }
     replica.row = merged
   }
 
   #sendOne(): void {
     const base = this.#random(2)
-    const names = [...this.#base(base).owed.keys()]
+    const names = [...this.#base(base).pending.keys()]
     if (names.length > 0) this.#send(base, names[this.#random(names.length)] as string)
   }
 
   #send(base: number, name: string): void {
-    const { row, owed } = this.#base(base)
-    const { key, version, targets } = owed.get(name) as Obligation
+    const { row, pending } = this.#base(base)
+    const { key, version, targets } = pending.get(name) as Obligation
     const source = row ?? {
       isStatic: false,
       clustering: CLUSTERING,
@@ -200,21 +200,21 @@ class History {
       key,
       entry: known === undefined ? mergeEntries(this.#view, [entry]) : mergeEntries(this.#view, [known.entry, entry]),
     })
-    const obligation = this.#base(base).owed.get(name)
+    const obligation = this.#base(base).pending.get(name)
     if (obligation === undefined || obligation.version !== version) return
     obligation.targets.delete(target)
-    if (obligation.targets.size === 0) this.#base(base).owed.delete(name)
+    if (obligation.targets.size === 0) this.#base(base).pending.delete(name)
   }
 
   #rules(): PurgeRules {
-    return { masks: true, mayGo: (_high, _low, second) => second < this.now, isUnneeded: () => true }
+    return { purgesRetractions: true, canPurge: (_high, _low, second) => second < this.now, shadowsNothing: () => true }
   }
 
   #purgeBase(index: number): void {
     const replica = this.#base(index)
     // F4: purge only when every base replica has received every write.
     if (replica.row === null || this.#undelivered.length > 0) return
-    if (this.#missing !== "F2" && replica.owed.size > 0) return
+    if (this.#missing !== "F2" && replica.pending.size > 0) return
     const left = purgeRow(replica.row, this.#rules())
     if (left === replica.row) return
     this.purges++
@@ -316,10 +316,10 @@ test("a hidden entry that data outside the compaction may need is purged whole o
     expiresAt,
     value: Buffer.from("1"),
   })
-  const rules = (unneeded: number, masks = true): PurgeRules => ({
-    masks,
-    mayGo: (_high, low, second) => second < 10 && low < unneeded,
-    isUnneeded: (_high, low) => low < unneeded,
+  const rules = (unneeded: number, purgesRetractions = true): PurgeRules => ({
+    purgesRetractions,
+    canPurge: (_high, low, second) => second < 10 && low < unneeded,
+    shadowsNothing: (_high, low) => low < unneeded,
   })
   const base = (a: Cell, b: Cell, deletion = 0): Row => ({
     isStatic: false,
@@ -334,10 +334,10 @@ test("a hidden entry that data outside the compaction may need is purged whole o
   const expired = entryOf(base(value(BASE_ID.a, 3, 5), value(BASE_ID.b, 8, 0)), "1")
   expect(purgeEntry(view, expired, rules(8))).toBe(expired)
   expect(purgeEntry(view, expired, rules(9))).toBeNull()
-  const mask = entryOf(base(value(BASE_ID.a, 4, 0), value(BASE_ID.b, 8, 0), 2), "other")
-  expect(purgeEntry(view, mask, rules(4))).toBe(mask)
-  expect(purgeEntry(view, mask, rules(9, false))).toBe(mask)
-  expect(purgeEntry(view, mask, rules(5))).toBeNull()
+  const retraction = entryOf(base(value(BASE_ID.a, 4, 0), value(BASE_ID.b, 8, 0), 2), "other")
+  expect(purgeEntry(view, retraction, rules(4))).toBe(retraction)
+  expect(purgeEntry(view, retraction, rules(9, false))).toBe(retraction)
+  expect(purgeEntry(view, retraction, rules(5))).toBeNull()
   const seen = entryOf(base(value(BASE_ID.a, 4, 0), value(BASE_ID.b, 8, 5), 2), "1")
   expect(purgeEntry(view, seen, rules(8))).toMatchObject({ deletion: null, cells: { length: 3 } })
   const left = purgeEntry(view, seen, rules(9)) as Row

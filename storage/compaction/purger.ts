@@ -29,7 +29,7 @@ export interface PurgeSpec {
   /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
   /** Whether view entries that readers never see may be purged, regardless of their contents. See PurgeRules. */
-  readonly masks: boolean
+  readonly purgesRetractions: boolean
   /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
   /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
@@ -63,20 +63,20 @@ export function highestPurged(
 const MAX_PARTITIONS = 1 << 22
 
 /** A memtable or SSTable outside the compaction. `high` and `low` are the halves of its lowest timestamp. */
-interface Outside {
+interface OutsideSource {
   readonly high: number
   readonly low: number
   mayHave(tokenHigh: number, tokenLow: number): boolean
 }
 
 export class Purger implements PurgeRules {
-  readonly masks: boolean
+  readonly purgesRetractions: boolean
   /** Holds the re-encoded row after `row` has returned "changed". */
   readonly out = new ByteWriter(256)
   readonly #table: TableSchema
   readonly #spec: PurgeSpec
   readonly #fenced: TokenSet
-  readonly #outside: Outside[]
+  readonly #outside: OutsideSource[]
   readonly #purged = new TokenList()
   /** The highest purged timestamp for each token in `#purged`, as (high, low) pairs. */
   readonly #highest: number[] = []
@@ -94,7 +94,7 @@ export class Purger implements PurgeRules {
   constructor(table: TableSchema, spec: PurgeSpec, others: readonly SSTable[]) {
     this.#table = table
     this.#spec = spec
-    this.masks = spec.masks
+    this.purgesRetractions = spec.purgesRetractions
     this.#fenced = new TokenSet(spec.fenced)
     this.#outside = [...others.map(outsideOfSSTable), ...spec.memtables.map(outsideOfMemtable)]
   }
@@ -108,7 +108,7 @@ export class Purger implements PurgeRules {
 
   /** Returns the deletion, or null if it may be purged. */
   deletion(deletion: Deletion | null): Deletion | null {
-    return deletion === null || this.mayGo(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
+    return deletion === null || this.canPurge(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
       ? null
       : deletion
   }
@@ -140,13 +140,13 @@ export class Purger implements PurgeRules {
     return "changed"
   }
 
-  mayGo(timestampHigh: number, timestampLow: number, second: number): boolean {
-    if (second >= this.#spec.gcBefore || !this.isUnneeded(timestampHigh, timestampLow)) return false
+  canPurge(timestampHigh: number, timestampLow: number, second: number): boolean {
+    if (second >= this.#spec.gcBefore || !this.shadowsNothing(timestampHigh, timestampLow)) return false
     this.#note(timestampHigh, timestampLow)
     return true
   }
 
-  isUnneeded(timestampHigh: number, timestampLow: number): boolean {
+  shadowsNothing(timestampHigh: number, timestampLow: number): boolean {
     if (!this.#isBounded) this.#bound()
     return compareInt64(timestampHigh, timestampLow, this.#boundHigh, this.#boundLow) < 0
   }
@@ -192,7 +192,7 @@ export class Purger implements PurgeRules {
    */
   #mayEntryBeDead(bytes: Buffer, at: number): boolean {
     if ((itemFlags(bytes, at) & FLAG.simple) === 0) return true
-    if (!this.masks) return false
+    if (!this.purgesRetractions) return false
     const columns = simpleColumnsAt(bytes, at)
     const witness = this.#table.descriptor.view?.witness
     for (let left = readUint16(bytes, columns); left > 0; left--)
@@ -219,7 +219,7 @@ export class Purger implements PurgeRules {
   }
 }
 
-function outsideOfSSTable(sstable: SSTable): Outside {
+function outsideOfSSTable(sstable: SSTable): OutsideSource {
   const { minTimestamp, firstToken, lastToken } = sstable.statistics
   const [lowest, first, last] = [BigInt(minTimestamp), BigInt(firstToken), BigInt(lastToken)]
   const [firstHigh, firstLow, lastHigh, lastLow] = [
@@ -238,7 +238,7 @@ function outsideOfSSTable(sstable: SSTable): Outside {
   }
 }
 
-function outsideOfMemtable({ high, low, slots }: PurgeSpec["memtables"][number]): Outside {
+function outsideOfMemtable({ high, low, slots }: PurgeSpec["memtables"][number]): OutsideSource {
   const shards = slots.map((shard) => new TokenSet(sortedTokens(shard, countSlots(shard))))
   return { high, low, mayHave: (tokenHigh, tokenLow) => shards.some((shard) => shard.has(tokenHigh, tokenLow)) }
 }

@@ -2,15 +2,15 @@
 // is rewritten about log(data size / memtable size) times. This favours writes: a read may have to consult an SSTable
 // in every tier, and merging the largest SSTables temporarily doubles their disk space.
 import type { SizeTieredOptions } from "./compaction-options.ts"
-import { type Choice, type CompactionTable, merge } from "./choice.ts"
+import { type Choice, type SSTableInfo, merge } from "./choice.ts"
 
 /**
  * Groups the SSTables into tiers, smallest first. Each is within bucket_low and bucket_high of its tier's average size,
  * or below min_sstable_size.
  */
-export function sizeTiers(tables: readonly CompactionTable[], options: SizeTieredOptions): CompactionTable[][] {
-  const tiers: CompactionTable[][] = []
-  let tier: CompactionTable[] = []
+export function sizeTiers(tables: readonly SSTableInfo[], options: SizeTieredOptions): SSTableInfo[][] {
+  const tiers: SSTableInfo[][] = []
+  let tier: SSTableInfo[] = []
   let sum = 0
   for (const table of tables.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number)) {
     const average = sum / tier.length
@@ -29,7 +29,7 @@ export function sizeTiers(tables: readonly CompactionTable[], options: SizeTiere
 }
 
 /** Chooses the smallest tier with enough SSTables: it is the cheapest to merge and removes as many files as any. */
-export function chooseSizeTiered(tables: readonly CompactionTable[], options: SizeTieredOptions): Choice | null {
+export function chooseSizeTiered(tables: readonly SSTableInfo[], options: SizeTieredOptions): Choice | null {
   for (const tier of sizeTiers(
     tables.filter(({ busy }) => !busy),
     options,

@@ -2,7 +2,7 @@
 // Only sizes are modelled: a compaction's output has as many bytes as its inputs, split as the choice specifies.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
-import { type Choice, type CompactionTable, overlap, totalBytes } from "./choice.ts"
+import { type Choice, type SSTableInfo, overlap, totalBytes } from "./choice.ts"
 import type { CompactionOptions } from "./compaction-options.ts"
 import { LEVEL_0_LIMIT, levelsOf, maxLevelBytes } from "./leveled.ts"
 import { chooseCompaction, chooseMajor, droppableRatio } from "./strategy.ts"
@@ -64,7 +64,7 @@ const anyTable = fc.record({
 
 function tablesFrom(
   specs: readonly { bytes: number; a: bigint; b: bigint; timestamp: bigint; wide: boolean; busy: boolean }[],
-): CompactionTable[] {
+): SSTableInfo[] {
   return specs.map(({ bytes, a, b, timestamp, wide, busy }, index) => {
     const span = wide ? {} : { firstToken: a < b ? a : b, lastToken: a < b ? b : a }
     return tableOf(index + 1, { bytes, ...span, minTimestamp: timestamp, maxTimestamp: timestamp + 10n, busy })
@@ -72,15 +72,12 @@ function tablesFrom(
 }
 
 /** Models the outputs of a compaction, assuming that merging removes no data. */
-function outputsOf(choice: Choice, inputs: readonly CompactionTable[], nextNumber: number): CompactionTable[] {
+function outputsOf(choice: Choice, inputs: readonly SSTableInfo[], nextNumber: number): SSTableInfo[] {
   if (choice.kind === "drop") return []
   if (choice.kind === "move") return inputs.map((table) => ({ ...table, level: choice.level }))
-  const least = (values: readonly bigint[]): bigint => values.reduce((a, b) => (a < b ? a : b))
-  const most = (values: readonly bigint[]): bigint => values.reduce((a, b) => (a > b ? a : b))
-  const [first, last] = [
-    least(inputs.map(({ firstToken }) => firstToken)),
-    most(inputs.map(({ lastToken }) => lastToken)),
-  ]
+  const min = (values: readonly bigint[]): bigint => values.reduce((a, b) => (a < b ? a : b))
+  const max = (values: readonly bigint[]): bigint => values.reduce((a, b) => (a > b ? a : b))
+  const [first, last] = [min(inputs.map(({ firstToken }) => firstToken)), max(inputs.map(({ lastToken }) => lastToken))]
   const bytes = totalBytes(inputs)
   const cuts = choice.boundaries.filter((boundary) => boundary > first && boundary <= last)
   const parts = Number.isFinite(choice.maxOutputBytes) ? Math.max(1, Math.ceil(bytes / choice.maxOutputBytes)) : 1
@@ -90,13 +87,13 @@ function outputsOf(choice: Choice, inputs: readonly CompactionTable[], nextNumbe
     ...Array.from({ length: parts - 1 }, (_, index) => first + (span * BigInt(index + 1)) / BigInt(parts)),
   ].filter((cut) => cut > first && cut <= last)
   const starts = [...new Set([first, ...inner])].sort((a, b) => (a < b ? -1 : 1))
-  const minTimestamp = least(inputs.map((table) => table.minTimestamp))
-  const maxTimestamp = most(inputs.map((table) => table.maxTimestamp))
+  const minTimestamp = min(inputs.map((table) => table.minTimestamp))
+  const maxTimestamp = max(inputs.map((table) => table.maxTimestamp))
   return starts.map((start, index) => {
     const end = starts[index + 1] === undefined ? last : (starts[index + 1] as bigint) - 1n
-    const share = span === 0n ? 1 : Number(end - start + 1n) / Number(span + 1n)
+    const fraction = span === 0n ? 1 : Number(end - start + 1n) / Number(span + 1n)
     return tableOf(nextNumber + index, {
-      bytes: Math.max(1, Math.round(bytes * share)),
+      bytes: Math.max(1, Math.round(bytes * fraction)),
       level: choice.level,
       firstToken: start,
       lastToken: end,
@@ -112,10 +109,10 @@ function outputsOf(choice: Choice, inputs: readonly CompactionTable[], nextNumbe
  * and the bytes rewritten.
  */
 function settle(
-  tables: CompactionTable[],
+  tables: SSTableInfo[],
   options: CompactionOptions,
-  check: (choice: Choice, inputs: CompactionTable[]) => void = () => undefined,
-): { tables: CompactionTable[]; rewritten: number } {
+  check: (choice: Choice, inputs: SSTableInfo[]) => void = () => undefined,
+): { tables: SSTableInfo[]; rewritten: number } {
   let current = tables
   let nextNumber = 1 + Math.max(0, ...tables.map(({ number }) => number))
   let rewritten = 0
@@ -176,7 +173,7 @@ describe.each(STRATEGIES)("%s", (name, options) => {
   })
 
   test("read and write amplification stay bounded over many flushes", () => {
-    let tables: CompactionTable[] = []
+    let tables: SSTableInfo[] = []
     let number = 0
     let rewritten = 0
     const flushes = 150
@@ -225,8 +222,8 @@ describe("leveled", () => {
       fc.property(
         fc.array(fc.tuple(token, token, fc.integer({ min: 1, max: 4 * MIB }), fc.nat(5)), { maxLength: 30 }),
         (flushes) => {
-          let tables: CompactionTable[] = []
-          let running: { choice: Choice; inputs: CompactionTable[] }[] = []
+          let tables: SSTableInfo[] = []
+          let running: { choice: Choice; inputs: SSTableInfo[] }[] = []
           let number = 1
           const end = (at: number): void => {
             const task = running.splice(at % running.length, 1)[0]
@@ -276,7 +273,7 @@ describe("leveled", () => {
         ),
         (specs) => {
           const levels = levelsOf(settle(tablesFrom(specs), options).tables)
-          expect((levels[0] as CompactionTable[]).length).toBeLessThan(4)
+          expect((levels[0] as SSTableInfo[]).length).toBeLessThan(4)
           for (const [index, level] of levels.entries())
             if (index > 0) expect(totalBytes(level)).toBeLessThanOrEqual(maxLevelBytes(index, options.levels) * 1.001)
         },
@@ -423,7 +420,7 @@ describe("tombstones", () => {
       kind: "drop",
     })
     expect(chooseCompaction([old], options, { ...CONTEXT, memtableMinTimestamp: 1999n, nowSeconds: 1 })).toBeNull()
-    expect(chooseCompaction([old], options, { ...CONTEXT, masksBefore: 1, nowSeconds: 1 })).toBeNull()
+    expect(chooseCompaction([old], options, { ...CONTEXT, retractionsBefore: 1, nowSeconds: 1 })).toBeNull()
     expect(chooseCompaction([old, { ...old, number: 2 }], options, CONTEXT)).toMatchObject({
       kind: "drop",
       inputs: [1, 2],
@@ -447,9 +444,9 @@ describe("tombstones", () => {
       level: 3,
     })
     const choose = (
-      table: CompactionTable,
+      table: SSTableInfo,
       texts: Record<string, string> = {},
-      others: CompactionTable[] = [],
+      others: SSTableInfo[] = [],
     ): Choice | null => chooseCompaction([table, ...others], optionsOf("SizeTiered", texts), CONTEXT)
     expect(choose(half)).toMatchObject({ kind: "merge", reason: "tombstones", inputs: [1], level: 3 })
     expect(choose(half, { tombstone_threshold: "0.6" })).toBeNull()
@@ -470,7 +467,7 @@ describe("tombstones", () => {
   })
 
   test("a view's SSTable is rewritten once, when all its retractions become purgeable", () => {
-    const context = { ...CONTEXT, masksBefore: 900_000 }
+    const context = { ...CONTEXT, retractionsBefore: 900_000 }
     expect(chooseCompaction([tableOf(1, { arrivedBy: 899_999 })], options, context)).toMatchObject({
       reason: "tombstones",
     })

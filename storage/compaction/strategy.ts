@@ -9,14 +9,14 @@
 // This is a pure function. Called again with the chosen SSTables marked `busy`, it returns another compaction that can
 // run concurrently.
 import type { CompactionOptions } from "./compaction-options.ts"
-import { type Choice, type ChoiceContext, type CompactionTable, merge, overlap, totalBytes } from "./choice.ts"
+import { type Choice, type ChoiceContext, type SSTableInfo, merge, overlap, totalBytes } from "./choice.ts"
 import { chooseLeveled, maxLevelBytes } from "./leveled.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 import { chooseTimeWindow, windowsOf } from "./time-window.ts"
 import { chooseUnified, densityOf, shardBoundaries, shardsOf } from "./unified.ts"
 
 export function chooseCompaction(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
@@ -29,7 +29,7 @@ export function chooseCompaction(
 }
 
 function chooseByStrategy(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
@@ -46,7 +46,7 @@ function chooseByStrategy(
 }
 
 /** Plans a major compaction: all SSTables that are not busy are merged, as far as the strategy allows. */
-export function chooseMajor(tables: readonly CompactionTable[], options: CompactionOptions): Choice[] {
+export function chooseMajor(tables: readonly SSTableInfo[], options: CompactionOptions): Choice[] {
   const free = tables.filter(({ busy }) => !busy)
   if (free.length === 0) return []
   switch (options.strategy) {
@@ -65,13 +65,13 @@ export function chooseMajor(tables: readonly CompactionTable[], options: Compact
 }
 
 function chooseExpired(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   // View entries have cells that never expire.
-  if (context.masksBefore !== null || options.onlyPurgeRepairedTombstones) return null
-  const isExpired = ({ lasting, maxLocalDeletionTime }: CompactionTable): boolean =>
+  if (context.retractionsBefore !== null || options.onlyPurgeRepairedTombstones) return null
+  const isExpired = ({ lasting, maxLocalDeletionTime }: SSTableInfo): boolean =>
     lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore
   const isUnsafe =
     (options.strategy === "TimeWindowCompactionStrategy" && options.windows.unsafeExpiration) ||
@@ -85,8 +85,8 @@ function chooseExpired(
 
 /** Whether all overlapping data is newer than this SSTable's newest, so that purging cannot resurrect anything. */
 function shadowsNothing(
-  table: CompactionTable,
-  others: readonly CompactionTable[],
+  table: SSTableInfo,
+  others: readonly SSTableInfo[],
   { memtableMinTimestamp }: ChoiceContext,
 ): boolean {
   if (memtableMinTimestamp !== null && memtableMinTimestamp <= table.maxTimestamp) return false
@@ -94,15 +94,15 @@ function shadowsNothing(
 }
 
 function chooseTombstones(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   if (options.onlyPurgeRepairedTombstones) return null
-  let best: { readonly table: CompactionTable; readonly ratio: number } | null = null
+  let best: { readonly table: SSTableInfo; readonly ratio: number } | null = null
   for (const table of tables) {
     if (table.busy || context.nowSeconds - table.createdAt <= options.tombstoneIntervalSeconds) continue
-    const ratio = hasOldMasks(table, context) ? 1 : droppableRatio(table, context.gcBefore)
+    const ratio = hasPurgeableRetractions(table, context) ? 1 : droppableRatio(table, context.gcBefore)
     if (ratio <= options.tombstoneThreshold || (best !== null && ratio <= best.ratio)) continue
     if (options.uncheckedTombstoneCompaction || shadowsNothing(table, tables, context)) best = { table, ratio }
   }
@@ -112,15 +112,22 @@ function chooseTombstones(
 }
 
 /** Whether the SSTable was written before its retractions could be purged, and they can be now. */
-function hasOldMasks({ arrivedBy, createdAt }: CompactionTable, { nowSeconds, masksBefore }: ChoiceContext): boolean {
-  return masksBefore !== null && arrivedBy < masksBefore && createdAt - arrivedBy <= nowSeconds - masksBefore
+function hasPurgeableRetractions(
+  { arrivedBy, createdAt }: SSTableInfo,
+  { nowSeconds, retractionsBefore }: ChoiceContext,
+): boolean {
+  return (
+    retractionsBefore !== null &&
+    arrivedBy < retractionsBefore &&
+    createdAt - arrivedBy <= nowSeconds - retractionsBefore
+  )
 }
 
 /** Estimates the fraction of the SSTable's contents, from 0 to 1, that was deleted or expired before `gcBefore`. */
-export function droppableRatio(table: CompactionTable, gcBefore: number): number {
+export function droppableRatio(table: SSTableInfo, gcBefore: number): number {
   const { tombstones, expiringCells, lasting, minLocalDeletionTime: first, maxLocalDeletionTime: last } = table
   const all = tombstones + expiringCells + lasting
   if (first === null || last === null || all === 0 || first >= gcBefore) return 0
-  const share = last < gcBefore ? 1 : (gcBefore - first) / (last - first + 1)
-  return ((tombstones + expiringCells) * share) / all
+  const fraction = last < gcBefore ? 1 : (gcBefore - first) / (last - first + 1)
+  return ((tombstones + expiringCells) * fraction) / all
 }

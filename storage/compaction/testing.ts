@@ -1,5 +1,5 @@
 // Fixtures for the tests of compaction strategies.
-import type { ChoiceContext, CompactionTable } from "./choice.ts"
+import type { ChoiceContext, SSTableInfo } from "./choice.ts"
 import { type CompactionOptions, parseCompactionOptions } from "./compaction-options.ts"
 
 export const MIB = 1 << 20
@@ -8,7 +8,7 @@ export function optionsOf(strategy: string, texts: Readonly<Record<string, strin
   return parseCompactionOptions({ class: `org.apache.cassandra.db.compaction.${strategy}CompactionStrategy`, ...texts })
 }
 
-export function tableOf(number: number, more: Partial<CompactionTable> = {}): CompactionTable {
+export function tableOf(number: number, more: Partial<SSTableInfo> = {}): SSTableInfo {
   return {
     number,
     bytes: MIB,
@@ -33,7 +33,7 @@ export function tableOf(number: number, more: Partial<CompactionTable> = {}): Co
 export const CONTEXT: ChoiceContext = {
   nowSeconds: 1_000_000,
   gcBefore: 900_000,
-  masksBefore: null,
+  retractionsBefore: null,
   memtableMinTimestamp: null,
   flushBytes: MIB,
   checkExpired: true,

@@ -2,11 +2,11 @@
 // window, so that with a TTL whole SSTables expire and can be dropped. The newest window, which is still being written,
 // uses size-tiered compaction. Each older window is merged into one SSTable.
 import type { SizeTieredOptions, TimeWindowOptions } from "./compaction-options.ts"
-import { type Choice, type CompactionTable, compareBigInt, merge } from "./choice.ts"
+import { type Choice, type SSTableInfo, compareBigInt, merge } from "./choice.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 
 /** Returns the number of the window that an SSTable belongs to. */
-export function windowOf(table: CompactionTable, options: TimeWindowOptions): bigint {
+export function windowOf(table: SSTableInfo, options: TimeWindowOptions): bigint {
   const { windowTimestamps: size } = options
   const { maxTimestamp } = table
   // Round down for negative timestamps too; BigInt division rounds towards zero.
@@ -14,8 +14,8 @@ export function windowOf(table: CompactionTable, options: TimeWindowOptions): bi
 }
 
 /** Groups the SSTables by window, newest window first. */
-export function windowsOf(tables: readonly CompactionTable[], options: TimeWindowOptions): CompactionTable[][] {
-  const windows = new Map<bigint, CompactionTable[]>()
+export function windowsOf(tables: readonly SSTableInfo[], options: TimeWindowOptions): SSTableInfo[][] {
+  const windows = new Map<bigint, SSTableInfo[]>()
   for (const table of tables) {
     const window = windowOf(table, options)
     const known = windows.get(window)
@@ -26,7 +26,7 @@ export function windowsOf(tables: readonly CompactionTable[], options: TimeWindo
 }
 
 export function chooseTimeWindow(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: TimeWindowOptions,
   tiers: SizeTieredOptions,
 ): Choice | null {
@@ -38,7 +38,7 @@ export function chooseTimeWindow(
   return null
 }
 
-function wholeWindow(window: readonly CompactionTable[], tiers: SizeTieredOptions): Choice | null {
+function wholeWindow(window: readonly SSTableInfo[], tiers: SizeTieredOptions): Choice | null {
   if (window.length < 2) return null
   return merge(
     "old window",

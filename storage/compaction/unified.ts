@@ -12,7 +12,7 @@
 // 2. If several sets qualify, the one with the most SSTables at one token goes first.
 // 3. The number of output shards grows with the density, in powers of two.
 import type { UnifiedOptions } from "./compaction-options.ts"
-import { type Choice, type CompactionTable, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
+import { type Choice, type SSTableInfo, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
 
 const RING = 2 ** 64
 const FIRST_TOKEN = -(2n ** 63n)
@@ -20,19 +20,19 @@ const FIRST_TOKEN = -(2n ** 63n)
  * An SSTable that covers less of the ring has too few partitions for a meaningful density, and is treated as covering
  * the whole ring.
  */
-const LEAST_COVERED = 2 ** -48
+const MIN_COVERED = 2 ** -48
 const MAX_LEVELS = 32
 const MAX_SHARDS = 1 << 16
 
 /** Returns the combined size of the SSTables divided by the fraction of the ring that they span. */
-export function densityOf(tables: readonly CompactionTable[]): number {
+export function densityOf(tables: readonly SSTableInfo[]): number {
   const first = tables.reduce(
-    (least, { firstToken }) => (firstToken < least ? firstToken : least),
-    (tables[0] as CompactionTable).firstToken,
+    (min, { firstToken }) => (firstToken < min ? firstToken : min),
+    (tables[0] as SSTableInfo).firstToken,
   )
-  const last = tables.reduce((most, { lastToken }) => (lastToken > most ? lastToken : most), first)
+  const last = tables.reduce((max, { lastToken }) => (lastToken > max ? lastToken : max), first)
   const covered = Number(last - first) / RING
-  return totalBytes(tables) / (covered < LEAST_COVERED ? 1 : covered)
+  return totalBytes(tables) / (covered < MIN_COVERED ? 1 : covered)
 }
 
 function fanOut(scaling: number): number {
@@ -47,10 +47,10 @@ export function scalingOfLevel(level: number, options: UnifiedOptions): number {
 }
 
 export function levelOfDensity(density: number, options: UnifiedOptions, flushBytes: number): number {
-  let most = options.flushBytes ?? flushBytes
+  let max = options.flushBytes ?? flushBytes
   for (let level = 0; level < MAX_LEVELS; level++) {
-    most *= fanOut(scalingOfLevel(level, options))
-    if (density < most) return level
+    max *= fanOut(scalingOfLevel(level, options))
+    if (density < max) return level
   }
   return MAX_LEVELS
 }
@@ -62,8 +62,8 @@ export function levelOfDensity(density: number, options: UnifiedOptions, flushBy
 export function shardsOf(density: number, options: UnifiedOptions): number {
   const { baseShards, minBytes, targetBytes, growth } = options
   if (minBytes > 0) {
-    const most = density / minBytes
-    if (most < baseShards) return Math.max(1, Math.min(powerOfTwo(most), baseShards & -baseShards))
+    const max = density / minBytes
+    if (max < baseShards) return Math.max(1, Math.min(powerOfTwo(max), baseShards & -baseShards))
   }
   // Aim for 0.7 to 1.4 times the target size.
   const wanted = density / (targetBytes * Math.SQRT1_2 * baseShards)
@@ -80,9 +80,9 @@ export function shardBoundaries(shards: number): bigint[] {
 }
 
 /** Returns the maximal sets of SSTables that overlap at a common token, in token order. */
-export function overlapSets(tables: readonly CompactionTable[]): CompactionTable[][] {
-  const sets: CompactionTable[][] = []
-  let open: CompactionTable[] = []
+export function overlapSets(tables: readonly SSTableInfo[]): SSTableInfo[][] {
+  const sets: SSTableInfo[][] = []
+  let open: SSTableInfo[] = []
   let grew = false
   for (const table of tables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
     const left = open.filter(({ lastToken }) => lastToken >= table.firstToken)
@@ -100,16 +100,16 @@ export function overlapSets(tables: readonly CompactionTable[]): CompactionTable
 interface Group {
   /** The largest number of SSTables that overlap at one token. */
   readonly depth: number
-  readonly tables: readonly CompactionTable[]
+  readonly tables: readonly SSTableInfo[]
   readonly level: number
 }
 
 export function chooseUnified(
-  tables: readonly CompactionTable[],
+  tables: readonly SSTableInfo[],
   options: UnifiedOptions,
   flushBytes: number,
 ): Choice | null {
-  const levels = new Map<number, CompactionTable[]>()
+  const levels = new Map<number, SSTableInfo[]>()
   for (const table of tables) {
     if (table.busy) continue
     const level = levelOfDensity(densityOf([table]), options, flushBytes)
@@ -126,11 +126,11 @@ export function chooseUnified(
   })
 }
 
-function groupsOf(members: readonly CompactionTable[], level: number, options: UnifiedOptions): Group[] {
-  const least = threshold(scalingOfLevel(level, options))
+function groupsOf(members: readonly SSTableInfo[], level: number, options: UnifiedOptions): Group[] {
+  const min = threshold(scalingOfLevel(level, options))
   const sets = overlapSets(members)
   return sets
-    .filter((set) => set.length >= least)
+    .filter((set) => set.length >= min)
     .map((set) => ({ depth: set.length, level, tables: included(set, sets, options) }))
 }
 
@@ -138,11 +138,7 @@ function groupsOf(members: readonly CompactionTable[], level: number, options: U
  * Extends the set with the sets that have an SSTable in common with it: not at all (NONE), once (SINGLE), or repeatedly
  * (TRANSITIVE).
  */
-function included(
-  set: readonly CompactionTable[],
-  sets: readonly CompactionTable[][],
-  options: UnifiedOptions,
-): CompactionTable[] {
+function included(set: readonly SSTableInfo[], sets: readonly SSTableInfo[][], options: UnifiedOptions): SSTableInfo[] {
   const taken = new Set(set)
   if (options.overlapInclusion === "NONE") return [...taken]
   for (;;) {
@@ -155,11 +151,11 @@ function included(
 }
 
 /** Applies max_sstables_to_compact, keeping the oldest SSTables. Ignores the limit if it would prevent progress. */
-function limited(group: Group, options: UnifiedOptions): CompactionTable[] {
+function limited(group: Group, options: UnifiedOptions): SSTableInfo[] {
   const byAge = group.tables.toSorted((a, b) => compareBigInt(a.maxTimestamp, b.maxTimestamp) || a.number - b.number)
   if (options.maxTables === 0 || byAge.length <= options.maxTables) return byAge
-  const most = Math.max(options.maxTables, 2)
-  const chosen = byAge.slice(0, most)
+  const max = Math.max(options.maxTables, 2)
+  const chosen = byAge.slice(0, max)
   // SSTables that do not overlap each other would merely be copied.
   return chosen.some((a) => chosen.some((b) => a !== b && overlap(a, b))) ? chosen : byAge
 }

@@ -181,7 +181,12 @@ export function removeQuietly(disk: Disk, path: string): void {
  * new one. `beforeRename` is called just before the rename. If the promise rejects after that, either version may be on
  * disk.
  */
-export async function writeWhole(disk: Disk, path: string, bytes: Uint8Array, renames?: () => void): Promise<void> {
+export async function writeWhole(
+  disk: Disk,
+  path: string,
+  bytes: Uint8Array,
+  beforeRename?: () => void,
+): Promise<void> {
   const temporary = `${path}.tmp`
   const file = disk.appendFile(temporary, { truncateTo: 0 })
   try {
@@ -190,7 +195,7 @@ export async function writeWhole(disk: Disk, path: string, bytes: Uint8Array, re
   } finally {
     file.close()
   }
-  renames?.()
+  beforeRename?.()
   disk.rename(temporary, path)
   await syncDirectory(disk, path.slice(0, path.lastIndexOf("/")))
 }

@@ -93,7 +93,7 @@ export class CompactionBehindError extends WriteRefusedError {
 }
 
 /** Whether a disk error means that space or file descriptors ran out. The disk has not failed; a retry may succeed. */
-export function isUsedUp(error: unknown): error is DiskError {
+export function isResourceExhausted(error: unknown): error is DiskError {
   return error instanceof DiskError && ["ENOSPC", "EDQUOT", "EMFILE", "ENFILE"].includes(error.code)
 }
 

@@ -33,7 +33,7 @@ const MAGIC = 0x424c566d
 const VERSION = 3
 const VERSION_WITH_BASE = 4
 const HEADER_BYTES = 16
-const MOST_LISTED = 128
+const MAX_LISTED = 128
 
 /** The manifest's entry for one SSTable. Serialized as JSON; property names are part of the format. */
 export interface ManifestSSTable {
@@ -98,7 +98,7 @@ export class Manifest {
   /**
    * The SSTables of changes that failed during the rename. The file on disk may list them even if `#state` does not.
    */
-  readonly #perhaps = new Set<string>()
+  readonly #possiblyReferenced = new Set<string>()
   #tail: Promise<void> = Promise.resolve()
 
   private constructor(disk: Disk, path: string, { base, ...state }: StoredState) {
@@ -134,26 +134,26 @@ export class Manifest {
   commit(change: (state: ManifestState) => ManifestState | null): Promise<void> {
     const result = this.#tail.then(async () => {
       // If this fails, either base may be on disk, so no change is written until it has succeeded.
-      if (this.#listed > MOST_LISTED) {
+      if (this.#listed > MAX_LISTED) {
         await writeWhole(this.#disk, this.#basePath, encode(this.#state))
         this.#base = this.#state.tables
         this.#listed = 0
       }
       const state = change(this.#state)
       if (state === null) return
-      const stored = overBase(state, this.#base)
-      let isOnItsWay = false
+      const stored = diffFromBase(state, this.#base)
+      let mayBeRenamed = false
       try {
         await writeWhole(this.#disk, this.#path, encode(stored), () => {
-          isOnItsWay = true
+          mayBeRenamed = true
         })
       } catch (error) {
-        if (isOnItsWay) for (const name of namesIn(state)) this.#perhaps.add(name)
+        if (mayBeRenamed) for (const name of namesIn(state)) this.#possiblyReferenced.add(name)
         throw error
       }
       this.#state = state
       this.#listed = stored.tables.length
-      this.#perhaps.clear()
+      this.#possiblyReferenced.clear()
     })
     // A failed change is reported to its caller and does not block later changes.
     this.#tail = result.catch(() => undefined)
@@ -161,9 +161,9 @@ export class Manifest {
   }
 
   /** Whether a restart after a crash might look for the SSTable. REQUIRES: no pending change adds it. */
-  mayName(table: TableId, number: number): boolean {
+  mayReference(table: TableId, number: number): boolean {
     return (
-      this.#perhaps.has(nameOf(table, number)) ||
+      this.#possiblyReferenced.has(nameOf(table, number)) ||
       this.#state.tables.some(({ id, sstables }) => id === table && sstables.some((place) => place.number === number))
     )
   }
@@ -175,7 +175,7 @@ export class Manifest {
 }
 
 /** Returns the difference between the state and the base. Both lists of tables are sorted by id. */
-function overBase(state: ManifestState, base: readonly ManifestTable[]): StoredState {
+function diffFromBase(state: ManifestState, base: readonly ManifestTable[]): StoredState {
   if (base.length === 0) return state
   const tables: ManifestTable[] = []
   const gone: TableId[] = []

@@ -71,8 +71,8 @@ function deleteSome(store: Store, timestamp: number): void {
 }
 
 const NAMES = ["one", "two"] as const
-type Step = (store: Store, told: Told) => Promise<unknown>
-interface Told {
+type Step = (store: Store, expected: Expected) => Promise<unknown>
+interface Expected {
   /** The contents of the table when each snapshot was requested, by snapshot name. */
   readonly held: Map<string, string>
   readonly taken: Set<string>
@@ -81,10 +81,10 @@ interface Told {
 
 const take =
   (name: string): Step =>
-  async (store, told) => {
-    told.held.set(name, contents(store))
+  async (store, expected) => {
+    expected.held.set(name, contents(store))
     await store.operations.snapshot(name, [{ id: 1000, createStatement: "CREATE TABLE t" }], { isFlushed: true })
-    told.taken.add(name)
+    expected.taken.add(name)
   }
 
 const SCRIPT: readonly Step[] = [
@@ -98,20 +98,20 @@ const SCRIPT: readonly Step[] = [
   (store) => store.truncate(1000),
   (store) => store.operations.importSnapshot("two", 1000, 1000, (mutation) => store.apply(mutation, "stream", null)),
   (store) => store.operations.compact([1000]),
-  (store, told) => {
-    told.clearing.add("one")
+  (store, expected) => {
+    expected.clearing.add("one")
     return store.operations.clearSnapshots("one", () => true)
   },
 ]
 
-async function play(simulation: Simulation, told: Told): Promise<Store | "dead"> {
+async function play(simulation: Simulation, expected: Expected): Promise<Store | "dead"> {
   const store = await settle(simulation, open(simulation.start(1)))
   if (store === "dead") return "dead"
-  for (const step of SCRIPT) if ((await settle(simulation, step(store, told))) === "dead") return "dead"
+  for (const step of SCRIPT) if ((await settle(simulation, step(store, expected))) === "dead") return "dead"
   return store
 }
 
-function nothingTold(): Told {
+function nothingExpected(): Expected {
   return { held: new Map(), taken: new Set(), clearing: new Set() }
 }
 
@@ -131,9 +131,9 @@ async function restored(simulation: Simulation, name: string): Promise<string> {
 
 test("a snapshot restores rows and deletions, and its true size counts only unshared files", async () => {
   const simulation = simulate()
-  const told = nothingTold()
-  const store = (await play(simulation, told)) as Store
-  expect(contents(store)).toBe(told.held.get("two"))
+  const expected = nothingExpected()
+  const store = (await play(simulation, expected)) as Store
+  expect(contents(store)).toBe(expected.held.get("two"))
   expect(store.operations.listSnapshots().map(({ name, table }) => [name, table.id])).toEqual([["two", 1000]])
   const [info] = store.operations.listSnapshots()
   if (info === undefined) throw new Error("no snapshot")
@@ -151,14 +151,14 @@ test.each(["kill", "powerLoss"] as const)(
   "a crash by %s at any disk operation leaves each snapshot complete or absent",
   async (kind) => {
     const whole = simulate()
-    await play(whole, nothingTold())
+    await play(whole, nothingExpected())
     const operations = whole.disk(1).operationCount
     expect(operations).toBeGreaterThan(100)
     for (let operation = kind === "kill" ? 1 : 2; operation <= operations; operation += 3) {
       const simulation = simulate(operation)
-      const told = nothingTold()
+      const expected = nothingExpected()
       simulation.disk(1).crashAt(operation)
-      await play(simulation, told).catch((error: unknown) => {
+      await play(simulation, expected).catch((error: unknown) => {
         if (simulation.isRunning(1)) throw error
       })
       if (kind === "kill") simulation.kill(1)
@@ -167,9 +167,10 @@ test.each(["kill", "powerLoss"] as const)(
       const listed = store.operations.listSnapshots().map(({ name }) => name)
       simulation.kill(1)
       for (const name of NAMES) {
-        if (told.taken.has(name) && !told.clearing.has(name)) expect(listed, `${kind} at ${operation}`).toContain(name)
+        if (expected.taken.has(name) && !expected.clearing.has(name))
+          expect(listed, `${kind} at ${operation}`).toContain(name)
         if (listed.includes(name))
-          expect(await restored(simulation, name), `${kind} at ${operation}: ${name}`).toBe(told.held.get(name))
+          expect(await restored(simulation, name), `${kind} at ${operation}: ${name}`).toBe(expected.held.get(name))
       }
     }
   },

@@ -10,7 +10,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import { BlockCache } from "../sstable/block-cache.ts"
 import { CompactionOutput, type OutputSpec, type WrittenSSTable } from "../compaction/compaction-output.ts"
 import { type ForgottenRow, ForgottenRows } from "../compaction/forgotten-rows.ts"
-import { CompactionControl, Pace } from "../compaction/pace.ts"
+import { CompactionControl, CompactionRateLimiter } from "../compaction/compaction-rate-limiter.ts"
 import { type PurgeResult, type PurgeSpec, Purger } from "../compaction/purger.ts"
 import { PartitionMerge } from "../merge/partition-merge.ts"
 import { PartitionWalk } from "../merge/partition-walk.ts"
@@ -64,7 +64,7 @@ declare module "../../runtime/jobs.ts" {
 
 export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, clock: Clock): Promise<CompactResult> {
   const table = resolveTable(spec.table)
-  const pace = new Pace(clock, new CompactionControl(spec.control))
+  const rateLimiter = new CompactionRateLimiter(clock, new CompactionControl(spec.control))
   const cache = new BlockCache(CACHE_BYTES)
   const opened: SSTable[] = []
   const open = (from: Pick<Disk, "readFile">, path: string): SSTable => {
@@ -74,7 +74,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   }
   let output: CompactionOutput | null = null
   try {
-    const counting = pace.counting(disk)
+    const counting = rateLimiter.counting(disk)
     const inputs = spec.inputs.map((path) => open(counting, path))
     const newWalk = (): PartitionWalk<SSTableCursor> =>
       new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
@@ -84,7 +84,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
         : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
     const pause = async (): Promise<void> => {
       signal.throwIfAborted()
-      await pace.rest()
+      await rateLimiter.pause()
     }
     // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the inputs take, which a node
     // that aborts a range movement may not have.

@@ -12,7 +12,7 @@ import { SlabArena } from "../memtable/slab.ts"
 import { PartitionOutput, type SSTableJobResult, finishOutput, writerOptions } from "../sstable/sstable-output.ts"
 import { SSTableWriter } from "../sstable/sstable-writer.ts"
 
-const TOUCHED_TOGETHER = 32
+const PREFETCH_BATCH = 32
 
 export interface FlushSpec {
   readonly table: TableDescriptor
@@ -64,8 +64,8 @@ function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRow
   for (let index = 0; index < partitions.length; index++) {
     // Partitions are laid out in arrival order, each followed by its first row, so visiting them in token order misses
     // the CPU cache. Prefetch them in batches.
-    if (index % TOUCHED_TOGETHER === 0)
-      arena.touch(partitions, index, 1, Math.min(TOUCHED_TOGETHER, partitions.length - index))
+    if (index % PREFETCH_BATCH === 0)
+      arena.prefetch(partitions, index, 1, Math.min(PREFETCH_BATCH, partitions.length - index))
     for (let partition = partitions[index] as number; partition !== 0; partition = nextWithToken(arena, partition)) {
       merge.open(table, null)
       merge.add(source.reset(memtable, partition))

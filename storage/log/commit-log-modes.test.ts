@@ -87,14 +87,14 @@ test.each(["batch", "group"] as const)(
   "a write that waits for a sync fails if the sync fails (%s)",
   async (commitlogSync) => {
     const machine = new Machine()
-    const told: Error[] = []
-    const store = await machine.open({ commitlogSync }, { logFailed: (error) => told.push(error) })
+    const reported: Error[] = []
+    const store = await machine.open({ commitlogSync }, { logFailed: (error) => reported.push(error) })
     machine.disk.failNext("sync", "EIO", LOG)
     const outcome = put(store, simplePut("k", 1, 1, "v"))
     await machine.pass(100)
     expect(outcome.state).toBeInstanceOf(CommitLogError)
     expect(put(store, simplePut("k", 2, 1, "v")).state).toBeInstanceOf(CommitLogError)
-    expect(told.length).toBe(1)
+    expect(reported.length).toBe(1)
     // Reads still work.
     expect(values(store).length).toBe(1)
     await machine.settle(store.close())
@@ -103,8 +103,8 @@ test.each(["batch", "group"] as const)(
 
 test("a full disk rejects writes without applying them, serves reads, and recovers when space is freed", async () => {
   const machine = new Machine()
-  const told: Error[] = []
-  let store = await machine.open({ commitlogSegmentBytes: 4096 }, { logFailed: (error) => told.push(error) })
+  const reported: Error[] = []
+  let store = await machine.open({ commitlogSegmentBytes: 4096 }, { logFailed: (error) => reported.push(error) })
   machine.disk.capacityBytes = machine.disk.usedBytes + 20_000
   let accepted = 0
   for (let number = 0; number < 500; number++) {
@@ -116,13 +116,13 @@ test("a full disk rejects writes without applying them, serves reads, and recove
   expect(accepted).toBeGreaterThan(50)
   expect(accepted).toBeLessThan(200)
   expect(values(store).length).toBe(accepted)
-  expect(told.length).toBe(1)
+  expect(reported.length).toBe(1)
   machine.disk.capacityBytes = null
   for (let number = 0; number < 50; number++)
     expect(put(store, simplePut("k", 1000 + number, 1, "v".repeat(100))).state).toBe("acknowledged")
   machine.disk.capacityBytes = machine.disk.usedBytes
   for (let number = 0; number < 100; number++) put(store, simplePut("k", 2000 + number, 1, "v".repeat(100)))
-  expect(told.length).toBe(2)
+  expect(reported.length).toBe(2)
   const found = values(store)
   store.writeOut()
   machine.kill()
@@ -247,16 +247,16 @@ test("many tables stay within the shared memtable limit, and waiting writes do n
 
 test("ignore: a chunk whose write fails moves to a new segment, and nothing is lost", async () => {
   const machine = new Machine()
-  const told: Error[] = []
+  const reported: Error[] = []
   const options = { commitFailurePolicy: "ignore" } as const
-  let store = await machine.open(options, { logFailed: (error) => told.push(error) })
+  let store = await machine.open(options, { logFailed: (error) => reported.push(error) })
   put(store, simplePut("k", 1, 1, "v"))
   store.writeOut()
   put(store, simplePut("k", 2, 1, "v"))
   const hold = store.hold(store.lastPosition())
   machine.disk.failNext("write", "EIO", LOG)
   store.writeOut()
-  expect(told[0]).toBeInstanceOf(CommitLogError)
+  expect(reported[0]).toBeInstanceOf(CommitLogError)
   expect(logs(machine)).toEqual([segmentName(1), segmentName(2)])
   put(store, simplePut("k", 3, 1, "v"))
   const found = values(store)
@@ -277,29 +277,29 @@ test("ignore: if a new segment fails too, the write fails and later writes are a
   const first = put(store, simplePut("k", 1, 1, "v"))
   await machine.pass(10)
   const lost = put(store, simplePut("k", 2, 1, "v"))
-  let refusals = 0
+  let rejections = 0
   machine.disk.onOperation = ({ kind, path }) => {
     if (kind !== "write" || !path.startsWith(LOG)) return
-    refusals++
+    rejections++
     throw new DiskError("EIO", path, kind)
   }
   expect(() => store.writeOut()).toThrow(CommitLogError)
   // Every caller of writeOut in this event loop iteration gets the error.
   expect(() => store.writeOut()).toThrow(CommitLogError)
-  expect(refusals).toBe(2)
+  expect(rejections).toBe(2)
   machine.disk.onOperation = null
   // An onDurable callback waits for the next successful write, and the log must not retry in a busy loop meanwhile.
-  let isPatientTold = false
+  let isDurable = false
   store.onDurable(store.lastPosition(), () => {
-    isPatientTold = true
+    isDurable = true
   })
   const syncs = countSyncs(machine)
   await machine.pass(10)
   expect(syncs.length).toBeLessThan(3)
-  expect(isPatientTold).toBe(false)
+  expect(isDurable).toBe(false)
   const third = put(store, simplePut("k", 3, 1, "v"))
   await machine.pass(10)
-  expect([first.state, third.state, isPatientTold]).toEqual(["acknowledged", "acknowledged", true])
+  expect([first.state, third.state, isDurable]).toEqual(["acknowledged", "acknowledged", true])
   expect(lost.state).toBeInstanceOf(CommitLogError)
   machine.kill()
   store = await machine.open(options)
@@ -313,17 +313,17 @@ test("ignore: after a failed sync, the next sync rewrites the data that may be l
     const options = { commitFailurePolicy: "ignore", commitlogSync: "batch", commitlogSyncPeriodMs: 20 } as const
     let store = await machine.open(options)
     machine.disk.failNext("sync", "EIO", LOG)
-    const told = put(store, simplePut("k", 1, 1, "v"))
-    let patient = false
+    const reported = put(store, simplePut("k", 1, 1, "v"))
+    let isDurable = false
     store.onDurable(store.lastPosition(), () => {
-      patient = true
+      isDurable = true
     })
     await machine.pass(5)
-    expect(told.state).toBeInstanceOf(CommitLogError)
-    expect(patient).toBe(false)
+    expect(reported.state).toBeInstanceOf(CommitLogError)
+    expect(isDurable).toBe(false)
     const next = put(store, simplePut("k", 2, 1, "v"))
     await machine.pass(100)
-    expect([next.state, patient]).toEqual(["acknowledged", true])
+    expect([next.state, isDurable]).toEqual(["acknowledged", true])
     machine.losePower()
     store = await machine.open(options)
     expect(values(store).length).toBe(2)
@@ -345,9 +345,9 @@ test("ignore: the intact chunks of a log are replayed, and the damage is reporte
   machine.disk.corrupt(path, third + 40)
   await expect(machine.open()).rejects.toThrow(`${path} at offset ${third}`)
   machine.kill()
-  const told: Error[] = []
-  store = await machine.open({ commitFailurePolicy: "ignore" }, { logFailed: (error) => told.push(error) })
-  expect(told[0]).toBeInstanceOf(CorruptFileError)
+  const reported: Error[] = []
+  store = await machine.open({ commitFailurePolicy: "ignore" }, { logFailed: (error) => reported.push(error) })
+  expect(reported[0]).toBeInstanceOf(CorruptFileError)
   expect(values(store).map((line) => line[0])).toEqual(["1", "2", "4", "5", "6"])
   await machine.settle(store.flush())
   machine.kill()
@@ -362,8 +362,8 @@ test.each([
   ["damage", "best_effort"],
 ] as const)("an unreadable SSTable is reported (%s, %s)", async (fault, diskFailurePolicy) => {
   const machine = new Machine()
-  const told: Error[] = []
-  const store = await machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
+  const reported: Error[] = []
+  const store = await machine.open({ diskFailurePolicy }, { diskFailed: (error) => reported.push(error) })
   put(store, simplePut("k", 1, 1, "flushed"))
   await machine.settle(store.flush())
   put(store, simplePut("k", 2, 1, "kept"))
@@ -373,7 +373,7 @@ test.each([
   else for (let at = 20; at < 60; at++) machine.disk.corrupt(path, at)
   const reading = (): Promise<number> => machine.settle(rowCount(store))
   await expect(reading()).rejects.toThrow(path)
-  expect(told.length).toBe(1)
+  expect(reported.length).toBe(1)
   expect(await reading()).toBe(diskFailurePolicy === "best_effort" ? 1 : 2)
   expect(store.stats(TABLE.id).sstables).toBe(diskFailurePolicy === "best_effort" ? 0 : 1)
   await machine.settle(store.close())
@@ -392,14 +392,14 @@ test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)(
     const path = `data/tables/1000/${machine.disk.list("data/tables/1000")[0] as string}`
     const end = machine.disk.contents(path).length - 1
     machine.disk.corrupt(path, end)
-    const told: Error[] = []
-    const opening = machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
+    const reported: Error[] = []
+    const opening = machine.open({ diskFailurePolicy }, { diskFailed: (error) => reported.push(error) })
     if (diskFailurePolicy !== "best_effort" && diskFailurePolicy !== "ignore") {
       await expect(opening).rejects.toThrow(path)
       return
     }
     const store = await opening
-    expect(told[0]).toBeInstanceOf(CorruptFileError)
+    expect(reported[0]).toBeInstanceOf(CorruptFileError)
     expect(await rowCount(store)).toBe(1)
     await machine.settle(store.flush())
     expect(await rowCount(store)).toBe(1)

@@ -1,6 +1,6 @@
 // Replays every record of the commit log at startup, in order. REQUIRES: commit-log-scan.ts has validated the log and
 // truncated any torn tail.
-import { type Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { ByteReader, CorruptionError } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -22,7 +22,7 @@ export interface RecordVisitor {
   mutation(bytes: Buffer, at: number, position: LogPosition, kind: RecordKind): void
   obligation(bytes: Buffer, position: LogPosition): void
   /** Called after each chunk: everything before `end` has been replayed. Returning a promise pauses the replay. */
-  chunkEnds(end: LogPosition): Maybe<void>
+  chunkEnds(end: LogPosition): MaybePromise<void>
 }
 
 /** Throws CorruptFileError, and any error that the visitor throws. */

@@ -51,7 +51,7 @@ export interface ScannedLog {
 }
 
 /** The result of scanning one segment. */
-interface Found {
+interface SegmentScan {
   readonly id: number
   readonly header: SegmentHeader | null
   readonly size: number
@@ -100,7 +100,7 @@ export async function scanCommitLog(
   for (const name of names) if (isSpareName(name)) removeQuietly(disk, `${directory}/${name}`)
   const ids = names.map(segmentOfName).filter((segment) => segment !== null)
   const reader = new LogReader(disk)
-  const found = ids.map((id) => lookThrough(reader, `${directory}/${segmentName(id)}`, id))
+  const found = ids.map((id) => scanSegment(reader, `${directory}/${segmentName(id)}`, id))
   const synced = found.reduce(
     (highest, { highestSynced }) => (isBefore(highest, highestSynced) ? highestSynced : highest),
     { segment: 0, offset: 0 },
@@ -119,7 +119,7 @@ export async function scanCommitLog(
   const kept = found.filter(
     ({ id }) => isDamaged || tear === null || id < tear.segment || (id === tear.segment && tear.offset > 0),
   )
-  await cut(disk, directory, ids, isDamaged ? [] : kept, kept)
+  await truncateLog(disk, directory, ids, isDamaged ? [] : kept, kept)
   const segments = kept.map(({ id, header, end }) => ({
     id,
     path: `${directory}/${segmentName(id)}`,
@@ -130,7 +130,7 @@ export async function scanCommitLog(
   return { segments, nextSegment: (ids.at(-1) ?? 0) + 1 }
 }
 
-function lookThrough(reader: LogReader, path: string, id: number): Found {
+function scanSegment(reader: LogReader, path: string, id: number): SegmentScan {
   const bytes = reader.read(path)
   let header: SegmentHeader | null
   try {
@@ -164,7 +164,7 @@ function lookThrough(reader: LogReader, path: string, id: number): Found {
 }
 
 /** Returns the position of the first gap, or null if the log is complete. */
-function findTear(found: readonly Found[], synced: LogPosition, durableSegment: number): LogPosition | null {
+function findTear(found: readonly SegmentScan[], synced: LogPosition, durableSegment: number): LogPosition | null {
   for (const [index, { id, header, size, end, isEnded, hasMore }] of found.entries()) {
     if (header === null) return { segment: id, offset: 0 }
     // The previous segment is missing, and the manifest does not show that it could have been released.
@@ -184,12 +184,12 @@ function findTear(found: readonly Found[], synced: LogPosition, durableSegment: 
  * Removes the segments that are not kept, newest first, so that a crash midway leaves a log with the same end. Then
  * truncates and syncs the kept segments.
  */
-async function cut(
+async function truncateLog(
   disk: Disk,
   directory: string,
   ids: readonly number[],
-  whole: readonly Found[],
-  kept: readonly Found[],
+  whole: readonly SegmentScan[],
+  kept: readonly SegmentScan[],
 ): Promise<void> {
   const keptIds = new Set(kept.map(({ id }) => id))
   for (const id of ids.toReversed()) if (!keptIds.has(id)) disk.remove(`${directory}/${segmentName(id)}`)

@@ -56,10 +56,10 @@ test("a segment grows by only the needed bytes if a full step does not fit on th
   const files = new SegmentFiles(disk, "log", 1 << 20)
   const segment = files.create(header(1), null)
   files.reserve(segment, 100)
-  expect(segment.roomTo).toBeGreaterThan(60_000)
-  const full = segment.roomTo + 1000
+  expect(segment.allocatedBytes).toBeGreaterThan(60_000)
+  const full = segment.allocatedBytes + 1000
   disk.capacityBytes = full
   files.reserve(segment, full)
-  expect(segment.roomTo).toBe(full)
+  expect(segment.allocatedBytes).toBe(full)
   expect(() => files.reserve(segment, full + 1)).toThrow("ENOSPC")
 })

@@ -11,7 +11,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
-import { isUsedUp } from "../directory/errors.ts"
+import { isResourceExhausted } from "../directory/errors.ts"
 import {
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
@@ -55,7 +55,7 @@ export class Segment {
     return this.file !== null && this.length > this.syncedBytes
   }
   /** The offset up to which the segment can be written without growing its file. */
-  get roomTo(): number {
+  get allocatedBytes(): number {
     return this.file === null ? 0 : this.file.size
   }
 }
@@ -67,7 +67,7 @@ export class SegmentFiles {
   /** The paths of spares that are ready for reuse. */
   readonly #spares: string[] = []
   /** The paths of spares whose rename is not durable yet. */
-  #resting: string[] = []
+  #unsyncedSpares: string[] = []
   #isSyncing = false
 
   constructor(disk: Disk, directory: string, segmentBytes: number) {
@@ -77,7 +77,7 @@ export class SegmentFiles {
   }
 
   get spareCount(): number {
-    return this.#spares.length + this.#resting.length
+    return this.#spares.length + this.#unsyncedSpares.length
   }
 
   pathOf(segment: number): string {
@@ -115,7 +115,7 @@ export class SegmentFiles {
       this.#grow(file, Math.max(end, file.size + step))
     } catch (error) {
       // The full step does not fit on the disk, but the bytes that are needed now might.
-      if (!isUsedUp(error)) throw error
+      if (!isResourceExhausted(error)) throw error
       this.#grow(file, end)
     }
   }
@@ -140,22 +140,22 @@ export class SegmentFiles {
       return error
     }
     if (keep) {
-      this.#resting.push(spare)
+      this.#unsyncedSpares.push(spare)
       this.#syncNames()
     }
     return null
   }
 
   #syncNames(): void {
-    if (this.#isSyncing || this.#resting.length === 0) return
+    if (this.#isSyncing || this.#unsyncedSpares.length === 0) return
     this.#isSyncing = true
     // This sync does not cover spares that are renamed while it runs.
-    const resting = [...this.#resting]
+    const unsyncedSpares = [...this.#unsyncedSpares]
     this.#disk.syncDirectory(this.#directory, (error) => {
       this.#isSyncing = false
-      this.#resting = this.#resting.filter((path) => !resting.includes(path))
-      if (error === null) pushAll(this.#spares, resting)
-      else for (const path of resting) removeQuietly(this.#disk, path)
+      this.#unsyncedSpares = this.#unsyncedSpares.filter((path) => !unsyncedSpares.includes(path))
+      if (error === null) pushAll(this.#spares, unsyncedSpares)
+      else for (const path of unsyncedSpares) removeQuietly(this.#disk, path)
       this.#syncNames()
     })
   }

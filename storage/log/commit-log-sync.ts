@@ -33,7 +33,7 @@ export interface SyncedLog {
   unsynced(): Segment[]
   /** Called after a successful sync. */
   synced(): void
-  syncFailed(error: Error, isForGood: boolean): void
+  syncFailed(error: Error, isPermanent: boolean): void
 }
 
 interface Waiter {
@@ -41,7 +41,7 @@ interface Waiter {
   /** Called with an error if the log has failed permanently, or on any failure if `outlastsFailures` is false. */
   readonly done: (failure: CommitLogError | null) => void
   /** True if no response depends on this waiter, so that it keeps waiting when a failure is ignored. */
-  readonly isPatient: boolean
+  readonly outlastsFailures: boolean
   readonly isUrgent: boolean
 }
 
@@ -60,7 +60,7 @@ export class LogSync {
   #waiters: Waiter[] = []
   #isSyncing = false
   /** The pause after which the next sync is scheduled, or null if none is scheduled. */
-  #setPauseMs: number | null = null
+  #scheduledPauseMs: number | null = null
   #pauseTimer: Timer | null = null
   #lastMs = Number.NEGATIVE_INFINITY
   #timer: Timer | null = null
@@ -92,12 +92,12 @@ export class LogSync {
       return
     }
     this.#waiters.push(waiter)
-    this.#set(waiter.isUrgent)
+    this.#schedule(waiter.isUrgent)
   }
 
   /** Call after writing a chunk. Schedules a sync within the period, or promptly if a caller is waiting. */
   written(): void {
-    if (this.#waiters.length > 0) this.#set(false)
+    if (this.#waiters.length > 0) this.#schedule(false)
     this.#setTimer()
   }
 
@@ -105,23 +105,23 @@ export class LogSync {
     if (this.#timer !== null || this.#isClosed) return
     this.#timer = this.#clock.after(this.#options.periodMs, () => {
       this.#timer = null
-      if (this.#log.unsynced().length > 0) this.#set(false)
+      if (this.#log.unsynced().length > 0) this.#schedule(false)
     })
   }
 
   /** Fails all current and future waiters, because nothing more will become durable. */
   fail(failure: CommitLogError): void {
     this.#failure = failure
-    this.#tell(failure, this.#waiters.splice(0))
+    this.#notify(failure, this.#waiters.splice(0))
   }
 
   /** Fails the client writes that wait for this position, because its records could not be written. */
   failAt(position: LogPosition, failure: CommitLogError): void {
     const isConcerned = (waiter: Waiter): boolean =>
-      !waiter.isPatient && !isBefore(waiter.position, position) && !isBefore(position, waiter.position)
+      !waiter.outlastsFailures && !isBefore(waiter.position, position) && !isBefore(position, waiter.position)
     const concerned = this.#waiters.filter(isConcerned)
     this.#waiters = this.#waiters.filter((waiter) => !isConcerned(waiter))
-    this.#tell(failure, concerned)
+    this.#notify(failure, concerned)
   }
 
   close(): void {
@@ -130,13 +130,13 @@ export class LogSync {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
   }
 
-  #set(isUrgent: boolean): void {
+  #schedule(isUrgent: boolean): void {
     if (this.#isSyncing || this.#failure !== null) return
     const pauseMs = isUrgent && !this.#hasFailed ? this.#options.urgentPauseMs : this.#options.pauseMs
-    if (this.#setPauseMs !== null && this.#setPauseMs <= pauseMs) return
+    if (this.#scheduledPauseMs !== null && this.#scheduledPauseMs <= pauseMs) return
     if (this.#pauseTimer !== null) this.#clock.cancel(this.#pauseTimer)
     const waitMs = this.#lastMs + pauseMs - this.#clock.monotonicMs()
-    this.#setPauseMs = waitMs <= 0 ? 0 : pauseMs
+    this.#scheduledPauseMs = waitMs <= 0 ? 0 : pauseMs
     this.#pauseTimer = waitMs <= 0 ? null : this.#clock.after(waitMs, () => this.#start())
     // Start at the end of this turn of the event loop, so that one sync serves all its waiters.
     if (waitMs <= 0) this.#clock.atTurnEnd(() => this.#start())
@@ -146,7 +146,7 @@ export class LogSync {
     const isOff = this.#isClosed || this.#isSyncing || this.#failure !== null
     // Write while this sync still counts as scheduled. Otherwise the write would schedule another.
     if (!isOff) this.#log.writeOutQuietly()
-    this.#setPauseMs = null
+    this.#scheduledPauseMs = null
     this.#pauseTimer = null
     if (isOff) return
     const segments = this.#log.unsynced()
@@ -163,7 +163,7 @@ export class LogSync {
   #next(segments: readonly Segment[], index: number): void {
     const segment = segments[index]
     if (segment === undefined) {
-      this.#names(segments)
+      this.#syncDirectoryEntries(segments)
       return
     }
     const { length } = segment
@@ -178,7 +178,7 @@ export class LogSync {
     })
   }
 
-  #names(segments: readonly Segment[]): void {
+  #syncDirectoryEntries(segments: readonly Segment[]): void {
     const unnamed = segments.filter((segment) => !segment.nameIsDurable)
     if (unnamed.length === 0) {
       this.#synced(segments)
@@ -207,8 +207,8 @@ export class LogSync {
     this.#waiters = waiting.filter(({ position }) => !isBefore(position, this.durable))
     // With `ignoreFailures`, a caller may be waiting for a record that was never written. If there was nothing to sync,
     // do not loop: the next write schedules a sync.
-    if (this.#waiters.length > 0 && segments.length > 0) this.#set(this.#waiters.some(({ isUrgent }) => isUrgent))
-    this.#tell(
+    if (this.#waiters.length > 0 && segments.length > 0) this.#schedule(this.#waiters.some(({ isUrgent }) => isUrgent))
+    this.#notify(
       null,
       waiting.filter(({ position }) => isBefore(position, this.durable)),
     )
@@ -227,15 +227,15 @@ export class LogSync {
       this.#log.syncFailed(error, true)
       return
     }
-    const impatient = this.#waiters.filter(({ isPatient }) => !isPatient)
-    this.#waiters = this.#waiters.filter(({ isPatient }) => isPatient)
+    const failing = this.#waiters.filter(({ outlastsFailures }) => !outlastsFailures)
+    this.#waiters = this.#waiters.filter(({ outlastsFailures }) => outlastsFailures)
     this.#log.syncFailed(error, false)
     // Retry after the period rather than immediately, to avoid a busy loop on a failing disk.
     this.#setTimer()
-    this.#tell(new CommitLogError(this.durable, error), impatient)
+    this.#notify(new CommitLogError(this.durable, error), failing)
   }
 
-  #tell(failure: CommitLogError | null, waiters: readonly Waiter[]): void {
+  #notify(failure: CommitLogError | null, waiters: readonly Waiter[]): void {
     for (const { done } of waiters) done(failure)
   }
 }

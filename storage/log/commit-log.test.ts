@@ -208,7 +208,7 @@ test.each([
   ["group", 50, 52],
 ] as const)(
   "an urgent waiter skips the pause between syncs, but not the group window (%s)",
-  async (commitlogSync, leastMs, mostMs) => {
+  async (commitlogSync, minMs, maxMs) => {
     const machine = new Machine()
     const store = await machine.open({ commitlogSync, commitlogSyncGroupWindowMs: 50 })
     const durable = (number: number, urgency?: "urgent"): Promise<void> =>
@@ -222,8 +222,8 @@ test.each([
       const unhurried = durable(number)
       await machine.settle(Promise.all([unhurried, durable(number + 1, "urgent")]))
       const tookMs = (machine.simulation.scheduler.nowMicros - beforeMicros) / 1000
-      expect(tookMs).toBeGreaterThan(leastMs)
-      expect(tookMs).toBeLessThan(mostMs)
+      expect(tookMs).toBeGreaterThan(minMs)
+      expect(tookMs).toBeLessThan(maxMs)
     }
     machine.losePower()
     expect(values(await machine.open()).length).toBe(21)
@@ -295,12 +295,12 @@ test("after a failed sync no durability callback runs", async () => {
   machine.disk.failNext("sync", "EIO", LOG)
   const position = store.apply(simplePut("k", 1, 1, "v"), "client", null)
   if (position instanceof Promise) throw new Error("the write waits")
-  let told = false
+  let isDurable = false
   store.onDurable(position, () => {
-    told = true
+    isDurable = true
   })
   await machine.pass(100)
-  expect(told).toBe(false)
+  expect(isDurable).toBe(false)
   expect(() => store.apply(simplePut("k", 2, 1, "v"), "client", null)).toThrow("commit log failed")
   await machine.settle(store.close())
 })
@@ -332,10 +332,10 @@ async function writeUntilItWaits(
 
 test("writes are rejected while memtables are full and a full disk prevents flushing, then resume", async () => {
   const machine = new Machine()
-  const told: Error[] = []
+  const isDurable: Error[] = []
   const store = await machine.open(
     { memtableSpaceBytes: 100_000, commitlogSegmentBytes: 4 << 20 },
-    { logFailed: (error) => told.push(error) },
+    { logFailed: (error) => isDurable.push(error) },
   )
   machine.disk.onOperation = ({ kind, path }) => {
     if (kind === "write" && path.startsWith("data/tables")) throw new DiskError("ENOSPC", path, kind)
@@ -343,8 +343,8 @@ test("writes are rejected while memtables are full and a full disk prevents flus
   const { number, waiting } = await writeUntilItWaits(machine, store)
   await expect(machine.settle(waiting)).rejects.toThrow(DiskFullError)
   await expect(store.apply(simplePut("k", 1, 1, "v"), "client", null)).rejects.toThrow("no space left on the disk")
-  expect(told.length).toBe(1)
-  expect(told[0]).toBeInstanceOf(DiskFullError)
+  expect(isDurable.length).toBe(1)
+  expect(isDurable[0]).toBeInstanceOf(DiskFullError)
   expect(await rowCount(store)).toBe(number - 1)
   machine.disk.onOperation = null
   await machine.pass(1100)

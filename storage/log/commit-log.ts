@@ -14,7 +14,7 @@
 // CommitLogError: acknowledged data is in the memtable and possibly in the log, and only a restart can determine which.
 // With `ignoreFailures`, a chunk that could not be written is instead retried once in a new segment. If that fails too,
 // the writes in that chunk fail, and later writes are attempted as usual.
-import { Buffer, type Maybe, assert } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, assert } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
@@ -29,7 +29,7 @@ import {
 } from "./commit-log-format.ts"
 import { Segment, SegmentFiles } from "./commit-log-segments.ts"
 import { LogSync } from "./commit-log-sync.ts"
-import { CommitLogError, DiskFullError, isUsedUp } from "../directory/errors.ts"
+import { CommitLogError, DiskFullError, isResourceExhausted } from "../directory/errors.ts"
 
 /** The pause between syncs in periodic mode, while callers are waiting and none of them is urgent. */
 const SYNC_PAUSE_MS = 2
@@ -120,7 +120,7 @@ export class CommitLog {
       writeOutQuietly: () => this.#writeOutQuietly(),
       unsynced: () => this.#unsynced(),
       synced: () => this.#closeSynced(),
-      syncFailed: (error, isForGood) => void (isForGood ? this.#fail(error) : this.#report(error)),
+      syncFailed: (error, isPermanent) => void (isPermanent ? this.#fail(error) : this.#report(error)),
     })
     for (const id of replayed) {
       const segment = new Segment(id, 0, this.#files.pathOf(id), null, null)
@@ -179,7 +179,7 @@ export class CommitLog {
   }
 
   /** Resolves when the record may be acknowledged; in periodic mode, returns at once. Rejects with CommitLogError. */
-  acknowledge(position: LogPosition): Maybe<LogPosition> {
+  acknowledge(position: LogPosition): MaybePromise<LogPosition> {
     if (this.#options.sync === "periodic") return position
     // One promise serves all records of a chunk.
     if (this.#acknowledgement === null || this.#acknowledgedAt !== position) {
@@ -259,7 +259,7 @@ export class CommitLog {
     const ended = (failure: CommitLogError | null): void => {
       if (failure === null) done()
     }
-    this.#sync.wait({ position, done: ended, isPatient: true, isUrgent: urgency === "urgent" })
+    this.#sync.wait({ position, done: ended, outlastsFailures: true, isUrgent: urgency === "urgent" })
   }
 
   /** Resolves once a sync has covered the position; rejects with CommitLogError. */
@@ -268,7 +268,7 @@ export class CommitLog {
       this.#sync.wait({
         position,
         done: (failure) => (failure === null ? resolve() : reject(failure)),
-        isPatient: false,
+        outlastsFailures: false,
         isUrgent: false,
       })
     })
@@ -342,10 +342,10 @@ export class CommitLog {
     }
     try {
       const target = fits ? segment : this.#newSegment(null)
-      if (target.length + needed > target.roomTo) this.#files.reserve(target, target.length + needed)
+      if (target.length + needed > target.allocatedBytes) this.#files.reserve(target, target.length + needed)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      throw isUsedUp(error)
+      throw isResourceExhausted(error)
         ? this.#refuse(error)
         : this.#options.ignoreFailures
           ? this.#report(error)
@@ -357,17 +357,19 @@ export class CommitLog {
 
   /** Returns the error for a write that does not fit on the disk. The log stays usable, and the next write retries. */
   #refuse(error: DiskError): DiskFullError {
-    const refusal = new DiskFullError(error)
-    if (!this.#isFull) this.#options.onFailure?.(refusal)
+    const rejection = new DiskFullError(error)
+    if (!this.#isFull) this.#options.onFailure?.(rejection)
     this.#isFull = true
-    return refusal
+    return rejection
   }
 
   #setRoom(): void {
     const segment = this.#current
     // Cap the room at the segment size, even if the recycled file is larger.
     this.#room =
-      segment === null ? 0 : Math.min(segment.roomTo, this.#options.segmentBytes) - segment.length - CHUNK_HEADER_BYTES
+      segment === null
+        ? 0
+        : Math.min(segment.allocatedBytes, this.#options.segmentBytes) - segment.length - CHUNK_HEADER_BYTES
   }
 
   #startChunk(): LogPosition {

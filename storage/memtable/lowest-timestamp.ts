@@ -4,7 +4,7 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND } from "../../data/row.ts"
-import { FLAG, behindPath, cellKindOf, clusteringEnd, itemFlags, itemSize } from "../../data/row-format.ts"
+import { FLAG, skipPath, cellKindOf, clusteringEnd, itemFlags, itemSize } from "../../data/row-format.ts"
 
 export class LowestTimestamp {
   /** The two 32-bit halves of the timestamp. They hold the maximum int64 until something is added. */
@@ -46,7 +46,7 @@ export class LowestTimestamp {
       const kind = cellKindOf(kindByte)
       this.#at(bytes, to + 3)
       to += kind === CELL_KIND.expiring ? 19 : kind === CELL_KIND.tombstone ? 15 : 11
-      to = behindPath(bytes, to, kindByte)
+      to = skipPath(bytes, to, kindByte)
     }
   }
 

@@ -36,7 +36,7 @@ test("a new memtable reuses the memory of a flushed one, without seeing its rows
   const table = new TableStore(testTable(), space, new TombstoneSpace(0))
   fill(table)
   const used = space.bytes
-  table.forget(table.switchMemtable())
+  table.releaseMemtable(table.switchMemtable())
   expect(space.frozenBytes).toBe(0)
   expect(space.freeBytes).toBeGreaterThanOrEqual(used)
   const all = space.bytes + space.freeBytes

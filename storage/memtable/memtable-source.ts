@@ -27,7 +27,7 @@ const NO_BYTES = Buffer.alloc(0)
 const NO_RUN = new Int32Array(0)
 /** The number of rows that are prefetched together (see SlabArena.prefetch), at first and at most. */
 const FIRST_BATCH = 8
-const LARGEST_BATCH = 128
+const MAX_BATCH = 128
 
 /** The parts of a memtable that reading needs. A worker thread builds them over the same shared slabs. */
 export type MemtableRows = Pick<Memtable, "arena" | "rows">
@@ -47,7 +47,7 @@ export class MemtableSource implements PartitionSource {
    */
   #slice = 0
   #first = 0
-  #behind = 0
+  #end = 0
   /** The current run of contiguous row addresses. `#left` of them remain, starting at index `#at` and `#step` apart. */
   #run: Int32Array = NO_RUN
   #at = 0
@@ -88,8 +88,8 @@ export class MemtableSource implements PartitionSource {
     const era = tombstoneRewrites(memtable.arena, this.#partition)
     return { owner: memtable, place: this.#partition, era, count: tombstoneCount(memtable.arena, this.#partition) }
   }
-  addNewestRangeTombstones(into: RangeTombstone[], most: number): void {
-    addRangeTombstones(this.#arena, this.#partition, into, most)
+  addNewestRangeTombstones(into: RangeTombstone[], maxCount: number): void {
+    addRangeTombstones(this.#arena, this.#partition, into, maxCount)
   }
   addStatic(into: Fragments): void {
     const row = staticRow(this.#arena, this.#partition)
@@ -101,7 +101,7 @@ export class MemtableSource implements PartitionSource {
     this.#reversed = reversed
     this.#slice = reversed ? slices.length : -1
     this.#first = 0
-    this.#behind = 0
+    this.#end = 0
     this.#step = reversed ? -1 : 1
     this.#left = 0
     this.#batch = FIRST_BATCH
@@ -109,7 +109,7 @@ export class MemtableSource implements PartitionSource {
 
   nextRow(): boolean {
     if (this.#left === 0 && !this.#nextRun()) return false
-    if (this.#ready === 0) this.#touch()
+    if (this.#ready === 0) this.#prefetch()
     this.#ready--
     const arena = this.#arena
     const row = this.#run[this.#at] as number
@@ -142,10 +142,10 @@ export class MemtableSource implements PartitionSource {
 
   /** Advances to the next run of the slice, or to the next slice that has rows. Returns false at the end. */
   #nextRun(): boolean {
-    while (this.#first >= this.#behind) if (!this.#openSlice(this.#slice + this.#step)) return false
+    while (this.#first >= this.#end) if (!this.#openSlice(this.#slice + this.#step)) return false
     const rows = this.#rows
-    if (this.#reversed) this.#behind = rows.runBefore(this.#partition, this.#first, this.#behind)
-    else this.#first = rows.runFrom(this.#partition, this.#first, this.#behind)
+    if (this.#reversed) this.#end = rows.runBefore(this.#partition, this.#first, this.#end)
+    else this.#first = rows.runFrom(this.#partition, this.#first, this.#end)
     this.#run = rows.run
     this.#at = rows.runAt
     this.#left = rows.runCount
@@ -157,11 +157,11 @@ export class MemtableSource implements PartitionSource {
    * Prefetches the next batch of rows. Waiting for this memory is half of the time to read a slice of 100 rows. Batches
    * start small, because the reader may want only a few rows.
    */
-  #touch(): void {
+  #prefetch(): void {
     const count = Math.min(this.#batch, this.#left)
     this.#ready = count
-    if (this.#batch < LARGEST_BATCH) this.#batch *= 4
-    if (count > 1) this.#arena.touch(this.#run, this.#at, this.#step, count)
+    if (this.#batch < MAX_BATCH) this.#batch *= 4
+    if (count > 1) this.#arena.prefetch(this.#run, this.#at, this.#step, count)
   }
 
   #openSlice(index: number): boolean {
@@ -176,7 +176,7 @@ export class MemtableSource implements PartitionSource {
     const { start, end } = slice
     this.#first =
       start.length === 0 ? 0 : rows.lowerBound(this.#partition, start, 0, start.length, !slice.startInclusive)
-    this.#behind =
+    this.#end =
       end.length === 0
         ? rows.end(this.#partition)
         : rows.lowerBound(this.#partition, end, 0, end.length, slice.endInclusive)

@@ -202,13 +202,13 @@ export class Memtable {
     if ((itemFlags(source, at) & FLAG.static) !== 0) {
       const extras = this.#extras(partition)
       const older = (this.arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.static] as number
-      const head = older === 0 ? this.#newRow(source, at, 0, 1) : this.#chain(older, source, at)
+      const head = older === 0 ? this.#newRow(source, at, 0, 1) : this.#addFragment(older, source, at)
       ;(this.arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.static] = head
       return
     }
     const place = this.rows.search(partition, source, clusteringStart(at), clusteringEnd(source, at))
     if (this.rows.found) {
-      this.rows.replace(partition, place, this.#chain(this.rows.row(partition, place), source, at))
+      this.rows.replace(partition, place, this.#addFragment(this.rows.row(partition, place), source, at))
     } else {
       this.rows.insert(partition, place, this.#newRow(source, at, 0, 1))
       this.rowCount++
@@ -219,7 +219,7 @@ export class Memtable {
    * Adds a write to the fragment list that starts at `older`, by replacing, prepending or merging. Returns the new
    * head.
    */
-  #chain(older: number, source: Buffer, at: number): number {
+  #addFragment(older: number, source: Buffer, at: number): number {
     const slab = slabOf(older)
     const ints = this.arena.ints[slab] as Int32Array
     const count = ints[intOf(older) + ROW.fragments] as number
@@ -228,8 +228,8 @@ export class Memtable {
       const olderAt = byteOf(older) + ROW.byte
       if (replaces(this.table, source, at, bytes, olderAt)) {
         const size = itemSize(source, at)
-        const behind = ints[intOf(older) + ROW.next] as number
-        if (size > roomOf(itemSize(bytes, olderAt))) return this.#newRow(source, at, behind, 1)
+        const nextOlder = ints[intOf(older) + ROW.next] as number
+        if (size > roomOf(itemSize(bytes, olderAt))) return this.#newRow(source, at, nextOlder, 1)
         source.copy(bytes, olderAt, at, at + size)
         return older
       }
@@ -361,12 +361,12 @@ export function addRangeTombstones(
   arena: SlabArena,
   partition: number,
   into: RangeTombstone[],
-  most = Number.POSITIVE_INFINITY,
+  maxCount = Number.POSITIVE_INFINITY,
 ): void {
   const extras = extrasOf(arena, partition)
   if (extras === 0) return
   let item = (arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstones] as number
-  for (let left = most; item !== 0 && left > 0; left--) {
+  for (let left = maxCount; item !== 0 && left > 0; left--) {
     into.push(decodeRangeTombstone(new ByteReader(arena.buffers[slabOf(item)] as Buffer, byteOf(item) + ROW.byte)))
     item = (arena.ints[slabOf(item)] as Int32Array)[intOf(item) + ROW.next] as number
   }

@@ -129,13 +129,13 @@ export class RowVector {
    * Finds the longest run that starts at position `first` and stays before position `end`. Its addresses are the
    * `runCount` elements of `run` from index `runAt`. Returns the position after the run. REQUIRES: first < end.
    */
-  runFrom(partition: number, first: number, behind: number): number {
-    const inPiece = this.#findRun(partition, first)
-    if (first >>> CHUNK_SHIFT === behind >>> CHUNK_SHIFT) {
-      this.runCount = Math.min(inPiece, behind - first)
-      return behind
+  runFrom(partition: number, first: number, end: number): number {
+    const contiguous = this.#findRun(partition, first)
+    if (first >>> CHUNK_SHIFT === end >>> CHUNK_SHIFT) {
+      this.runCount = Math.min(contiguous, end - first)
+      return end
     }
-    this.runCount = inPiece
+    this.runCount = contiguous
     return ((first >>> CHUNK_SHIFT) + 1) << CHUNK_SHIFT
   }
 
@@ -143,8 +143,8 @@ export class RowVector {
    * The reverse of `runFrom`: finds the run that ends just before `end`, and sets `runAt` to its last row. Returns the
    * position of its first row. REQUIRES: first < end.
    */
-  runBefore(partition: number, first: number, behind: number): number {
-    const last = this.previous(partition, behind)
+  runBefore(partition: number, first: number, end: number): number {
+    const last = this.previous(partition, end)
     this.#findRun(partition, last)
     this.runCount = (first >>> CHUNK_SHIFT === last >>> CHUNK_SHIFT ? last - first : last & INDEX_MASK) + 1
     return last + 1 - this.runCount

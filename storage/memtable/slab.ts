@@ -84,7 +84,7 @@ export class SlabArena {
    * + step]` and so on. Records written at different times are far apart, and each cache miss costs 80 ns or more. In a
    * loop this short the CPU overlaps the misses, whereas the reader would wait for them one by one.
    */
-  touch(addresses: Int32Array, from: number, step: number, count: number): void {
+  prefetch(addresses: Int32Array, from: number, step: number, count: number): void {
     let seen = 0
     for (let at = from, left = count; left > 0; left--, at += step) {
       const address = addresses[at] as number

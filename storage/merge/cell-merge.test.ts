@@ -10,7 +10,7 @@ import { rowBytes } from "../../data/row-format.ts"
 import { arbitraryDeletion, arbitraryRow } from "../../data/testdata/arbitrary-rows.ts"
 import { testTable } from "../testing.ts"
 import { CellMerge, MERGED } from "./cell-merge.ts"
-import { Fragments, mergeToBytes, wholeFragment } from "./row-merge.ts"
+import { Fragments, mergeToBytes, supersedingFragment } from "./row-merge.ts"
 
 const clusterings = fc.constantFrom("1.5", "1.5", "1.5", "1.50").map((form) => Buffer.from(form))
 /** Half of the generated rows are typical inserts: plain cells with a single timestamp. */
@@ -133,7 +133,7 @@ test("a fragment that supersedes the others equals the merge of all of them", ()
           cells,
         }
       })
-      const index = wholeFragment(table, fragmentsOf(list))
+      const index = supersedingFragment(table, fragmentsOf(list))
       if (index < 0) return
       whole++
       expect(rowBytes(list[index] as Row)).toEqual(rowBytes(mergeRows(list, null) as Row))

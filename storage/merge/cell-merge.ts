@@ -13,7 +13,7 @@ import { type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUi
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
 import {
   FLAG,
-  behindPath,
+  skipPath,
   cellKindOf,
   clusteringEnd,
   clusteringStart,
@@ -79,7 +79,7 @@ class CellCursor {
       if (readUint16(bytes, to) !== 0) return false
       this.#left = readUint32(bytes, to + 2)
       this.headerEnd = to + 6
-      this.valueEnd = behindHeaders(bytes, this.headerEnd, this.#left)
+      this.valueEnd = skipHeaders(bytes, this.headerEnd, this.#left)
     }
     this.next()
     return true
@@ -104,13 +104,13 @@ class CellCursor {
     }
     this.kindByte = bytes[at + 2] as number
     this.timestampAt = at + 3
-    this.headerEnd = behindHeaders(bytes, at, 1)
+    this.headerEnd = skipHeaders(bytes, at, 1)
     if (cellKindOf(this.kindByte) !== CELL_KIND.tombstone) this.valueEnd = value + 4 + readInt32(bytes, value)
   }
 
   /** The offset of the cell's path, or the end of the header if it has none. */
   get pathAt(): number {
-    return behindTimes(this.headerAt, this.kindByte)
+    return skipTimes(this.headerAt, this.kindByte)
   }
   get hasPath(): boolean {
     return !this.isSimple && this.pathAt !== this.headerEnd
@@ -118,15 +118,15 @@ class CellCursor {
 }
 
 /** Returns the offset after `count` cell headers. */
-function behindHeaders(bytes: Buffer, from: number, count: number): number {
+function skipHeaders(bytes: Buffer, from: number, count: number): number {
   let at = from
   for (let left = count; left > 0; left--) {
     const kindByte = bytes[at + 2] as number
-    at = behindPath(bytes, behindTimes(at, kindByte), kindByte)
+    at = skipPath(bytes, skipTimes(at, kindByte), kindByte)
   }
   return at
 }
-function behindTimes(headerAt: number, kindByte: number): number {
+function skipTimes(headerAt: number, kindByte: number): number {
   const kind = cellKindOf(kindByte)
   return headerAt + PLAIN_HEADER_BYTES + (kind === CELL_KIND.plain ? 0 : kind === CELL_KIND.expiring ? 8 : 4)
 }
@@ -172,7 +172,7 @@ export class CellMerge {
     const start = at[0] as number
     for (let index = 0; index < count; index++) {
       // Equal clusterings can have different encodings (1.5 and 1.50). Only `mergeRows` knows which one to keep.
-      if (index > 0 && !haveOneForm(bytes, start, buffers[index] as Buffer, at[index] as number))
+      if (index > 0 && !haveSameClusteringBytes(bytes, start, buffers[index] as Buffer, at[index] as number))
         return MERGED.elsewhere
       const cursor = (this.#cursors[index] ??= new CellCursor())
       if (!cursor.open(buffers[index] as Buffer, at[index] as number)) return MERGED.elsewhere
@@ -232,12 +232,12 @@ export class CellMerge {
    * over many fragments, and this costs one comparison per cell instead of two per cell and fragment.
    */
   #takeRun(cursor: CellCursor, index: number, covering: Deletion | null): void {
-    let least: CellCursor | null = null
+    let smallest: CellCursor | null = null
     for (let other = 0; other < this.#count; other++) {
       const candidate = this.#cursors[other] as CellCursor
-      if (other !== index && (least === null || comparePlaces(candidate, least) < 0)) least = candidate
+      if (other !== index && (smallest === null || comparePlaces(candidate, smallest) < 0)) smallest = candidate
     }
-    while (cursor.column !== NO_COLUMN && (least === null || comparePlaces(cursor, least) < 0)) {
+    while (cursor.column !== NO_COLUMN && (smallest === null || comparePlaces(cursor, smallest) < 0)) {
       if (!isCovered(cursor.bytes, cursor.timestampAt, covering)) this.#take(cursor, index)
       cursor.next()
     }
@@ -324,7 +324,7 @@ export class CellMerge {
   }
 }
 
-function haveOneForm(a: Buffer, aAt: number, b: Buffer, bAt: number): boolean {
+function haveSameClusteringBytes(a: Buffer, aAt: number, b: Buffer, bAt: number): boolean {
   return (
     compareBytes(a, clusteringStart(aAt), clusteringEnd(a, aAt), b, clusteringStart(bAt), clusteringEnd(b, bAt)) === 0
   )

@@ -18,7 +18,7 @@ import {
 import type { CellFilter, TableSchema } from "../../data/schema.ts"
 import type { PartitionSource } from "./partition-source.ts"
 import { type RangeTombstoneCache, disjointTombstonesOf } from "./range-tombstone-cache.ts"
-import { Fragments, compareTimestampAt, mergeToBytes, wholeFragment } from "./row-merge.ts"
+import { Fragments, compareTimestampAt, mergeToBytes, supersedingFragment } from "./row-merge.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const NO_TOMBSTONES: readonly RangeTombstone[] = []
@@ -151,7 +151,7 @@ export class PartitionMerge {
   step(): Step {
     if (!this.#started) this.#start()
     if (this.#count === 0) return STEP.end
-    const found = this.#count === 1 ? this.#lone(0) : this.#mergeNext()
+    const found = this.#count === 1 ? this.#stepSingleSource(0) : this.#mergeNext()
     return found ? STEP.row : STEP.nothing
   }
 
@@ -183,12 +183,12 @@ export class PartitionMerge {
   }
 
   /** Processes a row that only this source has. Returns false if nothing of it survives. */
-  #lone(index: number): boolean {
+  #stepSingleSource(index: number): boolean {
     const source = this.#sources[index] as PartitionSource
     const bytes = source.bytes
     const at = source.at
     const isAlone =
-      source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#isAsAsked(bytes, at)
+      source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#hasRequestedForm(bytes, at)
     this.placeBytes = bytes
     this.placeAt = at
     this.work += isAlone ? 1 : MERGED_ROW
@@ -226,7 +226,7 @@ export class PartitionMerge {
       }
       taken[count++] = index
     }
-    if (count === 1) return this.#lone(taken[0] as number)
+    if (count === 1) return this.#stepSingleSource(taken[0] as number)
     const fragments = this.#fragments
     fragments.clear()
     for (let index = 0; index < count; index++) (sources[taken[index] as number] as PartitionSource).addRow(fragments)
@@ -242,7 +242,7 @@ export class PartitionMerge {
   readonly #taken: number[] = []
 
   /** Whether the row already has the form that the reader asked for, so that it can be returned in place. */
-  #isAsAsked(bytes: Buffer, at: number): boolean {
+  #hasRequestedForm(bytes: Buffer, at: number): boolean {
     return !this.#forValues || (itemFlags(bytes, at) & FLAG.simple) !== 0
   }
 
@@ -288,12 +288,12 @@ export class PartitionMerge {
     for (let index = 0; index < fragments.count; index++) {
       this.work += itemSize(fragments.buffers[index] as Buffer, fragments.at[index] as number) >>> ROW_BYTES_SHIFT
     }
-    const whole = fragments.count === 1 ? 0 : wholeFragment(this.#table as TableSchema, fragments)
+    const whole = fragments.count === 1 ? 0 : supersedingFragment(this.#table as TableSchema, fragments)
     if (whole >= 0) {
       const bytes = fragments.buffers[whole] as Buffer
       const at = fragments.at[whole] as number
       const isSimple = (itemFlags(bytes, at) & FLAG.simple) !== 0
-      if (covering === null ? this.#isAsAsked(bytes, at) : isSimple && isNewer(bytes, at, covering)) {
+      if (covering === null ? this.#hasRequestedForm(bytes, at) : isSimple && isNewer(bytes, at, covering)) {
         this.bytes = bytes
         this.at = at
         this.end = at + itemSize(bytes, at)

@@ -30,7 +30,7 @@ export interface PartitionSource {
    * Appends the `maxCount` most recently added range tombstones. REQUIRES: at least that many were added since an
    * earlier stamp with the same `era`.
    */
-  addNewestRangeTombstones(into: RangeTombstone[], most: number): void
+  addNewestRangeTombstones(into: RangeTombstone[], maxCount: number): void
   addStatic(into: Fragments): void
   /** Starts iterating over the rows of the slices, which must be in clustering order. `reversed` iterates backwards. */
   openRows(slices: readonly ClusteringSlice[], reversed: boolean): void

@@ -31,8 +31,8 @@ class Source {
     this.wholeReads++
     pushAll(into, this.tombstones)
   }
-  addNewestRangeTombstones(into: RangeTombstone[], most: number): void {
-    into.push(...this.tombstones.slice(this.tombstones.length - most))
+  addNewestRangeTombstones(into: RangeTombstone[], maxCount: number): void {
+    into.push(...this.tombstones.slice(this.tombstones.length - maxCount))
   }
 }
 

@@ -9,13 +9,18 @@
 //    tables share one memory budget with LRU eviction.
 //
 // Partitions with few range tombstones are not cached, because building their list costs less than looking it up.
-import { addAllDisjoint, compareDeletions, disjointRangeTombstones, ownTombstone } from "../../data/range-tombstones.ts"
+import {
+  addAllDisjoint,
+  compareDeletions,
+  disjointRangeTombstones,
+  copyTombstone,
+} from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { PartitionSource, TombstoneStamp } from "./partition-source.ts"
 
-const FEW = 256
-const MOST_LISTS = 4
+const MIN_CACHED_TOMBSTONES = 256
+const MAX_LISTS_PER_TABLE = 4
 /** The estimated heap size of one range tombstone, excluding the bytes of its bounds. */
 const TOMBSTONE_BYTES = 300
 
@@ -47,7 +52,7 @@ export class TombstoneSpace {
     this.bytes += bytes
     this.#lists.add(list)
     list.home.add(list)
-    for (const oldest of list.home) if (list.home.size > MOST_LISTS) this.drop(oldest)
+    for (const oldest of list.home) if (list.home.size > MAX_LISTS_PER_TABLE) this.drop(oldest)
     for (const oldest of this.#lists) {
       if (this.bytes <= this.limitBytes) break
       this.drop(oldest)
@@ -91,19 +96,19 @@ export class RangeTombstoneCache {
     if (this.#lists.size > 0) {
       const stamps = sources.map((source) => source.tombstoneStamp)
       for (const list of this.#lists) {
-        if (sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps))
-          return this.#bring(list, sources, stamps, table)
+        if (sameDeletion(list.deletion, deletion) && canCatchUp(list.stamps, stamps))
+          return this.#catchUp(list, sources, stamps, table)
       }
     }
     const all = tombstonesOf(sources)
     const tombstones = disjointRangeTombstones(all, deletion, table.compareClustering)
     // Also cache a short list that came from many tombstones, as when one covers the others. The cost is in reading
     // them all.
-    if (all.length < FEW && tombstones.length < FEW) return tombstones
+    if (all.length < MIN_CACHED_TOMBSTONES && tombstones.length < MIN_CACHED_TOMBSTONES) return tombstones
     const bytes = bytesOf(tombstones)
     if (bytes > this.#space.limitBytes) return tombstones
     const stamps = sources.map((source) => source.tombstoneStamp)
-    const list = { stamps, deletion, tombstones: tombstones.map(ownTombstone), bytes, home: this.#lists }
+    const list = { stamps, deletion, tombstones: tombstones.map(copyTombstone), bytes, home: this.#lists }
     this.#space.keep(list, bytes)
     return list.tombstones
   }
@@ -113,7 +118,7 @@ export class RangeTombstoneCache {
   }
 
   /** Updates a cached list with the tombstones that were added since its stamps were taken. */
-  #bring(
+  #catchUp(
     list: CachedList,
     sources: readonly PartitionSource[],
     stamps: readonly TombstoneStamp[],
@@ -126,7 +131,7 @@ export class RangeTombstoneCache {
       const newest: RangeTombstone[] = []
       if (known === undefined) source.addRangeTombstones(newest)
       else if (known.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - known.count)
-      addAllDisjoint(list.tombstones, newest.map(ownTombstone), list.deletion, table.compareClustering)
+      addAllDisjoint(list.tombstones, newest.map(copyTombstone), list.deletion, table.compareClustering)
       // Count double, because each new tombstone may have split an older one in two.
       bytes += 2 * bytesOf(newest)
     })
@@ -145,7 +150,7 @@ function sameDeletion(a: Deletion | null, b: Deletion | null): boolean {
 }
 
 /** Whether the newer stamps cover the same sources and at most one more, and no source has lost range tombstones. */
-function areOfOne(older: readonly TombstoneStamp[], newer: readonly TombstoneStamp[]): boolean {
+function canCatchUp(older: readonly TombstoneStamp[], newer: readonly TombstoneStamp[]): boolean {
   return (
     newer.length <= older.length + 1 &&
     older.every((stamp) => newer.some((other) => isSame(stamp, other) && stamp.count <= other.count))

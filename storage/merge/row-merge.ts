@@ -7,7 +7,7 @@ import type { Deletion, Row } from "../../data/row.ts"
 import { CELL_KIND } from "../../data/row.ts"
 import {
   FLAG,
-  behindPath,
+  skipPath,
   cellKindOf,
   clusteringEnd,
   decodeRow,
@@ -87,7 +87,7 @@ export function compareTimestampAt(bytes: Buffer, at: number, high: number, low:
  * Returns the index of a fragment that supersedes all the others, which makes a merge unnecessary. This is common,
  * because rows are usually overwritten with the same columns. Returns -1 if this quick check finds none.
  */
-export function wholeFragment(table: TableSchema, { buffers, at, count }: Fragments): number {
+export function supersedingFragment(table: TableSchema, { buffers, at, count }: Fragments): number {
   // Fragments are ordered newest first, so one check usually settles it.
   if (count === 2 && replaces(table, buffers[0] as Buffer, at[0] as number, buffers[1] as Buffer, at[1] as number))
     return 0
@@ -210,7 +210,7 @@ export function isLiveRow(bytes: Buffer, at: number, nowSeconds: number): boolea
     } else {
       to += 4
     }
-    to = behindPath(bytes, to, kindByte)
+    to = skipPath(bytes, to, kindByte)
   }
   return false
 }

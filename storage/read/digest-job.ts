@@ -1,6 +1,6 @@
 // The worker job that computes repair digests (Merkle tree leaves) for a token range of some SSTables. It uses the
 // store's normal read path, so that its digests equal those computed on the main thread.
-import { type DigestOrder, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import { type RangeDigestSpec, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -22,8 +22,8 @@ export interface DigestSpec {
   readonly table: TableDescriptor
   /** The paths of the SSTables, newest first. */
   readonly paths: readonly string[]
-  readonly order: DigestOrder
-  readonly patienceMs: number
+  readonly order: RangeDigestSpec
+  readonly timeoutMs: number
 }
 
 declare module "../../runtime/jobs.ts" {
@@ -37,7 +37,7 @@ declare module "../../runtime/jobs.ts" {
 
 /** Computes the digests. Returns null if that takes longer than `timeoutMs`. */
 export async function run(
-  { table, paths, order, patienceMs }: DigestSpec,
+  { table, paths, order, timeoutMs }: DigestSpec,
   disk: Disk,
   signal: AbortSignal,
   clock: Clock,
@@ -56,7 +56,7 @@ export async function run(
     return await digestRange(cursor, store.schema, order, async () => {
       if (clock.monotonicMs() - turnMs >= TURN_MS) turnMs = await clock.sleep(0).then(() => clock.monotonicMs())
       signal.throwIfAborted()
-      return turnMs - begunMs < patienceMs
+      return turnMs - begunMs < timeoutMs
     })
   } finally {
     for (const sstable of store.sstables) sstable.retire()

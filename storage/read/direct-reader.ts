@@ -39,8 +39,8 @@ export class DirectReader {
    */
   read(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
     const { tokenHigh, tokenLow, key } = read
-    const { withheld } = store
-    if (withheld.memtable !== null && withheld.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
+    const { deferred } = store
+    if (deferred.memtable !== null && deferred.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
       return false
     if (read.isOneRow && readNewest(store, read, sink)) return true
     // An exact read cannot use the merge, which omits covering deletions and the data that they shadow.
@@ -159,7 +159,7 @@ function isNewerThanFiles(
   sink: DirectSink,
 ): boolean {
   if (from >= store.sstables.length) return true
-  if ((itemFlags(bytes, at) & FLAG.simple) === 0 || !sink.answersAlone(bytes, at)) return false
+  if ((itemFlags(bytes, at) & FLAG.simple) === 0 || !sink.isSufficientAlone(bytes, at)) return false
   const stamp = simpleTimestampAt(bytes, at)
   for (let index = from; index < store.sstables.length; index++) {
     const { filter, maxTimestampHigh, maxTimestampLow } = store.sstables[index] as SSTable

@@ -3,7 +3,7 @@
 // A small range is not worth the flush, so it is declined and the caller scans it on the main thread. Disk errors are
 // declined too. The caller's scan needs no disk space for a flush, and an unreadable file triggers the disk failure
 // policy there.
-import type { DigestOrder, FileDigests } from "../../data/range-digest.ts"
+import type { RangeDigestSpec, FileDigests } from "../../data/range-digest.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { SSTable } from "../sstable/sstable.ts"
@@ -23,20 +23,20 @@ export async function digestFiles(
   { jobs, options }: StoreState,
   files: TableFiles,
   table: TableStore,
-  order: DigestOrder,
-  patienceMs: number,
+  order: RangeDigestSpec,
+  timeoutMs: number,
 ): ReturnType<FileDigests["digestFiles"]> {
   try {
     files.closing.throwIfAborted()
     // Deferred deletions are not in any SSTable, so the job would miss them.
     if (
-      table.withheld.all.length > 0 ||
+      table.deferred.all.length > 0 ||
       table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes
     )
       return "declined"
     await files.flush(table)
     return await files.withFiles(table, (paths) =>
-      jobs.run("digest", { table: table.schema.descriptor, paths, order, patienceMs }, files.closing),
+      jobs.run("digest", { table: table.schema.descriptor, paths, order, timeoutMs }, files.closing),
     )
   } catch (error) {
     if (error === files.closing.reason) throw new StoreClosingError("the store is being closed")

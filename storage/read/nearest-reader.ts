@@ -7,12 +7,12 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import { type Clock, turnEnd } from "../../runtime/clock.ts"
-import { Buffer, type Maybe } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import { VectorCache, type VectorSpace } from "../vectors/vector-cache.ts"
 
-type ReadAll = (sink: RowSink) => Maybe<void>
+type ReadAll = (sink: RowSink) => MaybePromise<void>
 
 export class NearestReader {
   readonly #clock: Clock
@@ -31,7 +31,7 @@ export class NearestReader {
     let hasFailed = false
     this.#space = {
       bytes: 0,
-      mostBytes: options.vectorCacheBytes,
+      maxBytes: options.vectorCacheBytes,
       exactFloats: options.exactVectorFloats,
       createGraph: (dimension, metric) => (hasFailed ? null : createVectorGraph(dimension, metric)),
       graphFailed: (cause) => {
@@ -86,13 +86,13 @@ export class NearestReader {
       this.#filling.set(cache, filling)
     }
     await this.#filling.get(cache)
-    return cache.isWhole ? cache : null
+    return cache.isUsable ? cache : null
   }
 
   async #fill(table: TableStore, generation: number, cache: VectorCache, readAll: ReadAll): Promise<void> {
     try {
       await readAll(new VectorSink(cache, () => this.#makeRoom(table)))
-      if (cache.isWhole) cache.filled()
+      if (cache.isUsable) cache.filled()
       else if (cache.isRefused) this.#refused.set(table, generation)
     } catch (error) {
       cache.release()
@@ -106,7 +106,7 @@ export class NearestReader {
    * If half of the budget is in use, evicts the caches of the least recently searched table, unless that is `table`.
    */
   #makeRoom(table: TableStore): void {
-    if (this.#space.bytes < this.#space.mostBytes / 2) return
+    if (this.#space.bytes < this.#space.maxBytes / 2) return
     const [oldest] = this.#tables
     if (oldest !== undefined && oldest !== table) this.forget(oldest)
   }
@@ -138,7 +138,7 @@ class VectorSink implements RowSink {
   rangeTombstone(): void {}
   row(bytes: Uint8Array, from: number, to: number): boolean {
     this.#cache.add(this.#token, this.#key, decodeRow(new ByteReader(bytes, from, to)))
-    return this.#cache.isWhole
+    return this.#cache.isUsable
   }
   partitionEnd(): void {}
 }

@@ -29,20 +29,20 @@ const SMALL_WRITE_BYTES = 2 << 10
 const MAX_LARGE_ENTRIES = 4096
 
 export class ObservedEntries implements EntryStore {
-  readonly #pace: StoreState["pace"]
+  readonly #readPolicy: StoreState["readPolicy"]
   readonly #failures: ReadFailures
   readonly #table: (view: TableId) => TableStore
   readonly #merge = new PartitionMerge()
 
-  constructor({ pace }: StoreState, failures: ReadFailures, table: (view: TableId) => TableStore) {
-    this.#pace = pace
+  constructor({ readPolicy }: StoreState, failures: ReadFailures, table: (view: TableId) => TableStore) {
+    this.#readPolicy = readPolicy
     this.#failures = failures
     this.#table = table
   }
 
   observe(view: TableId, observer: EntryObserver): void {
     const table = this.#table(view)
-    table.observed = new ObservedTable(table, observer, this.#pace)
+    table.observed = new ObservedTable(table, observer, this.#readPolicy)
   }
 
   scan(
@@ -57,7 +57,7 @@ export class ObservedEntries implements EntryStore {
       begin(merge, this.#table(view), token, key, [slice])
       while (merge.next()) if (!visit(merge.bytes, merge.at)) break
     } catch (error) {
-      throw this.#failures.noted(error)
+      throw this.#failures.report(error)
     } finally {
       merge.close()
     }
@@ -67,7 +67,7 @@ export class ObservedEntries implements EntryStore {
 class ObservedTable implements Observation {
   readonly #table: TableStore
   readonly #observer: EntryObserver
-  readonly #pace: StoreState["pace"]
+  readonly #readPolicy: StoreState["readPolicy"]
   readonly #merge = new PartitionMerge()
   readonly #before = new ByteWriter()
   readonly #after = new ByteWriter()
@@ -76,10 +76,10 @@ class ObservedTable implements Observation {
    */
   readonly #large = new Set<number>()
 
-  constructor(table: TableStore, observer: EntryObserver, pace: StoreState["pace"]) {
+  constructor(table: TableStore, observer: EntryObserver, readPolicy: StoreState["readPolicy"]) {
     this.#table = table
     this.#observer = observer
-    this.#pace = pace
+    this.#readPolicy = readPolicy
   }
 
   purged(): void {
@@ -144,7 +144,7 @@ class ObservedTable implements Observation {
   #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[], into: ByteWriter): Buffer | null | undefined {
     const merge = this.#merge
     try {
-      if (this.#table.sstables.length > 0 && this.#pace.shouldWait()) {
+      if (this.#table.sstables.length > 0 && this.#readPolicy.shouldWait()) {
         const missing: MissingBlock[] = []
         this.#table.addMissing(token.high, token.low, key, slices, false, missing)
         if (missing.length > 0) return undefined

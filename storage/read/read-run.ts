@@ -20,11 +20,11 @@ import {
   type Bound,
   compareToBound,
   endBound,
-  firstBehind,
+  firstAfterSlice,
   firstTouching,
   startBound,
 } from "../../data/range-tombstones.ts"
-import { type ClusteringSlice, type ReadCommand, ownReadCommand } from "../../data/read-command.ts"
+import { type ClusteringSlice, type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -40,7 +40,7 @@ import type { TableStore } from "../tables/table-store.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
 /** The work that is charged for each partition, in rows. */
-const PARTITION = 2
+const PARTITION_WORK = 2
 /** A range scan checks the clock once per this many rows. */
 const ROWS_PER_CLOCK_CHECK = 32
 /** The bytes that a partition or range tombstone counts towards the byte limit, in addition to its key or bounds. */
@@ -49,12 +49,12 @@ const OVERHEAD_BYTES = 24
  * The fraction of the byte limit available to one partition's range tombstones. The next page repeats those that it
  * overlaps.
  */
-const TOMBSTONE_SHARE = 1 / 4
+const TOMBSTONE_FRACTION = 1 / 4
 
 type Position = NonNullable<ReadCommand["after"]>
 
 export class ReadRun {
-  readonly #rowsPerShare: number
+  readonly #rowsPerChunk: number
   readonly #clock: Pick<Clock, "monotonicMs"> | null
   /** The time at which a range scan's chunk must end, and the amount of work at which the clock is checked next. */
   #deadlineMs = Infinity
@@ -89,9 +89,9 @@ export class ReadRun {
   #tombstonesEnd: Bound | null = null
 
   /** Without a clock, chunks have no time limit. */
-  constructor(rowsPerShare: number, clock: Pick<Clock, "monotonicMs"> | null = null) {
+  constructor(rowsPerChunk: number, clock: Pick<Clock, "monotonicMs"> | null = null) {
     this.#clock = clock
-    this.#rowsPerShare = rowsPerShare
+    this.#rowsPerChunk = rowsPerChunk
   }
 
   /** Starts a command. `isEnough` is called after each partition, and ends the read by returning true. */
@@ -167,17 +167,22 @@ export class ReadRun {
     else walk.seek(after.token.high, after.token.low, asBuffer(after.key), after.clustering === null)
     while (!this.#stopped && walk.next()) {
       const { tokenHigh, tokenLow, key } = walk
-      const goesOn =
+      const isResumedPartition =
         after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
       // The previous chunk paused inside a partition that no longer exists.
-      if (this.#isInPartition && !goesOn) this.#endPartition(this.#live)
+      if (this.#isInPartition && !isResumedPartition) this.#endPartition(this.#live)
       if (this.#stopped || compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
       walk.open(this.#merge, store.schema)
-      this.#partition(store, { high: tokenHigh, low: tokenLow }, key, goesOn ? (after as Position).clustering : null)
+      this.#partition(
+        store,
+        { high: tokenHigh, low: tokenLow },
+        key,
+        isResumedPartition ? (after as Position).clustering : null,
+      )
       this.#merge.close()
       if (this.#isPaused) return
-      this.#merge.work += PARTITION + this.#merge.tombstones.length + (key.length >>> ROW_BYTES_SHIFT)
-      if (!this.#stopped && (this.#merge.work >= this.#rowsPerShare || this.#isOverdue())) {
+      this.#merge.work += PARTITION_WORK + this.#merge.tombstones.length + (key.length >>> ROW_BYTES_SHIFT)
+      if (!this.#stopped && (this.#merge.work >= this.#rowsPerChunk || this.#isOverdue())) {
         this.#pause({ high: tokenHigh, low: tokenLow }, Buffer.from(key), null)
         return
       }
@@ -198,14 +203,14 @@ export class ReadRun {
       after === null
         ? (command.slices ?? EVERY_ROW)
         : slicesAfter(command.slices ?? EVERY_ROW, after, command.reversed, command.table)
-    const maxWork = merge.work + this.#rowsPerShare
+    const maxWork = merge.work + this.#rowsPerChunk
     merge.begin(slices, command.reversed, store.tombstones)
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)
     this.#isInPartition = false
     const sink = this.#sink as RowSink
     let live = this.#live
-    const most = Math.min(this.#left, command.perPartitionLimit)
-    while (live < most && !this.#stopped) {
+    const maxRows = Math.min(this.#left, command.perPartitionLimit)
+    while (live < maxRows && !this.#stopped) {
       const step = merge.step()
       if (this.#tombstonesEnd !== null && (step === STEP.end || this.#isPast(this.#tombstonesEnd))) {
         this.#cut(this.#tombstonesEnd)
@@ -223,7 +228,7 @@ export class ReadRun {
       // read its only row again.
       const isFull = this.#examinedBytes >= this.#maxBytes
       const mustStop = isFull || merge.work >= maxWork
-      if (mustStop && live < most && !this.#stopped && command.table.clustering.length > 0) {
+      if (mustStop && live < maxRows && !this.#stopped && command.table.clustering.length > 0) {
         const place = merge.placeBytes.subarray(
           clusteringStart(merge.placeAt),
           clusteringEnd(merge.placeBytes, merge.placeAt),
@@ -270,7 +275,7 @@ export class ReadRun {
     this.#headBytes = OVERHEAD_BYTES + key.length
     this.#tombstonesEnd = null
     if (merge.deletion !== null) output.announce()
-    if (sink.ignoresRangeTombstones !== true && merge.tombstones.length > 0) this.#tellTombstones(sink, slices)
+    if (sink.ignoresRangeTombstones !== true && merge.tombstones.length > 0) this.#sendTombstones(sink, slices)
     this.#staticIsLive = table.statics.length > 0 && merge.static() && this.#staticRow(key)
     this.#live = 0
   }
@@ -279,7 +284,7 @@ export class ReadRun {
    * Sends the range tombstones that overlap the slices, in clustering order. If they do not all fit into one page,
    * sends those that come first in reading order.
    */
-  #tellTombstones(sink: RowSink, slices: readonly ClusteringSlice[]): void {
+  #sendTombstones(sink: RowSink, slices: readonly ClusteringSlice[]): void {
     const {
       table: { compareClustering },
       reversed,
@@ -289,12 +294,12 @@ export class ReadRun {
     let bytes = 0
     for (const slice of reversed ? slices.toReversed() : slices) {
       const first = firstTouching(tombstones, slice, compareClustering)
-      const end = firstBehind(tombstones, slice, compareClustering)
+      const end = firstAfterSlice(tombstones, slice, compareClustering)
       for (let count = 0; count < end - first && this.#tombstonesEnd === null; count++) {
         const tombstone = tombstones[reversed ? end - 1 - count : first + count] as RangeTombstone
         const previous = chosen.at(-1)
         if (tombstone === previous) continue
-        if (previous !== undefined && bytes >= this.#maxBytes * TOMBSTONE_SHARE) {
+        if (previous !== undefined && bytes >= this.#maxBytes * TOMBSTONE_FRACTION) {
           const { prefix, side } = reversed ? startBound(previous) : endBound(previous)
           this.#tombstonesEnd = { prefix: Buffer.from(prefix), side }
         } else {
@@ -321,7 +326,7 @@ export class ReadRun {
 
   #pause(token: Token, key: Buffer, clustering: Buffer | null): void {
     this.#isPaused = true
-    if (!this.#ownsCommand) this.#command = ownReadCommand(this.#command as ReadCommand)
+    if (!this.#ownsCommand) this.#command = copyReadCommand(this.#command as ReadCommand)
     this.#ownsCommand = true
     this.#position = { token, key, clustering }
   }

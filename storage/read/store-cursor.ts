@@ -55,11 +55,11 @@ class CountingSink implements RowSink {
     this.rows++
     this.bytes += to - from
     if (this.bytes >= this.#maxBytes) this.#left = 0
-    const goesOn = this.#sink.row(bytes, from, to, live)
+    const shouldContinue = this.#sink.row(bytes, from, to, live)
     const buffer = asBuffer(bytes)
-    if (this.#left > 0 && goesOn) return true
+    if (this.#left > 0 && shouldContinue) return true
     // A read cannot resume after the static row, so continue for at least one more row.
-    if ((itemFlags(buffer, from) & FLAG.static) !== 0 && goesOn) return true
+    if ((itemFlags(buffer, from) & FLAG.static) !== 0 && shouldContinue) return true
     this.#isStopped = true
     // Without clustering columns the row is the whole partition, and `after` already points past it.
     if (clusteringStart(from) === clusteringEnd(buffer, from)) return false

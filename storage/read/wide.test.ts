@@ -46,7 +46,7 @@ async function withStore(
       directory: "data",
       hostId: "h",
       clusterName: "c",
-      options: { tables: [table], blockCacheBytes: 100_000, rowsPerShare: 1_000_000 },
+      options: { tables: [table], blockCacheBytes: 100_000, rowsPerChunk: 1_000_000 },
       events,
     }),
   )

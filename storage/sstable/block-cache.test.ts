@@ -146,7 +146,7 @@ function reads(
 test("index blocks take memory from rarely reused data blocks, and return it when no longer read", () => {
   const cache = new BlockCache(4 << 20)
   expect(reads(cache, 1_000_000, new CachedFile()).index).toBe(0)
-  expect(cache.figures.capacityBytes).toBeLessThan(3.2 * 2 ** 20)
+  expect(cache.stats.capacityBytes).toBeLessThan(3.2 * 2 ** 20)
   expect(reads(cache, 3600, null).data).toBeLessThan(0.01)
   expect(cache.index.bytes).toBeLessThan(2.5 * 2 ** 20)
 })

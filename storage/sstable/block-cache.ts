@@ -14,7 +14,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { BlockTable } from "./block-table.ts"
-import { CacheBudget, CacheShare, type SharingCache } from "./cache-budget.ts"
+import { CacheBudget, CacheQuota, type BudgetedCache } from "./cache-budget.ts"
 
 /** A block in the cache: a range of bytes in a slab. Each implementation interprets one kind of block. */
 export interface CachedBlock {
@@ -66,8 +66,8 @@ export class CachedFile<Block extends CachedBlock = CachedBlock> {
   }
 }
 
-const SMALLEST_SLAB_BYTES = 16 << 10
-const LARGEST_SLAB_BYTES = 1 << 20
+const MIN_SLAB_BYTES = 16 << 10
+const MAX_SLAB_BYTES = 1 << 20
 /** The number of slabs into which the capacity is divided. */
 const SLABS = 16
 /**
@@ -77,20 +77,20 @@ const SLABS = 16
 const FREE_BYTES = 8 << 20
 const FREE_SLABS = 2
 /** The minimum size of a cache. With too small an index cache, every read would have to load index blocks again. */
-const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
+const MIN_INDEX_CACHE_BYTES = 1 << 20
 /**
  * The index and filter caches each start at the data cache's size divided by this. Rows of 200 bytes need twice as much
  * index as filter, but a read checks the filter of every SSTable and the index of only one.
  */
-const INDEX_SHARE = 2
-const FILTER_SHARE = 2
+const INDEX_DIVISOR = 2
+const FILTER_DIVISOR = 2
 /**
  * If data blocks are seldom read twice, the data cache cedes memory to the other two, down to its size divided by this.
  */
-const LEAST_DATA_SHARE = 8
+const MIN_DATA_DIVISOR = 8
 
 /** Cache statistics for monitoring. `hits` and `requests` count from the start of the process. */
-export interface CacheFigures {
+export interface CacheStats {
   readonly capacityBytes: number
   readonly bytes: number
   readonly entries: number
@@ -130,19 +130,19 @@ class Slab {
   }
 }
 
-export class BlockCache implements SharingCache {
+export class BlockCache implements BudgetedCache {
   /** The pool of buffers that ReadAhead reuses. */
   readonly spareWindows: Buffer[] = []
   readonly #budget: CacheBudget
-  readonly #share: CacheShare
+  readonly #quota: CacheQuota
   readonly #slabBytes: number
-  readonly #mostFree: number
+  readonly #maxFreeSlabs: number
   readonly #clock: Clock | null
   /** Oldest first; the last one is being filled. */
   #slabs: Slab[] = []
   #bytes = 0
   /** The slabs evicted in this turn of the event loop. They become reusable when it ends. */
-  #resting: Buffer[] = []
+  #pendingFree: Buffer[] = []
   readonly #free: Buffer[] = []
   #entries = 0
   #hits = 0
@@ -151,17 +151,16 @@ export class BlockCache implements SharingCache {
 
   /** `budget` is passed only when a data block cache creates its index and filter caches. */
   constructor(capacityBytes: number, clock: Clock | null = null, budget: CacheBudget | null = null) {
-    const leastBytes =
-      budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
+    const minBytes = budget === null ? Math.max(capacityBytes / MIN_DATA_DIVISOR, MIN_INDEX_CACHE_BYTES) : capacityBytes
     this.#budget = budget ?? new CacheBudget()
-    this.#share = this.#budget.add(
-      new CacheShare(
-        { firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity },
+    this.#quota = this.#budget.add(
+      new CacheQuota(
+        { initialBytes: capacityBytes, minBytes, maxBytes: budget === null ? capacityBytes : Infinity },
         this,
       ),
     )
-    this.#slabBytes = Math.min(Math.max(Math.floor(capacityBytes / SLABS), SMALLEST_SLAB_BYTES), LARGEST_SLAB_BYTES)
-    this.#mostFree = Math.max(Math.floor(FREE_BYTES / this.#slabBytes), FREE_SLABS)
+    this.#slabBytes = Math.min(Math.max(Math.floor(capacityBytes / SLABS), MIN_SLAB_BYTES), MAX_SLAB_BYTES)
+    this.#maxFreeSlabs = Math.max(Math.floor(FREE_BYTES / this.#slabBytes), FREE_SLABS)
     this.#clock = clock
   }
 
@@ -169,9 +168,9 @@ export class BlockCache implements SharingCache {
   get bytes(): number {
     return this.#bytes
   }
-  get figures(): CacheFigures {
+  get stats(): CacheStats {
     return {
-      capacityBytes: this.#share.capacityBytes,
+      capacityBytes: this.#quota.capacityBytes,
       bytes: this.#bytes,
       entries: this.#entries,
       hits: this.#hits,
@@ -180,18 +179,18 @@ export class BlockCache implements SharingCache {
   }
   /** The separate cache for index blocks, so that a flood of data blocks that are read once cannot evict them. */
   get index(): BlockCache {
-    return (this.#index ??= this.#sibling(INDEX_SHARE))
+    return (this.#index ??= this.#sibling(INDEX_DIVISOR))
   }
   #index: BlockCache | null = null
   /** The separate cache for filter blocks. */
   get filters(): BlockCache {
-    return (this.#filters ??= this.#sibling(FILTER_SHARE))
+    return (this.#filters ??= this.#sibling(FILTER_DIVISOR))
   }
   #filters: BlockCache | null = null
 
-  #sibling(share: number): BlockCache {
+  #sibling(divisor: number): BlockCache {
     return new BlockCache(
-      Math.max(Math.floor(this.#share.limits.firstBytes / share), SMALLEST_INDEX_CACHE_BYTES),
+      Math.max(Math.floor(this.#quota.limits.initialBytes / divisor), MIN_INDEX_CACHE_BYTES),
       this.#clock,
       this.#budget,
     )
@@ -274,7 +273,7 @@ export class BlockCache implements SharingCache {
    * belongs to another cache.
    */
   shrink(): void {
-    while (this.#slabs.length > 1 && this.#bytes > this.#share.capacityBytes) {
+    while (this.#slabs.length > 1 && this.#bytes > this.#quota.capacityBytes) {
       const oldest = this.#slabs.shift() as Slab
       this.#bytes -= oldest.bytes.length
       this.#moveUsed(oldest, this.#slab.bytes.length)
@@ -283,10 +282,10 @@ export class BlockCache implements SharingCache {
 
   #nextSlab(size: number): void {
     // Slabs start small and double, because most jobs and small nodes need only a few blocks.
-    const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, SMALLEST_SLAB_BYTES)))
-    if (this.#bytes + bytes > this.#share.capacityBytes) this.#budget.claim(this.#share, this.#slabBytes)
+    const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, MIN_SLAB_BYTES)))
+    if (this.#bytes + bytes > this.#quota.capacityBytes) this.#budget.claim(this.#quota, this.#slabBytes)
     const emptied: Slab[] = []
-    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#share.capacityBytes) {
+    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#quota.capacityBytes) {
       const oldest = this.#slabs.shift() as Slab
       this.#empty(oldest)
       emptied.push(oldest)
@@ -322,7 +321,7 @@ export class BlockCache implements SharingCache {
       block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
       to.add(file, index, block.movedTo(to.bytes, to.filled))
     }
-    this.#share.emptied(used, from.files.length, from.bytes.length, from.begunAt)
+    this.#quota.recordEviction(used, from.files.length, from.bytes.length, from.begunAt)
   }
 
   #empty(slab: Slab): void {
@@ -330,15 +329,15 @@ export class BlockCache implements SharingCache {
     if (
       this.#clock === null ||
       slab.bytes.length !== this.#slabBytes ||
-      this.#resting.length + this.#free.length >= this.#mostFree
+      this.#pendingFree.length + this.#free.length >= this.#maxFreeSlabs
     )
       return
-    if (this.#resting.length === 0) this.#clock.atTurnEnd(() => this.#rested())
-    this.#resting.push(slab.bytes)
+    if (this.#pendingFree.length === 0) this.#clock.atTurnEnd(() => this.#releasePending())
+    this.#pendingFree.push(slab.bytes)
   }
 
-  #rested(): void {
-    pushAll(this.#free, this.#resting)
-    this.#resting = []
+  #releasePending(): void {
+    pushAll(this.#free, this.#pendingFree)
+    this.#pendingFree = []
   }
 }

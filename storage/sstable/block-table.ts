@@ -5,7 +5,7 @@
 // that they ever held. A compaction then triggers a full garbage collection eight times a second.
 
 const FREE = -1
-const LEAST_SLOTS = 4
+const MIN_SLOTS = 4
 
 /** A map from block number to block. REQUIRES: numbers are between 0 and 2^31 - 1. */
 export class BlockTable<Block> {
@@ -16,7 +16,7 @@ export class BlockTable<Block> {
   #shift = 0
 
   constructor() {
-    this.#resize(LEAST_SLOTS)
+    this.#resize(MIN_SLOTS)
   }
 
   get(number: number): Block | undefined {
@@ -46,7 +46,7 @@ export class BlockTable<Block> {
     }
     numbers[hole] = FREE
     this.#blocks[hole] = undefined
-    if (--this.size * 8 < numbers.length && numbers.length > LEAST_SLOTS) this.#resize(numbers.length / 2)
+    if (--this.size * 8 < numbers.length && numbers.length > MIN_SLOTS) this.#resize(numbers.length / 2)
   }
 
   /** Returns the number's preferred slot. Fibonacci hashing spreads consecutive numbers evenly. */

@@ -13,34 +13,34 @@ const MARGIN = 2
  */
 const BENEFIT_OF_DOUBT = 1 / 128
 
-export interface ShareLimits {
-  readonly firstBytes: number
-  readonly leastBytes: number
-  readonly mostBytes: number
+export interface QuotaLimits {
+  readonly initialBytes: number
+  readonly minBytes: number
+  readonly maxBytes: number
 }
 
-export interface SharingCache {
+export interface BudgetedCache {
   readonly bytes: number
   /** Evicts blocks until the cache fits its reduced capacity. */
   shrink(): void
 }
 
 /** One cache's part of the budget, and the measurements from which the value of its memory is estimated. */
-export class CacheShare {
+export class CacheQuota {
   capacityBytes: number
-  readonly limits: ShareLimits
-  readonly cache: SharingCache
+  readonly limits: QuotaLimits
+  readonly cache: BudgetedCache
   #usedPerByte = 0
   #since = 0
 
-  constructor(limits: ShareLimits, cache: SharingCache) {
-    this.capacityBytes = limits.firstBytes
+  constructor(limits: QuotaLimits, cache: BudgetedCache) {
+    this.capacityBytes = limits.initialBytes
     this.limits = limits
     this.cache = cache
   }
 
   /** Records the eviction of a slab of `bytes` that was started at time `since`. `used` of its `blocks` were reused. */
-  emptied(used: number, blocks: number, bytes: number, since: number): void {
+  recordEviction(used: number, blocks: number, bytes: number, since: number): void {
     this.#usedPerByte = (used + blocks * BENEFIT_OF_DOUBT) / bytes
     this.#since = since
   }
@@ -56,26 +56,26 @@ export class CacheShare {
 export class CacheBudget {
   /** The logical clock: the total size of the slabs that all caches have started. */
   loadedBytes = 0
-  readonly #shares: CacheShare[] = []
+  readonly #quotas: CacheQuota[] = []
 
-  add(share: CacheShare): CacheShare {
-    this.#shares.push(share)
-    return share
+  add(quota: CacheQuota): CacheQuota {
+    this.#quotas.push(quota)
+    return quota
   }
 
   /** Moves `bytes` of capacity to a full cache, if another cache is not using them or values them much less. */
-  claim(share: CacheShare, bytes: number): void {
-    if (share.capacityBytes + bytes > share.limits.mostBytes) return
-    let giver: CacheShare | null = null
-    let lowest = share.worth(this.loadedBytes) / MARGIN
-    for (const other of this.#shares) {
+  claim(quota: CacheQuota, bytes: number): void {
+    if (quota.capacityBytes + bytes > quota.limits.maxBytes) return
+    let giver: CacheQuota | null = null
+    let lowest = quota.worth(this.loadedBytes) / MARGIN
+    for (const other of this.#quotas) {
       const worth = other.cache.bytes + bytes <= other.capacityBytes ? 0 : other.worth(this.loadedBytes)
-      if (other === share || worth >= lowest || other.capacityBytes - bytes < other.limits.leastBytes) continue
+      if (other === quota || worth >= lowest || other.capacityBytes - bytes < other.limits.minBytes) continue
       giver = other
       lowest = worth
     }
     if (giver === null) return
-    share.capacityBytes += bytes
+    quota.capacityBytes += bytes
     giver.capacityBytes -= bytes
     giver.cache.shrink()
   }

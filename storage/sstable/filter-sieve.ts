@@ -7,13 +7,13 @@ import type { SSTable } from "./sstable.ts"
 /** With at most this many SSTables there are too few misses to overlap, so the caller probes them one by one. */
 const FEW_SSTABLES = 3
 /** The result is a bit mask that must fit into a V8 small integer. */
-const MOST_SSTABLES = 30
+const MAX_SSTABLES = 30
 /** The number of bits tested per filter. Three bits rule out seven of eight tokens that a file does not have. */
 const BITS = 3
 
-const filters = new Array<FilterBlock | null>(MOST_SSTABLES).fill(null)
-const indexes = new Int32Array(MOST_SSTABLES)
-const bits = new Int32Array(BITS * MOST_SSTABLES)
+const filters = new Array<FilterBlock | null>(MAX_SSTABLES).fill(null)
+const indexes = new Int32Array(MAX_SSTABLES)
+const bits = new Int32Array(BITS * MAX_SSTABLES)
 
 /**
  * Returns a bit mask of SSTables that certainly have no partition with this token; test it with `isRuledOut`. The
@@ -22,7 +22,7 @@ const bits = new Int32Array(BITS * MOST_SSTABLES)
 export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow: number): number {
   if (sstables.length <= FEW_SSTABLES) return 0
   let count = 0
-  for (let index = 0; index < sstables.length && index < MOST_SSTABLES; index++) {
+  for (let index = 0; index < sstables.length && index < MAX_SSTABLES; index++) {
     const filter = (sstables[index] as SSTable).filter.inMemory(tokenHigh, tokenLow)
     if (filter === null) continue
     filters[count] = filter
@@ -54,5 +54,5 @@ export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow:
 }
 
 export function isRuledOut(sieved: number, index: number): boolean {
-  return index < MOST_SSTABLES && ((sieved >>> index) & 1) === 1
+  return index < MAX_SSTABLES && ((sieved >>> index) & 1) === 1
 }

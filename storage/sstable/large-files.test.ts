@@ -8,7 +8,7 @@ import { run as verify } from "../jobs/verify.ts"
 import { EVERY_ROW } from "../merge/partition-merge.ts"
 import { Machine, TABLE } from "../testing-machine.ts"
 import { BlockCache } from "./block-cache.ts"
-import { bringIn, bringInFrom } from "./missing-blocks.ts"
+import { loadMissingBlocks, loadMissingPartitionBlocks } from "./missing-blocks.ts"
 import { writerOptions } from "./sstable-output.ts"
 import { SSTableSource } from "./sstable-source.ts"
 import { SSTableWriter } from "./sstable-writer.ts"
@@ -55,7 +55,7 @@ test.each([
   expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
   for (const { filter } of [...sstables, ...sstables])
     expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
-  expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
+  expect([cache.filters.bytes, cache.stats.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
   for (const sstable of sstables) sstable.retire()
   expect(cache.filters.bytes).toBe(0)
 })
@@ -70,14 +70,16 @@ test("a cold read does not block for its filter block", async () => {
   const counting: ReadFile = {
     size: file.size,
     readNow,
-    read: (...words) => file.read(...words),
+    read: (...args) => file.read(...args),
     close: () => file.close(),
   }
   const sstable = SSTable.open({ readFile: () => counting }, 1, PATH, new BlockCache(1 << 20), null)
   blocking = 0
   for (const each of SAMPLE) {
     await machine.settle(
-      bringIn((into) => sstable.missing(TABLE, each.high, each.low, each.key, EVERY_ROW, false, into)) as Promise<void>,
+      loadMissingBlocks((into) =>
+        sstable.missing(TABLE, each.high, each.low, each.key, EVERY_ROW, false, into),
+      ) as Promise<void>,
     )
     expect(has(sstable, each)).toBe(true)
   }
@@ -90,7 +92,7 @@ test("later rounds of a cold read check only the files that missed blocks, and t
   expect(has(warm, SAMPLE[0] as (typeof SAMPLE)[number])).toBe(true)
   const table = { sstables: [warm, compacted] }
   const asked: SSTable[] = []
-  const waiting = bringInFrom(table, (sstable, into) => {
+  const waiting = loadMissingPartitionBlocks(table, (sstable, into) => {
     asked.push(sstable)
     sstable.missing(TABLE, high, low, key, EVERY_ROW, false, into)
   })
@@ -98,7 +100,7 @@ test("later rounds of a cold read check only the files that missed blocks, and t
   compacted.retire()
   await machine.settle(waiting as Promise<void>)
   expect([warm, compacted].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([2, 1])
-  expect(bringIn((into) => output.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
+  expect(loadMissingBlocks((into) => output.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
 })
 
 test("a damaged filter block is an error for reads and for verify, never an absent row", async () => {

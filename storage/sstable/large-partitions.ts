@@ -6,7 +6,7 @@ import type { LargePartition, PartitionMeasures } from "../../data/local-store.t
  * The number of partitions kept for each measure. It is bounded because, with too low a limit, every partition exceeds
  * it.
  */
-const MOST_KEPT = 10
+const MAX_KEPT = 10
 
 export class LargePartitions {
   readonly #limits: PartitionMeasures
@@ -37,8 +37,8 @@ export class LargePartitions {
 
   #keep(key: ByteWriter, measure: keyof PartitionMeasures, value: number): void {
     const kept = this.#kept[measure]
-    if (value <= (kept[MOST_KEPT - 1]?.value ?? -1)) return
+    if (value <= (kept[MAX_KEPT - 1]?.value ?? -1)) return
     kept.push({ key: Uint8Array.from(key.view()), measure, value })
-    kept.sort((a, b) => b.value - a.value).splice(MOST_KEPT)
+    kept.sort((a, b) => b.value - a.value).splice(MAX_KEPT)
   }
 }

@@ -9,40 +9,40 @@ import type { MissingBlock, SSTable } from "./sstable.ts"
  * start of the partition, for its end, and for a slice. Blocks that are still missing after that are read synchronously
  * on demand.
  */
-const MOST_ROUNDS = 5
+const MAX_ROUNDS = 5
 
 /**
  * Loads the blocks that `find` reports as missing, and repeats until it reports none. Returns null if none was missing
  * at the start. Rejects with CorruptFileError or DiskError.
  */
-export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | null {
+export function loadMissingBlocks(find: (into: MissingBlock[]) => void): Promise<void> | null {
   const missing: MissingBlock[] = []
   find(missing)
-  return missing.length === 0 ? null : bringInRounds(find, missing)
+  return missing.length === 0 ? null : loadInRounds(find, missing)
 }
 
 /**
  * `loadMissingBlocks` for a single-partition read. Most SSTables do not have the partition, so an SSTable that reported
  * nothing missing is not checked again unless the table's set of SSTables changes.
  */
-export function bringInFrom(
+export function loadMissingPartitionBlocks(
   table: { readonly sstables: readonly SSTable[] },
   find: (sstable: SSTable, into: MissingBlock[]) => void,
 ): Promise<void> | null {
   let all = table.sstables
   let lacking = all
-  return bringIn((into) => {
+  return loadMissingBlocks((into) => {
     if (table.sstables !== all) lacking = all = table.sstables
     for (const sstable of lacking) find(sstable, into)
     lacking = lacking.filter((sstable) => into.some((block) => block.table === sstable))
   })
 }
 
-async function bringInRounds(find: (into: MissingBlock[]) => void, first: MissingBlock[]): Promise<void> {
+async function loadInRounds(find: (into: MissingBlock[]) => void, first: MissingBlock[]): Promise<void> {
   let missing = first
   for (let round = 1; missing.length > 0; round++) {
     await loadAll(missing)
-    if (round === MOST_ROUNDS) return
+    if (round === MAX_ROUNDS) return
     missing = []
     find(missing)
   }
@@ -59,7 +59,7 @@ export async function warm(
   rows: number,
 ): Promise<void> {
   try {
-    await bringIn((into) => {
+    await loadMissingBlocks((into) => {
       for (const sstable of sstables) sstable.missingIndex(tokenHigh, tokenLow, into)
     })
     const densities = sstables.map((sstable) => densityAt(sstable, tokenHigh * 2 ** 32 + (tokenLow >>> 0)))

@@ -36,9 +36,9 @@ export type Codec = (typeof CODEC)[keyof typeof CODEC]
 /** The size of the dictionary, which is taken from the end of the file's first block. */
 export const DICTIONARY_BYTES = 4 << 10
 export const DEFAULT_BLOCK_BYTES = 4 << 10
-const SMALLEST_BLOCK_BYTES = 1 << 10
+const MIN_BLOCK_BYTES = 1 << 10
 /** Offsets within a block are 16 bits. */
-const LARGEST_BLOCK_BYTES = 64 << 10
+const MAX_BLOCK_BYTES = 64 << 10
 const BLOCKS_PER_CHUNK = 4
 const DEFAULT_ZSTD_LEVEL = 3
 /**
@@ -84,7 +84,7 @@ export function compressionOf(options: Readonly<Record<string, string>>): Compre
   return {
     codec,
     level: level === undefined ? DEFAULT_ZSTD_LEVEL : Number(level),
-    blockBytes: Math.min(Math.max(blockBytes, SMALLEST_BLOCK_BYTES), LARGEST_BLOCK_BYTES),
+    blockBytes: Math.min(Math.max(blockBytes, MIN_BLOCK_BYTES), MAX_BLOCK_BYTES),
     minRatio: ratio === undefined ? DEFAULT_RATIO : Number(ratio),
   }
 }

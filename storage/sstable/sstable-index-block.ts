@@ -120,7 +120,7 @@ export class IndexBlock implements CachedBlock {
    * Returns the first of the entries [from, to) whose block begins with a row after the bound, or `to` if there is
    * none. All of these entries must belong to one partition.
    */
-  behindBound(from: number, to: number, prefix: Uint8Array, side: number, table: TableSchema): number {
+  firstAfterBound(from: number, to: number, prefix: Uint8Array, side: number, table: TableSchema): number {
     let low = from
     let high = to
     while (low < high) {

@@ -7,7 +7,7 @@ import { ByteWriter } from "../../data/bytes.ts"
 import { encodeRow } from "../../data/row-format.ts"
 import { tokenOf } from "../../data/token.ts"
 import { BlockCache } from "./block-cache.ts"
-import { bringIn, warm } from "./missing-blocks.ts"
+import { loadMissingBlocks, warm } from "./missing-blocks.ts"
 import { CODEC, compressionOf } from "./sstable-codec.ts"
 import { INDEX_FANOUT } from "./sstable-format.ts"
 import { SSTableSource } from "./sstable-source.ts"
@@ -115,7 +115,7 @@ test("a cold read loads its index and data blocks asynchronously, and then does 
     const bytes = Buffer.from(key)
     const { high, low } = tokenOf(bytes)
     let arrived = false
-    const waiting = bringIn((into) => fresh.missing(TABLE, high, low, bytes, slices, isReversed, into))
+    const waiting = loadMissingBlocks((into) => fresh.missing(TABLE, high, low, bytes, slices, isReversed, into))
     expect(waiting).not.toBe(null)
     void (waiting as Promise<void>).finally(() => {
       arrived = true

@@ -73,13 +73,13 @@ export class SSTableIndex {
   }
 
   /** Whether the partition that starts in block `start` continues in the next block. This is rare. */
-  goesOn(start: number, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
+  spansBlocks(start: number, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
     return start + 1 < this.count && this.#entryIsWithin(start + 1, tokenHigh, tokenLow, key)
   }
 
   /** Returns the last block of the partition that starts in block `start`. */
   lastBlock(start: number, tokenHigh: number, tokenLow: number, key: Buffer): number {
-    if (!this.goesOn(start, tokenHigh, tokenLow, key)) return start
+    if (!this.spansBlocks(start, tokenHigh, tokenLow, key)) return start
     const indexBlock = this.indexBlockOfLast(start, tokenHigh, tokenLow, key)
     const first = indexBlock * INDEX_FANOUT
     return first + this.#of(first).endOf(Math.max(start + 1 - first, 0), tokenHigh, tokenLow, key) - 1
@@ -113,14 +113,14 @@ export class SSTableIndex {
     const base = indexBlock * INDEX_FANOUT
     const from = Math.max(first + 1 - base, 0)
     const to = Math.min(last + 1 - base, INDEX_FANOUT)
-    return base + this.#of(base).behindBound(from, to, prefix, side, table) - 1
+    return base + this.#of(base).firstAfterBound(from, to, prefix, side, table) - 1
   }
 
   /** Returns the number of the index block that `blockOfBound` will need. */
   indexBlockOfBound(first: number, last: number, prefix: Uint8Array, side: number, table: TableSchema): number {
     const firstIndexBlock = Math.floor((first + 1) / INDEX_FANOUT)
     const lastIndexBlock = Math.floor(last / INDEX_FANOUT)
-    return this.summary.behindBound(firstIndexBlock + 1, lastIndexBlock + 1, prefix, side, table) - 1
+    return this.summary.firstAfterBound(firstIndexBlock + 1, lastIndexBlock + 1, prefix, side, table) - 1
   }
 
   /**

@@ -5,9 +5,9 @@ import { Buffer } from "../../runtime/pure.ts"
 import { readNowAt } from "./read-at.ts"
 
 const FIRST_BYTES = 16 << 10
-const MOST_BYTES = 256 << 10
+const MAX_BYTES = 256 << 10
 const NO_BYTES = Buffer.alloc(0)
-const MOST_SPARE = 32
+const MAX_SPARE = 32
 
 export class ReadAhead {
   #window: Buffer = NO_BYTES
@@ -43,13 +43,13 @@ export class ReadAhead {
     const count = readNowAt(file, this.#window.subarray(0, bytes), at)
     this.#from = at
     this.#to = at + count
-    this.#bytes = Math.min(this.#bytes * 2, MOST_BYTES)
+    this.#bytes = Math.min(this.#bytes * 2, MAX_BYTES)
     return this.#window.subarray(0, Math.min(size, count))
   }
 
   /** Returns the buffer to the pool at the end of a scan. All results of `get` and `fill` become invalid. */
   release(): void {
-    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && this.#spare.length < MOST_SPARE)
+    if (this.#window !== NO_BYTES && this.#window.length <= MAX_BYTES && this.#spare.length < MAX_SPARE)
       this.#spare.push(this.#window)
     this.#window = NO_BYTES
     this.#from = this.#to = 0

@@ -19,10 +19,10 @@ import type { SSTable } from "./sstable.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const PLACE = 0x10000
-const BLOCKS_OF_WALK = 2
+const READ_AHEAD_AFTER_BLOCKS = 2
 const FEW_ROWS = 2
 const LINE_BYTES = 64
-const MOST_TOUCHED_BYTES = 8192
+const MAX_PREFETCH_BYTES = 8192
 
 export class SSTableSource implements PartitionSource {
   bytes: Buffer = NO_BYTES
@@ -45,7 +45,7 @@ export class SSTableSource implements PartitionSource {
   /** The position of the first row, or where it would be if there are no rows. */
   #first = 0
   /** The position after the last row, or -1 until it has been computed. */
-  #behindPlace = -1
+  #partitionEndPlace = -1
   #block: SSTableBlock | null = null
   #blockIndex = -1
   #ahead: ReadAhead | null = null
@@ -101,7 +101,7 @@ export class SSTableSource implements PartitionSource {
         ? start
         : (this.#sstable as SSTable).index.lastBlock(start, tokenHigh, tokenLow, key)
     this.#partition = partition
-    this.#behindPlace = -1
+    this.#partitionEndPlace = -1
     this.#block = block
     this.#blockIndex = start
     this.#inOrder = 0
@@ -223,12 +223,12 @@ export class SSTableSource implements PartitionSource {
       this.#end = first
     } else {
       const blockIndex = Math.floor(this.#place / PLACE)
-      const behind = Math.min(this.#end, blockIndex * PLACE + this.#load(blockIndex).entryCount)
+      const runEnd = Math.min(this.#end, blockIndex * PLACE + this.#load(blockIndex).entryCount)
       this.#entry = this.#place % PLACE
-      this.#left = behind - this.#place
-      this.#place = behind === this.#end ? behind : (blockIndex + 1) * PLACE
+      this.#left = runEnd - this.#place
+      this.#place = runEnd === this.#end ? runEnd : (blockIndex + 1) * PLACE
     }
-    if (this.#left > FEW_ROWS) this.#touch()
+    if (this.#left > FEW_ROWS) this.#prefetch()
     return true
   }
 
@@ -236,12 +236,12 @@ export class SSTableSource implements PartitionSource {
    * Reads every cache line of the run so that the CPU overlaps the misses (see SlabArena.prefetch). This is worth about
    * 7% of the time to read a merged slice.
    */
-  #touch(): void {
+  #prefetch(): void {
     const block = this.#block as SSTableBlock
     const { bytes } = block
     const first = this.#reversed ? this.#entry - this.#left + 1 : this.#entry
     const from = block.at(first)
-    const to = Math.min(block.at(first + this.#left - 1), from + MOST_TOUCHED_BYTES)
+    const to = Math.min(block.at(first + this.#left - 1), from + MAX_PREFETCH_BYTES)
     let seen = 0
     for (let at = from; at <= to; at += LINE_BYTES) seen |= bytes[at] as number
     this.touched = seen
@@ -258,7 +258,7 @@ export class SSTableSource implements PartitionSource {
     }
     this.#slice = index
     this.#place = slice.start.length === 0 ? this.#first : this.#bound(slice.start, slice.startInclusive ? -1 : 1)
-    this.#end = slice.end.length === 0 ? this.#behind() : this.#bound(slice.end, slice.endInclusive ? 1 : -1)
+    this.#end = slice.end.length === 0 ? this.#partitionEnd() : this.#bound(slice.end, slice.endInclusive ? 1 : -1)
     return true
   }
 
@@ -297,20 +297,20 @@ export class SSTableSource implements PartitionSource {
 
   /** Returns the entry index after the partition's last row in this block. */
   #rowsEnd(blockIndex: number, block: SSTableBlock): number {
-    return blockIndex < this.#lastBlock ? block.entryCount : this.#behind() - blockIndex * PLACE
+    return blockIndex < this.#lastBlock ? block.entryCount : this.#partitionEnd() - blockIndex * PLACE
   }
 
   /**
    * Returns the position after the partition's last row. It is computed lazily, because it may require loading another
    * block.
    */
-  #behind(): number {
-    if (this.#behindPlace >= 0) return this.#behindPlace
+  #partitionEnd(): number {
+    if (this.#partitionEndPlace >= 0) return this.#partitionEndPlace
     const block = this.#load(this.#lastBlock)
     const next = this.#lastBlock === this.#startBlock ? this.#partition + 1 : 0
     const entry = next < block.partitionCount ? block.partitionEntry(next) : block.entryCount
-    this.#behindPlace = this.#lastBlock * PLACE + entry
-    return this.#behindPlace
+    this.#partitionEndPlace = this.#lastBlock * PLACE + entry
+    return this.#partitionEndPlace
   }
 
   #next(place: number): number {
@@ -330,7 +330,7 @@ export class SSTableSource implements PartitionSource {
     if (index !== this.#blockIndex) {
       // Start reading ahead at the third consecutive block.
       this.#inOrder = index === this.#blockIndex + 1 ? this.#inOrder + 1 : 0
-      if (this.#inOrder === BLOCKS_OF_WALK) this.#ahead ??= new ReadAhead()
+      if (this.#inOrder === READ_AHEAD_AFTER_BLOCKS) this.#ahead ??= new ReadAhead()
       this.#block = (this.#sstable as SSTable).block(index, this.#ahead)
       this.#blockIndex = index
     }

@@ -9,7 +9,7 @@ import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
 import {
   FLAG,
-  behindPath,
+  skipPath,
   cellKindOf,
   clusteringEnd,
   clusteringStart,
@@ -20,7 +20,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
 
-const MOST_SPANS = 64
+const MAX_SPANS = 64
 const FIRST_SPAN_SECONDS = 60
 
 export class StatisticsCollector {
@@ -158,7 +158,7 @@ export class StatisticsCollector {
       } else {
         this.#lasting++
       }
-      at = behindPath(bytes, at, kindByte)
+      at = skipPath(bytes, at, kindByte)
     }
   }
 
@@ -188,7 +188,7 @@ export class StatisticsCollector {
   #deletionTime(seconds: number): void {
     const span = Math.floor(seconds / this.#spanSeconds)
     this.#spans.set(span, (this.#spans.get(span) ?? 0) + 1)
-    while (this.#spans.size > MOST_SPANS) this.#widenSpans()
+    while (this.#spans.size > MAX_SPANS) this.#widenSpans()
     if (seconds < this.#minDeletionTime) this.#minDeletionTime = seconds
     if (seconds > this.#maxDeletionTime) this.#maxDeletionTime = seconds
   }

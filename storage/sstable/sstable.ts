@@ -14,7 +14,7 @@ import { highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
 import { type BlockCache, CachedFile } from "./block-cache.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import { readNowAt, withOffset } from "./read-at.ts"
-import type { ReadPace } from "./read-pace.ts"
+import type { BlockingReadPolicy } from "./blocking-read-policy.ts"
 import { SSTableBlock, makeTables } from "./sstable-block.ts"
 import { extraOf, loadBlock } from "./sstable-codec.ts"
 import { FilterBlock, SSTableFilter } from "./sstable-filter.ts"
@@ -24,8 +24,8 @@ import { SSTableIndex } from "./sstable-index.ts"
 import { ReadAhead } from "./sstable-read-ahead.ts"
 import { type Sections, type Steps, readSections } from "./sstable-sections.ts"
 
-const LEAST_WARM_BYTES = 64 << 10
-const MOST_WARM_BYTES = 2 << 20
+const MIN_WARM_BYTES = 64 << 10
+const MAX_WARM_BYTES = 2 << 20
 
 type BlockKind = "data" | "index" | "filter"
 
@@ -54,7 +54,7 @@ export class SSTable {
   readonly #indexBlocks: CachedFile<IndexBlock>
   readonly #filterBlocks: CachedFile<FilterBlock>
   readonly #dictionary: Buffer
-  readonly #pace: ReadPace | null
+  readonly #readPolicy: BlockingReadPolicy | null
   /** The number of asynchronous reads in flight. A retired file is closed when this reaches 0. */
   #reading = 0
   #isRetired = false
@@ -64,7 +64,7 @@ export class SSTable {
     path: string,
     file: ReadFile,
     cache: BlockCache,
-    pace: ReadPace | null,
+    readPolicy: BlockingReadPolicy | null,
     parts: Sections,
   ) {
     this.number = number
@@ -75,7 +75,7 @@ export class SSTable {
     this.#file = file
     this.#cache = cache
     this.#dictionary = parts.dictionary
-    this.#pace = pace
+    this.#readPolicy = readPolicy
     this.#indexBlocks = new CachedFile(parts.summary.entries.count)
     this.#filterBlocks = new CachedFile(parts.filterDirectory.count)
     this.index = new SSTableIndex(parts.summary, (index) => this.#indexBlock(index))
@@ -95,9 +95,9 @@ export class SSTable {
     number: number,
     path: string,
     cache: BlockCache,
-    pace: ReadPace | null,
+    readPolicy: BlockingReadPolicy | null,
   ): SSTable {
-    const steps = SSTable.openInSteps(disk, number, path, cache, pace)
+    const steps = SSTable.openInSteps(disk, number, path, cache, readPolicy)
     let step = steps.next()
     while (step.done !== true) step = steps.next()
     return step.value
@@ -112,11 +112,11 @@ export class SSTable {
     number: number,
     path: string,
     cache: BlockCache,
-    pace: ReadPace | null,
+    readPolicy: BlockingReadPolicy | null,
   ): Steps<SSTable> {
     const file = disk.readFile(path)
     try {
-      return new SSTable(number, path, file, cache, pace, yield* readSections(file, path))
+      return new SSTable(number, path, file, cache, readPolicy, yield* readSections(file, path))
     } catch (error) {
       file.close()
       throw error instanceof CorruptionError ? CorruptFileError.from(path, error) : error
@@ -177,7 +177,7 @@ export class SSTable {
     if (this.#isIndexMissing(index.indexBlockOf(tokenHigh, tokenLow, key), into)) return
     const start = index.startBlock(tokenHigh, tokenLow, key)
     this.#addMissing(start, into)
-    if (!index.goesOn(start, tokenHigh, tokenLow, key)) return
+    if (!index.spansBlocks(start, tokenHigh, tokenLow, key)) return
     // The partition's header may be the last entry of its block.
     this.#addMissing(start + 1, into)
     const lastIndexBlock = index.indexBlockOfLast(start, tokenHigh, tokenLow, key)
@@ -205,7 +205,7 @@ export class SSTable {
     if (this.#isRetired) return done()
     const offset = this.index.blockOffset(this.index.startBlock(tokenHigh, tokenLow, null))
     const wanted = (rows * this.bytes) / Math.max(this.statistics.rows, this.statistics.partitions)
-    const bytes = Math.min(Math.max(Math.ceil(wanted), LEAST_WARM_BYTES), MOST_WARM_BYTES, this.bytes - offset)
+    const bytes = Math.min(Math.max(Math.ceil(wanted), MIN_WARM_BYTES), MAX_WARM_BYTES, this.bytes - offset)
     this.#reading++
     this.#file.read(this.#cache.discarded(bytes), offset, () => {
       this.#reading--
@@ -228,9 +228,9 @@ export class SSTable {
       }
       if (error !== null) return done(withOffset(error, offset))
       try {
-        if (kind === "filter") this.#keepFilterBlock(index, stored.subarray(0, count), stored.length, offset)
-        else if (kind === "index") this.#keepIndexBlock(index, stored.subarray(0, count), stored.length, offset)
-        else this.#keep(index, stored.subarray(0, count), stored.length, offset)
+        if (kind === "filter") this.#cacheFilterBlock(index, stored.subarray(0, count), stored.length, offset)
+        else if (kind === "index") this.#cacheIndexBlock(index, stored.subarray(0, count), stored.length, offset)
+        else this.#cacheDataBlock(index, stored.subarray(0, count), stored.length, offset)
       } catch (damage) {
         if (damage instanceof CorruptFileError) return done(damage)
         throw damage
@@ -273,7 +273,7 @@ export class SSTable {
   #readNow(index: number, ahead: ReadAhead | null): SSTableBlock {
     const offset = this.index.blockOffset(index)
     const size = this.index.storedSize(index)
-    return this.#keep(index, ahead?.get(offset, size) ?? this.#stored(offset, size, ahead), size, offset)
+    return this.#cacheDataBlock(index, ahead?.get(offset, size) ?? this.#stored(offset, size, ahead), size, offset)
   }
 
   #indexBlock(index: number): IndexBlock {
@@ -281,18 +281,18 @@ export class SSTable {
     if (block !== null) return block
     const offset = this.index.summary.blockOffset(index)
     const size = this.index.summary.storedSize(index)
-    return this.#keepIndexBlock(index, this.#stored(offset, size, null), size, offset)
+    return this.#cacheIndexBlock(index, this.#stored(offset, size, null), size, offset)
   }
 
   #readFilterBlock(index: number): FilterBlock {
     const offset = this.filter.directory.blockOffset(index)
     const size = this.filter.directory.storedSize(index)
-    return this.#keepFilterBlock(index, this.#stored(offset, size, null), size, offset)
+    return this.#cacheFilterBlock(index, this.#stored(offset, size, null), size, offset)
   }
 
   /** Synchronously reads a stored block's bytes, which are valid until the next call. */
   #stored(offset: number, size: number, ahead: ReadAhead | null): Buffer {
-    const startMs = this.#pace === null ? 0 : this.#pace.begin()
+    const startMs = this.#readPolicy === null ? 0 : this.#readPolicy.begin()
     let stored: Buffer
     if (ahead === null) {
       stored = this.#cache.staging(size)
@@ -301,11 +301,11 @@ export class SSTable {
     } else {
       stored = ahead.fill(this.#file, offset, size)
     }
-    if (this.#pace !== null) this.#pace.end(startMs, ahead !== null)
+    if (this.#readPolicy !== null) this.#readPolicy.end(startMs, ahead !== null)
     return stored
   }
 
-  #keep(index: number, stored: Buffer, size: number, offset: number): SSTableBlock {
+  #cacheDataBlock(index: number, stored: Buffer, size: number, offset: number): SSTableBlock {
     try {
       const plainSize = decode(stored, size, offset, this.#dictionary, this.#cache)
       const { reservedBytes, reservedAt } = this.#cache
@@ -319,7 +319,7 @@ export class SSTable {
     }
   }
 
-  #keepIndexBlock(index: number, stored: Buffer, size: number, offset: number): IndexBlock {
+  #cacheIndexBlock(index: number, stored: Buffer, size: number, offset: number): IndexBlock {
     try {
       const cache = this.#cache.index
       const plainSize = decode(stored, size, offset, this.#dictionary, cache)
@@ -333,7 +333,7 @@ export class SSTable {
     }
   }
 
-  #keepFilterBlock(index: number, stored: Buffer, size: number, offset: number): FilterBlock {
+  #cacheFilterBlock(index: number, stored: Buffer, size: number, offset: number): FilterBlock {
     try {
       const cache = this.#cache.filters
       const plainSize = decode(stored, size, offset, this.#dictionary, cache)

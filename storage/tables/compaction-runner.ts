@@ -18,22 +18,22 @@ import type { SSTable } from "../sstable/sstable.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { Choice } from "../compaction/choice.ts"
-import { optionsOf } from "./compaction-inputs.ts"
-import type { CompactionControl } from "../compaction/pace.ts"
-import { hasLatecomers, mayHaveLatecomers } from "./latecomers.ts"
-import { isOwed, takeFence } from "./purge-fence.ts"
+import { compactionOptionsOf } from "./compaction-inputs.ts"
+import type { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
+import { hasPurgeConflicts, mayHavePurgeConflicts } from "./purge-conflicts.ts"
+import { hasPendingViewUpdates, takeFence } from "./purge-fence.ts"
 import type { PurgeResult } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
 
 /** The interval and the maximum number of waits for pending view updates that block a purge. */
-const OWED_WAIT_MS = 100
-const OWED_WAITS = 50
+const PENDING_WAIT_MS = 100
+const MAX_PENDING_WAITS = 50
 /** How long a table is compacted without purging after a compaction's output was discarded. */
 const NO_PURGE_MS = 60_000
 
 /** A running compaction. */
-export interface Task {
+export interface CompactionTask {
   readonly id: string
   readonly table: TableStore
   readonly choice: Choice
@@ -63,7 +63,7 @@ export class CompactionRunner {
     this.#background = background
   }
 
-  run(task: Task): Promise<void> {
+  run(task: CompactionTask): Promise<void> {
     switch (task.choice.kind) {
       case "merge":
         return this.#merge(task)
@@ -74,7 +74,7 @@ export class CompactionRunner {
     }
   }
 
-  async #merge(task: Task): Promise<void> {
+  async #merge(task: CompactionTask): Promise<void> {
     const { table } = task
     const { generation } = table
     const { jobs, events } = this.#state
@@ -94,7 +94,7 @@ export class CompactionRunner {
       const { changes } = table
       // A write that arrives after the check for purge conflicts may become visible when the purge is installed.
       const mayUncover = (purged: PurgeResult): boolean =>
-        table.changes !== changes && mayHaveLatecomers(table, purged, known)
+        table.changes !== changes && mayHavePurgeConflicts(table, purged, known)
       let isLive = false
       try {
         // Do everything that can fail before the manifest change. After a later failure, reads would still use the
@@ -104,7 +104,7 @@ export class CompactionRunner {
           if (table.generation !== generation) return
           opened.push(await this.#files.openInTurns(table, number))
         }
-        const isRight = result.purged === null || (await this.#isStillRight(table, result.purged, known))
+        const isRight = result.purged === null || (await this.#revalidatePurge(table, result.purged, known))
         isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
       } finally {
         if (!isLive) this.#discard(table, result, opened)
@@ -121,7 +121,7 @@ export class CompactionRunner {
   }
 
   /** Reserves the numbers of the outputs, takes the purge fence, and describes the merge for the job. */
-  #mergeSpec(task: Task, directory: string): CompactSpec {
+  #mergeSpec(task: CompactionTask, directory: string): CompactSpec {
     const { table, choice, inputs, control } = task
     const { partitionLimits, maxBlockBytes } = this.#state.options
     const count = 1 + choice.boundaries.length + Math.ceil((2 * task.bytes) / choice.maxOutputBytes)
@@ -144,8 +144,8 @@ export class CompactionRunner {
 
   #mayPurge(table: TableStore): boolean {
     return (
-      table.filesAside === 0 &&
-      table.openCopies === 0 &&
+      table.quarantinedFiles === 0 &&
+      table.activeStreams === 0 &&
       this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
     )
   }
@@ -155,7 +155,7 @@ export class CompactionRunner {
     return takeFence({
       table,
       inputs,
-      options: optionsOf(table),
+      options: compactionOptionsOf(table),
       nowSeconds: Math.floor(clock.nowMicros() / 1e6),
       longestWaitMs: this.#flushes.longestWaitMs,
       events,
@@ -171,14 +171,14 @@ export class CompactionRunner {
    * A write may still arrive between this check and the manifest change. docs/decisions/0008 explains why that is
    * harmless.
    */
-  async #isStillRight(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
+  async #revalidatePurge(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
     const { clock, events } = this.#state
     // Raise the horizon before the check, so that every old write is either found below or marked as late.
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
-    let isRight = table.openCopies === 0 && !(await hasLatecomers(table, purged, known, () => clock.sleep(0)))
-    for (let left = OWED_WAITS; isRight && isOwed(table, purged, events); left--) {
+    let isRight = table.activeStreams === 0 && !(await hasPurgeConflicts(table, purged, known, () => clock.sleep(0)))
+    for (let left = MAX_PENDING_WAITS; isRight && hasPendingViewUpdates(table, purged, events); left--) {
       if (left === 0 || this.#background.isClosed) isRight = false
-      else await clock.sleep(OWED_WAIT_MS)
+      else await clock.sleep(PENDING_WAIT_MS)
     }
     if (!isRight) this.#noPurgeUntilMs.set(table, clock.monotonicMs() + NO_PURGE_MS)
     return isRight
@@ -189,7 +189,7 @@ export class CompactionRunner {
    * or dropped in the meantime.
    */
   async #install(
-    task: Task,
+    task: CompactionTask,
     generation: number,
     { written, purged }: CompactResult,
     opened: readonly SSTable[],
@@ -209,12 +209,12 @@ export class CompactionRunner {
       purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
     if (!isLive) return false
-    for (const place of added) table.places.set(place.number, place)
+    for (const place of added) table.manifestEntries.set(place.number, place)
     if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayUncover(purged)))
       table.observed?.lost()
     else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
-    if (choice.owned !== undefined) table.watches.all()
+    if (choice.owned !== undefined) table.watches.touchAll()
     else if (purged !== null) table.watches.purged(purged.tokens)
     this.#files.remove(table, inputs)
     return true
@@ -228,11 +228,11 @@ export class CompactionRunner {
   }
 
   /** Drops fully expired SSTables. This is a purge, so the purge fence applies. */
-  async #drop(task: Task): Promise<void> {
+  async #drop(task: CompactionTask): Promise<void> {
     const { table, inputs, choice } = task
     const { generation } = table
     const fence = this.#mayPurge(table) ? this.#fence(table, inputs) : null
-    if (fence === null || anyOwed(fence.fenced, inputs)) return
+    if (fence === null || mayContainFenced(fence.fenced, inputs)) return
     const chosen = new Set(choice.inputs)
     const purgedUpTo = inputs.reduce(
       (highest, { statistics }) =>
@@ -246,23 +246,23 @@ export class CompactionRunner {
     })
     if (!wasCommitted) return
     table.sstables = table.sstables.filter((other) => !inputs.includes(other))
-    table.watches.all()
+    table.watches.touchAll()
     table.observed?.lost()
     this.#files.remove(table, inputs)
     this.#report(task, 0, [])
   }
 
   /** Moves SSTables to another level without rewriting them. */
-  async #move({ table, choice }: Task): Promise<void> {
+  async #move({ table, choice }: CompactionTask): Promise<void> {
     const { generation } = table
     const chosen = new Set(choice.inputs)
     const moved = (place: ManifestSSTable): ManifestSSTable =>
       chosen.has(place.number) ? { ...place, level: choice.level } : place
     if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved) }))) return
-    for (const [number, place] of table.places) table.places.set(number, moved(place))
+    for (const [number, place] of table.manifestEntries) table.manifestEntries.set(number, moved(place))
   }
 
-  #report(task: Task, bytesOut: number, merged: readonly number[]): void {
+  #report(task: CompactionTask, bytesOut: number, merged: readonly number[]): void {
     const { id, table, bytes, choice, strategy, startedAtMicros } = task
     const { clock, events } = this.#state
     const record: CompactionRecord = {
@@ -298,7 +298,7 @@ function replace<T>(all: readonly T[], isInput: (item: T) => boolean, outputs: r
 }
 
 /** Whether any of the SSTables may contain one of the fenced partitions. */
-function anyOwed(fenced: Int32Array, inputs: readonly SSTable[]): boolean {
+function mayContainFenced(fenced: Int32Array, inputs: readonly SSTable[]): boolean {
   const tokens = new TokenSet(fenced)
   for (let index = 0; index < tokens.size; index++)
     if (inputs.some(({ filter }) => filter.mayContain(tokens.high(index), tokens.low(index)))) return true

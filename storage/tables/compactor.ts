@@ -23,17 +23,17 @@ import { backgroundThreads } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import { type Choice, type CompactionTable, merge } from "../compaction/choice.ts"
+import { type Choice, type SSTableInfo, merge } from "../compaction/choice.ts"
 import { sstablesBehind } from "../compaction/backlog.ts"
-import { compactionTable, memtableMinTimestamp, optionsOf } from "./compaction-inputs.ts"
+import { sstableInfo, memtableMinTimestamp, compactionOptionsOf } from "./compaction-inputs.ts"
 import type { ForgottenRow } from "../compaction/forgotten-rows.ts"
-import { CompactionControl } from "../compaction/pace.ts"
+import { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
 import { purgeTimes } from "./purge-fence.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
 import type { WriteThrottle } from "./write-throttle.ts"
-import { CompactionRunner, type Task } from "./compaction-runner.ts"
+import { CompactionRunner, type CompactionTask } from "./compaction-runner.ts"
 
-const LOOK_EVERY_MS = 60_000
+const CHECK_EVERY_MS = 60_000
 /** The periodic check yields to the event loop after this many tables, which take a few milliseconds. */
 const TABLES_PER_TURN = 200
 /** A compaction does not wait for others that are more than this many times as large, like those of the next tier. */
@@ -48,7 +48,7 @@ export class Compactor {
   readonly #throttle: WriteThrottle
   readonly #background: Background
   readonly #runner: CompactionRunner
-  readonly #running = new Set<Task>()
+  readonly #running = new Set<CompactionTask>()
   /** The queue of tables to check for compaction work. */
   readonly #wanted = new Set<TableStore>()
   /** Tables with a major compaction, cleanup or view scrub in progress. No automatic compaction starts in them. */
@@ -75,16 +75,16 @@ export class Compactor {
 
   /** Starts the periodic check of all tables. */
   start(): void {
-    this.#lookAt([...this.#state.tables.values()].filter(({ sstables }) => sstables.length > 0))
+    this.#checkAll([...this.#state.tables.values()].filter(({ sstables }) => sstables.length > 0))
   }
 
-  #lookAt(tables: TableStore[]): void {
-    for (const table of tables.splice(0, TABLES_PER_TURN)) this.look(table)
+  #checkAll(tables: TableStore[]): void {
+    for (const table of tables.splice(0, TABLES_PER_TURN)) this.check(table)
     if (tables.length > 0) {
-      this.#timer = this.#state.clock.after(0, () => this.#lookAt(tables))
+      this.#timer = this.#state.clock.after(0, () => this.#checkAll(tables))
       return
     }
-    this.#timer = this.#state.clock.after(LOOK_EVERY_MS, () => {
+    this.#timer = this.#state.clock.after(CHECK_EVERY_MS, () => {
       if (this.#background.isClosed) return
       // Retry the removals of files and commit log segments that failed earlier.
       this.#files.removals.run()
@@ -109,7 +109,7 @@ export class Compactor {
   }
   set throughputBytes(bytes: number | null) {
     this.#throttle.compactionThroughputBytes = bytes
-    this.#shareThroughput()
+    this.#divideThroughput()
   }
 
   /**
@@ -125,21 +125,23 @@ export class Compactor {
   }
 
   /** Starts any compactions that the table needs, and updates its backlog. Call when the table has changed. */
-  look(table: TableStore): void {
+  check(table: TableStore): void {
     this.#wanted.add(table)
-    this.#pump()
+    this.#startQueued()
     // A reserved table gets no automatic compactions, so throttling writes would not help it to catch up.
-    const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
+    const counted = this.#reserved.has(table) ? [] : this.#sstablesOf(table)
     this.setBacklog(
       table,
-      counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes),
+      counted.length < 2
+        ? 0
+        : sstablesBehind(counted, compactionOptionsOf(table), this.#state.options.memtableSpaceBytes),
     )
     if (table.sstablesBehind > 0) this.#overtake(table)
   }
 
   setBacklog(table: TableStore, behind: number): void {
     this.#throttle.set(table, behind)
-    this.#shareThroughput()
+    this.#divideThroughput()
   }
 
   /** Starts one compaction beyond `concurrentCompactors` if all running compactions are far larger. */
@@ -174,11 +176,11 @@ export class Compactor {
     try {
       while (this.#runningIn(table).length > 0)
         await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
-      const choices = this.#background.isClosed ? [] : chooseMajor(this.#tablesOf(table), optionsOf(table))
+      const choices = this.#background.isClosed ? [] : chooseMajor(this.#sstablesOf(table), compactionOptionsOf(table))
       await Promise.all(choices.map((choice) => this.#begin(table, choice).ended))
     } finally {
       this.#reserved.delete(table)
-      this.look(table)
+      this.check(table)
     }
   }
 
@@ -197,7 +199,7 @@ export class Compactor {
       const owned = ownedNow()
       const scope = owned === null ? { owned: [FULL_RANGE], isRewrite: true } : { owned }
       let failure: unknown = null
-      for (const one of this.#tablesOf(table)) {
+      for (const one of this.#sstablesOf(table)) {
         if (this.#background.isClosed) break
         // On a full disk, a later SSTable may make room for the next attempt at this one.
         await this.#begin(table, merge("cleanup", [one], { level: one.level, ...scope })).ended.catch(
@@ -210,7 +212,7 @@ export class Compactor {
       if (failure !== null) throw failure
     } finally {
       this.#reserved.delete(table)
-      this.look(table)
+      this.check(table)
     }
   }
 
@@ -219,7 +221,7 @@ export class Compactor {
    * other compaction of the table is running, and returns the rows. Later writes, even to the same rows, are kept.
    * Nothing is removed until `ready` has resolved.
    */
-  async forget(
+  async removeRows(
     table: TableStore,
     begin: () => { readonly rows: readonly ForgottenRow[]; readonly ready: () => Promise<void> },
   ): Promise<void> {
@@ -234,7 +236,7 @@ export class Compactor {
           .filter(({ filter }) => rows.some(({ token }) => filter.mayContain(token.high, token.low)))
           .map(({ number }) => number),
       )
-      const inputs = this.#tablesOf(table).filter(({ number }) => having.has(number))
+      const inputs = this.#sstablesOf(table).filter(({ number }) => having.has(number))
       const { generation } = table
       await ready()
       if (inputs.length === 0 || this.#background.isClosed || table.generation !== generation) return
@@ -245,15 +247,15 @@ export class Compactor {
       ).ended
     } finally {
       this.#reserved.delete(table)
-      this.look(table)
+      this.check(table)
     }
   }
 
-  #runningIn(table: TableStore): Task[] {
+  #runningIn(table: TableStore): CompactionTask[] {
     return [...this.#running].filter((task) => task.table === table)
   }
 
-  #pump(): void {
+  #startQueued(): void {
     for (const table of this.#wanted) {
       if (this.#background.isClosed || this.#running.size >= this.#state.options.concurrentCompactors) return
       const choice = this.#reserved.has(table) ? null : this.#choose(table)
@@ -263,7 +265,7 @@ export class Compactor {
   }
 
   #choose(table: TableStore, mayCheckExpired = true): Choice | null {
-    const options = optionsOf(table)
+    const options = compactionOptionsOf(table)
     if (!options.enabled || table.sstables.length === 0) return null
     const { clock } = this.#state
     const nowMs = clock.monotonicMs()
@@ -277,7 +279,7 @@ export class Compactor {
     const checkExpired =
       mayCheckExpired && nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
     if (checkExpired) this.#checkedExpiredMs.set(table, nowMs)
-    return chooseCompaction(this.#tablesOf(table), options, {
+    return chooseCompaction(this.#sstablesOf(table), options, {
       ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), this.#state.events),
       memtableMinTimestamp: memtableMinTimestamp(table),
       flushBytes: this.#state.options.memtableSpaceBytes,
@@ -285,14 +287,14 @@ export class Compactor {
     })
   }
 
-  #tablesOf(table: TableStore): CompactionTable[] {
+  #sstablesOf(table: TableStore): SSTableInfo[] {
     const busy = new Set(this.#runningIn(table).flatMap(({ inputs }) => inputs))
     return table.sstables.map((sstable) =>
-      compactionTable(sstable, table.places.get(sstable.number) as ManifestSSTable, busy.has(sstable)),
+      sstableInfo(sstable, table.manifestEntries.get(sstable.number) as ManifestSSTable, busy.has(sstable)),
     )
   }
 
-  #inBackground({ ended, control }: Task): void {
+  #inBackground({ ended, control }: CompactionTask): void {
     this.#background.run(() =>
       ended.catch((error: unknown) => {
         if (!control.isStopped) throw error
@@ -301,7 +303,7 @@ export class Compactor {
   }
 
   /** Starts a compaction immediately, regardless of the concurrency limit, and counts it as running. */
-  #begin(table: TableStore, choice: Choice): Task {
+  #begin(table: TableStore, choice: Choice): CompactionTask {
     const inputs = table.sstables.filter(({ number }) => choice.inputs.includes(number))
     assert(inputs.length === choice.inputs.length, "a choice names live SSTables")
     assert(
@@ -310,15 +312,15 @@ export class Compactor {
     )
     const done = Promise.withResolvers<void>()
     const { clock } = this.#state
-    const task: Task = {
+    const task: CompactionTask = {
       id: taskId(++this.#lastId, clock.nowMicros()),
       table,
       choice,
-      strategy: optionsOf(table).strategy,
+      strategy: compactionOptionsOf(table).strategy,
       inputs,
       bytes: inputs.reduce((sum, { bytes }) => sum + bytes, 0),
       arrivedBy: inputs.reduce(
-        (latest, { number }) => Math.max(latest, (table.places.get(number) as ManifestSSTable).arrivedBy),
+        (latest, { number }) => Math.max(latest, (table.manifestEntries.get(number) as ManifestSSTable).arrivedBy),
         0,
       ),
       startedAtMicros: clock.nowMicros(),
@@ -326,35 +328,35 @@ export class Compactor {
       ended: done.promise,
     }
     this.#running.add(task)
-    this.#shareThroughput()
+    this.#divideThroughput()
     const end = (): void => {
       this.#running.delete(task)
-      this.#shareThroughput()
+      this.#divideThroughput()
     }
     this.#runner.run(task).then(
       () => {
         end()
         // Move the table to the back of the queue, so that one that always has work does not starve the others.
         this.#wanted.delete(table)
-        this.look(table)
+        this.check(table)
         done.resolve()
       },
       (error: unknown) => {
         end()
         // Do not retry immediately. The next flush or periodic check does.
         this.#wanted.delete(table)
-        this.#pump()
+        this.#startQueued()
         done.reject(error)
       },
     )
     return task
   }
 
-  #shareThroughput(): void {
+  #divideThroughput(): void {
     // A major compaction may have more tasks than there are threads. Divide the throughput among those that have one.
     const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
     const smallest = minOf(tasks.map(({ bytes }) => bytes))
-    const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
+    const weightOf = ({ bytes }: CompactionTask): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
     const unit = this.limitBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
     for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)
   }

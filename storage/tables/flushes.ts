@@ -13,9 +13,9 @@
 import type { Timer } from "../../runtime/clock.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import type { Background } from "./background.ts"
-import { DiskFullError, isUsedUp } from "../directory/errors.ts"
+import { DiskFullError, isResourceExhausted } from "../directory/errors.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { MemorySpace } from "../memtable/memory-space.ts"
@@ -31,14 +31,14 @@ import type {} from "../jobs/flush.ts"
 /** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
 /** The most flushes that `shortenLog` queues at once. Thousands would delay a flush that writes are waiting for. */
-const MOST_AT_ONCE = 16
+const MAX_FLUSHES_AT_ONCE = 16
 
 interface FlushTask {
   readonly table: TableStore
   readonly memtable: Memtable
   /** All records before this position are in this memtable or already flushed, except for deferred deletions. */
   readonly position: LogPosition
-  readonly withheld: readonly LogPosition[]
+  readonly deferred: readonly LogPosition[]
   /** When the memtable was frozen, in seconds. All its writes had arrived by then. */
   readonly arrivedBy: number
   readonly generation: number
@@ -84,14 +84,14 @@ export class Flushes {
     }
     const position = this.#replayedTo ?? this.#state.log.end
     const { generation } = table
-    const withheld = table.withheld.positions
+    const deferred = table.deferred.positions
     const done = Promise.withResolvers<void>()
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
     this.#queue.push({
       table,
       memtable: table.switchMemtable(),
       position,
-      withheld,
+      deferred,
       arrivedBy,
       generation,
       done,
@@ -129,7 +129,7 @@ export class Flushes {
       return
     const oldest = minOf([...tables.values()].map((table) => table.active.firstSegment))
     const holding = [...tables.values()].filter(({ active }) => active.firstSegment === oldest && !active.isEmpty)
-    for (const table of holding.slice(0, MOST_AT_ONCE)) this.#flushQuietly(table)
+    for (const table of holding.slice(0, MAX_FLUSHES_AT_ONCE)) this.#flushQuietly(table)
   }
 
   /**
@@ -137,19 +137,19 @@ export class Flushes {
    * `sinceMs`. Rejects with WriteRefusedError if the disk is full or the wait takes too long. See WaitingWrites.wait
    * for `timeoutMs`.
    */
-  room(bytes: number, sinceMs: number, patienceMs = 0): Promise<void> {
+  waitForRoom(bytes: number, sinceMs: number, timeoutMs = 0): Promise<void> {
     this.makeRoom()
-    if (this.#diskFull !== null) return Promise.reject(this.#waiting.refusal(this.#diskFull))
-    return this.#waiting.wait(bytes, sinceMs, patienceMs)
+    if (this.#diskFull !== null) return Promise.reject(this.#waiting.reportRejection(this.#diskFull))
+    return this.#waiting.wait(bytes, sinceMs, timeoutMs)
   }
 
   /**
    * Called when replay has reached `end`. Flushes if the memtables are full, and returns a promise if replay must wait.
    */
-  replayed(end: LogPosition): Maybe<void> {
+  replayed(end: LogPosition): MaybePromise<void> {
     this.#replayedTo = end
     if (this.#space.isFull) this.makeRoom()
-    if (this.#space.isOverfull) return this.room(0, this.#state.clock.monotonicMs(), Infinity)
+    if (this.#space.isOverfull) return this.waitForRoom(0, this.#state.clock.monotonicMs(), Infinity)
   }
 
   replayEnded(): void {
@@ -236,7 +236,7 @@ export class Flushes {
       task.done.reject(error)
       task.done = Promise.withResolvers()
     }
-    if (isUsedUp(error)) {
+    if (isResourceExhausted(error)) {
       // Reject the waiting writes, which have changed nothing yet. They would otherwise wait until disk space is freed.
       this.#diskFull = new DiskFullError(error)
       this.#waiting.refuse(this.#diskFull)
@@ -265,24 +265,24 @@ export class Flushes {
     }
     // Nothing may fail from here on: a retry would flush a memtable whose memory has been reused.
     if (sstable !== null) {
-      table.places.set(sstable.number, placeOf(task, sstable))
+      table.manifestEntries.set(sstable.number, manifestEntryOf(task, sstable))
       table.sstables = [sstable, ...table.sstables]
     }
-    table.forget(memtable)
+    table.releaseMemtable(memtable)
     this.recycle()
   }
 
   async #commit(task: FlushTask): Promise<boolean> {
-    const { table, generation, position, withheld, sstable } = task
+    const { table, generation, position, deferred, sstable } = task
     try {
       return await this.#files.commit(table, generation, {
-        sstables: (old) => (sstable === null ? old : [placeOf(task, sstable), ...old]),
+        sstables: (old) => (sstable === null ? old : [manifestEntryOf(task, sstable), ...old]),
         replayFrom: position,
-        withheld,
+        deferred,
       })
     } catch (error) {
       // The disk is full, so remove the SSTable to free space. The retry writes it again.
-      if (sstable !== null && isUsedUp(error)) {
+      if (sstable !== null && isResourceExhausted(error)) {
         task.sstable = null
         this.#files.remove(table, [sstable])
       }
@@ -322,7 +322,7 @@ export class Flushes {
   }
 }
 
-function placeOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable {
+function manifestEntryOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable {
   return { number, level: 0, arrivedBy, createdAt: arrivedBy }
 }
 

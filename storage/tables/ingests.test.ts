@@ -14,12 +14,12 @@ function row(key: string, timestamp: number, value = "new"): Buffer {
 
 function chunk(
   mutations: readonly Buffer[],
-  isVoid = (): boolean => false,
-): { memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean } {
+  isTruncatedOrDropped = (): boolean => false,
+): { memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean } {
   const all = Buffer.concat(mutations)
   const memory = new Uint8Array(new SharedArrayBuffer(all.length + 100), 0, all.length)
   memory.set(all)
-  return { memory, isVoid }
+  return { memory, isTruncatedOrDropped }
 }
 
 /** The streamed rows are unsorted, include a duplicate, and include one that is older than the local row. */
@@ -119,7 +119,7 @@ test("rows streamed before a TRUNCATE never reappear, whenever it happens", asyn
   await rig.settle(
     rig.store.operations.ingest(
       TABLE.id,
-      COPIED.map((each) => ({ ...each, isVoid: () => true })),
+      COPIED.map((each) => ({ ...each, isTruncatedOrDropped: () => true })),
     ),
   )
   expect(keys(rig)).toEqual(BEFORE)

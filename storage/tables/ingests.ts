@@ -15,13 +15,13 @@ import type { TableStore } from "./table-store.ts"
 
 import type {} from "../jobs/ingest.ts"
 
-const EMPTYING_WAIT_MS = 10
+const TRUNCATION_WAIT_MS = 10
 
 /** Streamed rows, as complete mutations for one table, concatenated. */
 export interface CopiedRows {
   readonly memory: Uint8Array<SharedArrayBuffer>
   /** Whether the table has been truncated since the rows were read. */
-  isVoid(): boolean
+  isTruncatedOrDropped(): boolean
 }
 
 export class Ingests {
@@ -39,12 +39,12 @@ export class Ingests {
 
   /** Suspends purging of the table before streaming starts. Returns a function that resumes it, to be called once. */
   begin(table: TableStore): () => void {
-    table.openCopies++
+    table.activeStreams++
     let isOpen = true
     return () => {
       assert(isOpen, "a copy ends once")
       isOpen = false
-      table.openCopies--
+      table.activeStreams--
       this.#spare = []
     }
   }
@@ -56,7 +56,7 @@ export class Ingests {
   async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
     // The rows themselves detect an earlier truncation. A truncation from here on increments the generation.
     const { generation } = table
-    const mutations = rows.filter((each) => !each.isVoid()).map(({ memory }) => memory)
+    const mutations = rows.filter((each) => !each.isTruncatedOrDropped()).map(({ memory }) => memory)
     if (mutations.length === 0) return
     const number = this.#files.reserve(1)
     let sstable: SSTable | null = null
@@ -82,13 +82,13 @@ export class Ingests {
 
   async #install(table: TableStore, generation: number, sstable: SSTable): Promise<boolean> {
     // Wait until a pending truncation is in the manifest, because only it knows the table's new replay position.
-    while (!table.isEmptyingDurable && !this.#background.isClosed) await this.#state.clock.sleep(EMPTYING_WAIT_MS)
+    while (!table.isTruncationDurable && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
     if (this.#background.isClosed) throw this.#background.signal.reason as Error
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
     const place: ManifestSSTable = { number: sstable.number, level: 0, arrivedBy, createdAt: arrivedBy }
     // The point of no return: nothing after it may fail.
     if (!(await this.#files.commit(table, generation, { sstables: (old) => [place, ...old] }))) return false
-    table.places.set(place.number, place)
+    table.manifestEntries.set(place.number, place)
     table.sstables = [sstable, ...table.sstables]
     table.changes++
     table.observed?.lost()

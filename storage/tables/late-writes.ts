@@ -48,7 +48,7 @@ export class LateWrites {
   /**
    * Records the partition's token if this update of the mutation contains a late write. REQUIRES: the horizon is set.
    */
-  look(bytes: Buffer, mutation: number, update: number): void {
+  check(bytes: Buffer, mutation: number, update: number): void {
     const lowest = new LowestTimestamp()
     const items = itemsAt(bytes, update)
     if (hasPartitionDeletion(bytes, update)) lowest.add(readInt32(bytes, items - 12), readUint32(bytes, items - 8))

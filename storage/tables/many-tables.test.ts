@@ -9,8 +9,8 @@ function row(id: number, value = "x"): Buffer {
 test("hundreds of written tables take little memory, flush a few at a time, and survive a restart", async () => {
   const tables = Array.from({ length: 200 }, (_, index) => testTable({ id: 1000 + index }))
   const rig = await new StoreRig(tables, { options: { commitlogTotalBytes: 256 << 10 } }).open()
-  const total = (figure: "memtableBytes" | "flushing" | "sstables"): number =>
-    tables.reduce((sum, { id }) => sum + rig.store.stats(id)[figure], 0)
+  const total = (statistic: "memtableBytes" | "flushing" | "sstables"): number =>
+    tables.reduce((sum, { id }) => sum + rig.store.stats(id)[statistic], 0)
   for (const { id } of tables) rig.write(row(id))
   expect(total("memtableBytes") / tables.length).toBeLessThan(1300)
   for (let left = 30; left > 0; left--) rig.write(row(1199, "y".repeat(10_000)))

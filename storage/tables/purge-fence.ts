@@ -19,15 +19,16 @@ export function purgeTimes(
   table: TableStore,
   nowSeconds: number,
   events: StoreEvents,
-): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
+): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "retractionsBefore"> {
   const { gcGraceSeconds } = table.schema.descriptor.options
-  const maskSeconds = Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
-  const masksBefore = table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - maskSeconds : null
+  const retractionSeconds = Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
+  const retractionsBefore =
+    table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - retractionSeconds : null
   const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
   return {
     nowSeconds,
     gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity),
-    masksBefore,
+    retractionsBefore,
   }
 }
 
@@ -40,7 +41,7 @@ function trustedNow(table: TableStore, nowSeconds: number, events: StoreEvents):
   return Math.min(nowSeconds, (events.purgeableBefore?.(table.id) ?? Infinity) + gcGraceSeconds)
 }
 
-export interface FenceQuestion {
+export interface FenceRequest {
   readonly table: TableStore
   readonly inputs: readonly SSTable[]
   readonly options: CompactionOptions
@@ -58,21 +59,22 @@ export function takeFence({
   nowSeconds,
   longestWaitMs,
   events,
-}: FenceQuestion): PurgeSpec | null {
+}: FenceRequest): PurgeSpec | null {
   const repairedBefore = options.onlyPurgeRepairedTombstones ? (events.repairedBefore?.(table.id) ?? 0) : Infinity
   if (repairedBefore === 0) return null
-  const { gcBefore: oldBefore, masksBefore } = purgeTimes(table, nowSeconds, events)
+  const { gcBefore: oldBefore, retractionsBefore } = purgeTimes(table, nowSeconds, events)
   const gcBefore = Math.min(oldBefore, repairedBefore)
   const arrivedBy = inputs.reduce(
-    (latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY),
+    (latest, { number }) => Math.max(latest, table.manifestEntries.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY),
     0,
   )
   // Rule F3: a view may purge only when no older view update can still be applied. An update that arrived in time but
   // is waiting for memtable space counts as still in flight.
-  if (masksBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
-  if (masksBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events)) return null
-  const owed = owedTokens(table, events)
-  if (owed === "all") return null
+  if (retractionsBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
+  if (retractionsBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events))
+    return null
+  const pending = pendingTokens(table, events)
+  if (pending === "all") return null
   const newest = inputs.reduce(
     (latest, input) =>
       BigInt(input.statistics.maxTimestamp) > latest ? BigInt(input.statistics.maxTimestamp) : latest,
@@ -86,8 +88,8 @@ export function takeFence({
   )
   return {
     gcBefore,
-    masks: masksBefore !== null && arrivedBy < masksBefore,
-    fenced: owed,
+    purgesRetractions: retractionsBefore !== null && arrivedBy < retractionsBefore,
+    fenced: pending,
     others: others.map(({ path }) => path),
     memtables: memtables.map(({ lowest, index }) => ({
       high: lowest.high,
@@ -101,13 +103,13 @@ export function takeFence({
  * Returns the partitions that have pending view updates and so must not be purged (rule F2), in TokenSet format.
  * Returns "all" if there are too many to list or they are unknown.
  */
-export function owedTokens(table: TableStore, events: StoreEvents): Int32Array | "all" {
+export function pendingTokens(table: TableStore, events: StoreEvents): Int32Array | "all" {
   if (table.schema.views.length === 0) return NO_TOKENS
-  const told: readonly Token[] | "all" = events.owed?.(table.id) ?? "all"
-  if (told === "all") return "all"
-  const owed = [...told, ...table.withheld.all.map(({ token }) => token)]
-  const pairs = new Int32Array(2 * owed.length)
-  for (const [index, { high, low }] of owed.entries()) {
+  const reported: readonly Token[] | "all" = events.pendingViewTokens?.(table.id) ?? "all"
+  if (reported === "all") return "all"
+  const pending = [...reported, ...table.deferred.all.map(({ token }) => token)]
+  const pairs = new Int32Array(2 * pending.length)
+  for (const [index, { high, low }] of pending.entries()) {
     pairs[2 * index] = low | 0
     pairs[2 * index + 1] = high
   }
@@ -115,10 +117,10 @@ export function owedTokens(table: TableStore, events: StoreEvents): Int32Array |
 }
 
 /** Whether a partition from which something was purged has pending view updates now. */
-export function isOwed(table: TableStore, purged: PurgeResult, events: StoreEvents): boolean {
-  const owed = owedTokens(table, events)
-  if (owed === "all") return true
-  const [few, purgedTokens] = [new TokenSet(owed), new TokenSet(purged.tokens)]
+export function hasPendingViewUpdates(table: TableStore, purged: PurgeResult, events: StoreEvents): boolean {
+  const pending = pendingTokens(table, events)
+  if (pending === "all") return true
+  const [few, purgedTokens] = [new TokenSet(pending), new TokenSet(purged.tokens)]
   for (let index = 0; index < few.size; index++) if (purgedTokens.has(few.high(index), few.low(index))) return true
   return false
 }

@@ -13,20 +13,20 @@ export class ReadFailures {
   }
 
   /** Handles the error if it is a disk error or corruption. Always returns it, for the caller to throw. */
-  noted(error: unknown): unknown {
+  report(error: unknown): unknown {
     if (!(error instanceof DiskError || error instanceof CorruptFileError)) return error
     const { options, events } = this.#state
-    if (options.diskFailurePolicy === "best_effort") this.#setAside(error.path)
+    if (options.diskFailurePolicy === "best_effort") this.#quarantine(error.path)
     events.diskFailed?.(error)
     return error
   }
 
-  #setAside(path: string): void {
+  #quarantine(path: string): void {
     for (const table of this.#state.tables.values()) {
       const failed = table.sstables.find((sstable) => sstable.path === path)
       if (failed === undefined) continue
       table.sstables = table.sstables.filter((sstable) => sstable !== failed)
-      table.filesAside++
+      table.quarantinedFiles++
       table.changes++
       table.observed?.lost()
       failed.retire()

@@ -12,7 +12,7 @@ import type { TableId } from "../../data/schema.ts"
 import { sstablePath } from "../directory/data-directory.ts"
 import type { StoreState } from "./store-state.ts"
 
-interface Place {
+interface SSTableRef {
   readonly table: TableId
   readonly number: number
 }
@@ -20,7 +20,7 @@ interface Place {
 export class Removals {
   readonly #state: Pick<StoreState, "disk" | "directory" | "manifest" | "events">
   /** The SSTables to remove, by path. */
-  readonly #unwanted = new Map<string, Place>()
+  readonly #unwanted = new Map<string, SSTableRef>()
   readonly #dropped = new Set<TableId>()
   /** The number of jobs that are reading each file, by path. */
   readonly #pins = new Map<string, number>()
@@ -61,7 +61,7 @@ export class Removals {
   run(): void {
     const { disk, directory, manifest } = this.#state
     for (const [path, { table, number }] of this.#unwanted) {
-      if (this.#pins.has(path) || manifest.mayName(table, number)) continue
+      if (this.#pins.has(path) || manifest.mayReference(table, number)) continue
       const isGone = this.#try(path, () => {
         if (disk.exists(path)) disk.remove(path)
       })

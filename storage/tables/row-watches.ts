@@ -72,7 +72,7 @@ export class RowWatches {
   }
 
   /** Marks all watched rows as touched, after the table was truncated or lost whole SSTables. */
-  all(): void {
+  touchAll(): void {
     for (const watches of this.#byToken.values()) for (const watch of watches) watch.isUntouched = false
   }
 }

@@ -22,7 +22,7 @@ export interface TableChange {
   readonly sstables: (old: readonly ManifestSSTable[]) => readonly ManifestSSTable[]
   readonly replayFrom?: LogPosition
   /** Records before `replayFrom` whose deletions are still deferred, and therefore in no SSTable. */
-  readonly withheld?: readonly LogPosition[]
+  readonly deferred?: readonly LogPosition[]
   /** The highest timestamp that was purged, if anything was. */
   readonly purgedUpTo?: bigint | null
 }
@@ -69,7 +69,7 @@ export class SSTableFiles {
   }
 
   /** Records a truncation in the manifest. REQUIRES: the commit log is durable up to the truncation's `position`. */
-  async commitEmpty(table: TableStore, position: LogPosition): Promise<void> {
+  async commitTruncation(table: TableStore, position: LogPosition): Promise<void> {
     await this.#commit(table, () => ({ sstables: (old) => old, replayFrom: position }))
   }
 
@@ -82,20 +82,26 @@ export class SSTableFiles {
       const changed = withTable(state, table.id, (old) => changeTable(old, table, change))
       return { ...changed, nextNumber: Math.max(state.nextNumber, this.#nextNumber) }
     })
-    if (generation !== null) table.emptyingIsDurable(generation)
+    if (generation !== null) table.markTruncationDurable(generation)
     this.removals.run()
   }
 
   /** Opens a newly written SSTable. Throws the errors of SSTable.open. REQUIRES: the manifest does not list it yet. */
   open(table: TableStore, number: number): SSTable {
-    const { disk, directory, cache, pace } = this.#state
-    return SSTable.open(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
+    const { disk, directory, cache, readPolicy } = this.#state
+    return SSTable.open(disk, number, sstablePath(directory.tablePath(table.id), number), cache, readPolicy)
   }
 
   /** Like `open`, but yields to the event loop between steps, because the file may be huge. */
   async openInTurns(table: TableStore, number: number): Promise<SSTable> {
-    const { disk, clock, directory, cache, pace } = this.#state
-    const steps = SSTable.openInSteps(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
+    const { disk, clock, directory, cache, readPolicy } = this.#state
+    const steps = SSTable.openInSteps(
+      disk,
+      number,
+      sstablePath(directory.tablePath(table.id), number),
+      cache,
+      readPolicy,
+    )
     for (let step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value
       await clock.sleep(0)
@@ -108,7 +114,7 @@ export class SSTableFiles {
     table.tombstones.clear()
     for (const sstable of sstables) {
       assert(!table.sstables.includes(sstable), "a removed SSTable is no longer served")
-      table.places.delete(sstable.number)
+      table.manifestEntries.delete(sstable.number)
       sstable.retire()
       this.removals.add(table.id, sstable.number)
     }
@@ -119,13 +125,13 @@ export class SSTableFiles {
 function changeTable(
   now: ManifestTable,
   table: TableStore,
-  { sstables, replayFrom, withheld = [], purgedUpTo }: TableChange,
+  { sstables, replayFrom, deferred = [], purgedUpTo }: TableChange,
 ): ManifestTable {
   // If the table was truncated in memory but not yet in the manifest, the first change must include the truncation.
   // Otherwise the truncated data would reappear after a restart, alongside the newer data.
-  const old = table.isEmptyingDurable ? now : { ...now, sstables: [], purgedUpTo: null }
+  const old = table.isTruncationDurable ? now : { ...now, sstables: [], purgedUpTo: null }
   assert(
-    table.isEmptyingDurable || replayFrom !== undefined,
+    table.isTruncationDurable || replayFrom !== undefined,
     "a truncated table is replayed from after its last record",
   )
   const before = old.purgedUpTo === null ? null : BigInt(old.purgedUpTo)
@@ -133,7 +139,7 @@ function changeTable(
     purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before
   // A flush during replay covers only the records replayed so far, so keep the deferred deletions at later positions.
   const left = [
-    ...withheld,
+    ...deferred,
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
   ]
   return {

@@ -13,7 +13,7 @@ export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "igno
 
 type StoreSizes = Pick<
   InternalSizes,
-  "rowsPerShare" | "deletedRowsPerShare" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes" | "largeRowBytes"
+  "rowsPerChunk" | "deletedRowsPerChunk" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes" | "largeRowBytes"
 >
 
 export interface StoreOptions extends StoreSizes {
@@ -99,8 +99,8 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
 }
 
 export function storeSizes(sizes: InternalSizes): StoreSizes {
-  const { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes } = sizes
-  return { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes }
+  const { rowsPerChunk, deletedRowsPerChunk, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes } = sizes
+  return { rowsPerChunk, deletedRowsPerChunk, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes }
 }
 
 /**

@@ -11,7 +11,7 @@ import type { DataDirectory } from "../directory/data-directory.ts"
 import type { Manifest } from "../directory/manifest.ts"
 import type { MemorySpace } from "../memtable/memory-space.ts"
 import type { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
-import type { ReadPace } from "../sstable/read-pace.ts"
+import type { BlockingReadPolicy } from "../sstable/blocking-read-policy.ts"
 import type { StoreOptions } from "./store-options.ts"
 import type { TableStore } from "./table-store.ts"
 
@@ -30,5 +30,5 @@ export interface StoreState {
   readonly tombstoneSpace: TombstoneSpace
   readonly cache: BlockCache
   /** Decides whether uncached blocks are read with blocking calls or prefetched asynchronously. */
-  readonly pace: ReadPace
+  readonly readPolicy: BlockingReadPolicy
 }

@@ -4,7 +4,7 @@
 import { DiskError } from "../../runtime/disk.ts"
 import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import type { Maybe } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import { Background } from "./background.ts"
 import { Compactor } from "./compactor.ts"
 import { Flushes, RETRY_MS, durableBefore } from "./flushes.ts"
@@ -28,7 +28,7 @@ export class TableFiles {
     this.#state = state
     this.#background = new Background(state.events)
     this.#files = new SSTableFiles(state)
-    this.#flushes = new Flushes(state, this.#files, this.#background, (table) => this.#compactor.look(table))
+    this.#flushes = new Flushes(state, this.#files, this.#background, (table) => this.#compactor.check(table))
     this.throttle = new WriteThrottle(state)
     this.#compactor = new Compactor(state, this.#files, this.#flushes, this.throttle, this.#background)
     this.#ingests = new Ingests(state, this.#files, this.#background)
@@ -49,10 +49,10 @@ export class TableFiles {
   shortenLog(): void {
     this.#flushes.shortenLog()
   }
-  room(bytes: number, sinceMs: number, patienceMs = 0): Promise<void> {
-    return this.#flushes.room(bytes, sinceMs, patienceMs)
+  waitForRoom(bytes: number, sinceMs: number, timeoutMs = 0): Promise<void> {
+    return this.#flushes.waitForRoom(bytes, sinceMs, timeoutMs)
   }
-  replayed(end: LogPosition): Maybe<void> {
+  replayed(end: LogPosition): MaybePromise<void> {
     return this.#flushes.replayed(end)
   }
   replayEnded(): void {
@@ -68,8 +68,8 @@ export class TableFiles {
     await this.#compactor.major(table)
   }
   /** Removes rows from the table's SSTables for a view scrub. See Compactor.removeRows. */
-  forget(table: TableStore, begin: Parameters<Compactor["forget"]>[1]): Promise<void> {
-    return this.#compactor.forget(table, begin)
+  removeRows(table: TableStore, begin: Parameters<Compactor["removeRows"]>[1]): Promise<void> {
+    return this.#compactor.removeRows(table, begin)
   }
   /** How long the oldest waiting write has waited for memtable space. */
   get longestWaitMs(): number {
@@ -83,7 +83,7 @@ export class TableFiles {
   }
   async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
     await this.#ingests.ingest(table, rows)
-    this.#compactor.look(table)
+    this.#compactor.check(table)
   }
   get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt"> {
     return this.#compactor
@@ -93,7 +93,7 @@ export class TableFiles {
   }
   /** Call after a schema change or override that may have changed the table's compaction options. */
   altered(table: TableStore): void {
-    this.#compactor.look(table)
+    this.#compactor.check(table)
   }
 
   /**
@@ -105,10 +105,10 @@ export class TableFiles {
     const sstables = table.clear()
     this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
-    await this.#insist(async () => {
+    await this.#retryOnDiskError(async () => {
       // If the truncation survives a crash, the commit log records before it must survive too.
       await durableBefore(this.#state, position)
-      await this.#files.commitEmpty(table, position)
+      await this.#files.commitTruncation(table, position)
     })
     // Remove the files only now. Before the manifest change, a restart would still need them and the commit log
     // records.
@@ -123,7 +123,7 @@ export class TableFiles {
     this.#flushes.wake()
     this.#background.run(async () => {
       // After a crash before this change, the next start learns from the schema that the table was dropped.
-      await this.#insist(() => this.#state.manifest.commit((state) => withoutTable(state, table.id)))
+      await this.#retryOnDiskError(() => this.#state.manifest.commit((state) => withoutTable(state, table.id)))
       this.#files.removals.addDirectory(table.id)
       this.#files.remove(table, sstables)
       this.#flushes.recycle()
@@ -134,7 +134,7 @@ export class TableFiles {
    * Runs work whose outcome is already visible to reads, reporting and retrying disk errors. Rejects if the store
    * closes or the commit log has failed.
    */
-  async #insist(work: () => Promise<void>): Promise<void> {
+  async #retryOnDiskError(work: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
         return await work()

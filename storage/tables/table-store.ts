@@ -21,7 +21,7 @@ import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "../vectors/vector-cache.ts"
 import { RowWatches } from "./row-watches.ts"
 import { isWholeRow } from "./whole-row.ts"
-import { WithheldDeletions } from "./withheld-deletions.ts"
+import { DeferredDeletions } from "./deferred-deletions.ts"
 import type { WriteMarks } from "./write-marks.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
@@ -48,9 +48,9 @@ export class TableStore {
    * The number of live SSTables that are quarantined because they cannot be read. They may return after a restart, so
    * no tombstones may be purged while there are any.
    */
-  filesAside = 0
+  quarantinedFiles = 0
   /** The number of streams in progress into this table. Nothing is purged while there are any (ingests.ts). */
-  openCopies = 0
+  activeStreams = 0
   /** Commit log records before this position have been flushed or truncated. */
   replayFrom: LogPosition = LOG_START
   /**
@@ -63,9 +63,9 @@ export class TableStore {
    * The first commit log segment of the memtables that such a truncation discarded. It is kept until the truncation is
    * durable, because a restart would replay it.
    */
-  #emptiedSegment = Number.POSITIVE_INFINITY
+  #truncatedSegment = Number.POSITIVE_INFINITY
   /** The manifest entry of each SSTable, by number. */
-  readonly places = new Map<number, ManifestSSTable>()
+  readonly manifestEntries = new Map<number, ManifestSSTable>()
   /** Tracks writes that are no newer than what compaction has purged. */
   readonly late = new LateWrites()
   /** Watches on individual rows, for the view scrub and the row context cache. */
@@ -80,7 +80,7 @@ export class TableStore {
   /** Tracks where on the ring the table was written. Null until one of its views is refreshed. */
   marks: WriteMarks | null = null
   /** Large deletions that reads must apply, although they are in no regular memtable or SSTable yet. */
-  readonly withheld = new WithheldDeletions()
+  readonly deferred = new DeferredDeletions()
   /** The vector caches of columns that have been searched. Every write adds its vectors to them. */
   vectors: readonly VectorCache[] = []
   readonly #space: MemorySpace
@@ -102,7 +102,7 @@ export class TableStore {
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
     this.schema = schema
     this.active.setTable(schema)
-    this.withheld.memtable?.setTable(schema)
+    this.deferred.memtable?.setTable(schema)
   }
 
   /** Freezes the active memtable, moves it to `flushing`, and returns it. A new memtable becomes active. */
@@ -116,7 +116,7 @@ export class TableStore {
   }
 
   /** Frees a memtable that has been flushed. REQUIRES: the job that read it has ended. */
-  forget(memtable: Memtable): void {
+  releaseMemtable(memtable: Memtable): void {
     // Freeing it twice would hand the same memory to two other memtables.
     assert(this.flushing.includes(memtable), "a memtable is released once")
     this.#uncount(memtable)
@@ -130,22 +130,22 @@ export class TableStore {
     this.#space.bytes -= memtable.totalBytes
   }
 
-  get isEmptyingDurable(): boolean {
+  get isTruncationDurable(): boolean {
     return this.#durableGeneration === this.generation
   }
   /** Records that the manifest no longer refers to data from before this generation. */
-  emptyingIsDurable(generation: number): void {
+  markTruncationDurable(generation: number): void {
     this.#durableGeneration = Math.max(this.#durableGeneration, generation)
-    if (this.isEmptyingDurable) this.#emptiedSegment = Number.POSITIVE_INFINITY
+    if (this.isTruncationDurable) this.#truncatedSegment = Number.POSITIVE_INFINITY
   }
 
   /** Discards all data, for TRUNCATE or DROP. Returns the former SSTables, which are still open. */
   clear(): SSTable[] {
     const segments = [this.active, ...this.flushing].map(({ firstSegment }) => firstSegment)
-    this.#emptiedSegment = minOf([
-      this.#emptiedSegment,
+    this.#truncatedSegment = minOf([
+      this.#truncatedSegment,
       ...segments,
-      ...this.withheld.all.map(({ position }) => position.segment),
+      ...this.deferred.all.map(({ position }) => position.segment),
     ])
     // A flush job may still be reading one of these, so leave their memory to the garbage collector.
     for (const memtable of this.flushing) this.#uncount(memtable)
@@ -155,8 +155,8 @@ export class TableStore {
     const sstables = this.sstables
     this.sstables = []
     this.late.clear()
-    this.withheld.clear()
-    this.watches.all()
+    this.deferred.clear()
+    this.watches.touchAll()
     this.observed?.lost()
     this.changes++
     this.generation++
@@ -165,7 +165,7 @@ export class TableStore {
 
   /** Whether a commit log segment may hold records that this table has not flushed yet. */
   needsSegment(segment: number): boolean {
-    if (this.active.firstSegment <= segment || this.#emptiedSegment <= segment || this.withheld.needsSegment(segment))
+    if (this.active.firstSegment <= segment || this.#truncatedSegment <= segment || this.deferred.needsSegment(segment))
       return true
     return this.flushing.some(({ firstSegment }) => firstSegment <= segment)
   }
@@ -181,13 +181,13 @@ export class TableStore {
     key: Buffer,
     slices: readonly ClusteringSlice[] | null = null,
   ): void {
-    this.addWithheld(merge, tokenHigh, tokenLow, key)
+    this.addDeferred(merge, tokenHigh, tokenLow, key)
     this.addStored(merge, tokenHigh, tokenLow, key, slices)
   }
 
   /** Adds only the partition's deferred deletions to `merge`. Returns false if it has none. */
-  addWithheld(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
-    const { memtable } = this.withheld
+  addDeferred(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
+    const { memtable } = this.deferred
     const partition = memtable === null ? 0 : memtable.find(tokenHigh, tokenLow, key, 0, key.length)
     if (memtable === null || partition === 0) return false
     merge.add(this.openMemtable(memtable, partition))
@@ -252,7 +252,7 @@ export class TableStore {
   /** A cursor over each memtable and SSTable, newest first. */
   cursors(): PartitionCursor[] {
     const memtables = [this.active, ...this.flushing].filter((memtable) => !memtable.isEmpty)
-    if (this.withheld.memtable !== null) memtables.unshift(this.withheld.memtable)
+    if (this.deferred.memtable !== null) memtables.unshift(this.deferred.memtable)
     return [
       ...memtables.map((memtable) => new MemtableCursor(memtable)),
       ...this.sstables.map((sstable) => new SSTableCursor(sstable, this.schema)),

@@ -14,7 +14,7 @@ const VALUE = "x".repeat(1000)
 interface Outcomes {
   applied: number
   waiting: number
-  mostWaiting: number
+  maxWaiting: number
   readonly refused: { readonly error: Error; readonly afterMs: number }[]
 }
 
@@ -29,20 +29,20 @@ function writeMany(machine: Machine, store: Store, from: number, count: number, 
         (error: Error) => outcomes.refused.push({ error, afterMs: nowMs() - begunMs }),
       )
       .finally(() => outcomes.waiting--)
-    outcomes.mostWaiting = Math.max(outcomes.mostWaiting, outcomes.waiting)
+    outcomes.maxWaiting = Math.max(outcomes.maxWaiting, outcomes.waiting)
   }
 }
 
 function nothing(): Outcomes {
-  return { applied: 0, waiting: 0, mostWaiting: 0, refused: [] }
+  return { applied: 0, waiting: 0, maxWaiting: 0, refused: [] }
 }
 
 test.each(["hang", "are refused"] as const)(
   "while flushes %s, waiting writes are limited in time and in bytes",
   async (how) => {
     const machine = new Machine()
-    const told: Error[] = []
-    const store = await machine.open(OPTIONS, { logFailed: (error) => told.push(error) })
+    const reported: Error[] = []
+    const store = await machine.open(OPTIONS, { logFailed: (error) => reported.push(error) })
     const outcomes = nothing()
     const hanging = how === "hang" ? machine.hangJobs() : null
     if (how === "are refused") {
@@ -62,7 +62,7 @@ test.each(["hang", "are refused"] as const)(
       expect(error).toBeInstanceOf(MemtablesFullError)
       expect(afterMs).toBeLessThan(OPTIONS.waitingWriteMs + 100)
     }
-    expect(told.length).toBe(1)
+    expect(reported.length).toBe(1)
     const refused = outcomes.refused.length
     hanging?.resume()
     machine.disk.onOperation = null

@@ -52,14 +52,15 @@ export class WaitingWrites {
    * `timeoutMs` is how long its sender waits: 0 selects the store's limit, and Infinity means that the write must not
    * be rejected.
    */
-  wait(bytes: number, sinceMs: number, patienceMs: number): Promise<void> {
+  wait(bytes: number, sinceMs: number, timeoutMs: number): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed())
     const { waitMs } = this.#limits
-    const dueMs =
-      patienceMs === Infinity ? Infinity : sinceMs + (patienceMs === 0 ? waitMs : Math.min(patienceMs, waitMs))
+    const dueMs = timeoutMs === Infinity ? Infinity : sinceMs + (timeoutMs === 0 ? waitMs : Math.min(timeoutMs, waitMs))
     // An empty queue accepts a write of any size.
     if (dueMs !== Infinity && this.#waiting.length > 0 && this.#bytes + bytes > this.#limits.bytes) {
-      return Promise.reject(this.refusal(new MemtablesFullError(`${this.#waiting.length} writes are already waiting`)))
+      return Promise.reject(
+        this.reportRejection(new MemtablesFullError(`${this.#waiting.length} writes are already waiting`)),
+      )
     }
     const room = Promise.withResolvers<void>()
     this.#waiting.push({ bytes, sinceMs, dueMs, room })
@@ -77,12 +78,12 @@ export class WaitingWrites {
   /** Rejects all waiting writes, because no room will become available. */
   refuse(error: WriteRefusedError): void {
     const waiting = this.#take(() => true)
-    if (waiting.length > 0) this.refusal(error)
+    if (waiting.length > 0) this.reportRejection(error)
     for (const { room } of waiting) room.reject(error)
   }
 
   /** Reports the error if it is the first in a series of rejections, and returns it. */
-  refusal<E extends WriteRefusedError>(error: E): E {
+  reportRejection<E extends WriteRefusedError>(error: E): E {
     if (!this.#isRefusing) this.#refused(error)
     this.#isRefusing = true
     return error
@@ -115,7 +116,7 @@ export class WaitingWrites {
     const nowMs = this.#clock.monotonicMs()
     for (const { room, sinceMs } of this.#take(({ dueMs }) => dueMs <= nowMs)) {
       room.reject(
-        this.refusal(new MemtablesFullError(`no flush has freed space for ${Math.round(nowMs - sinceMs)} ms`)),
+        this.reportRejection(new MemtablesFullError(`no flush has freed space for ${Math.round(nowMs - sinceMs)} ms`)),
       )
     }
     let nextMs = Infinity

@@ -1,11 +1,11 @@
 // Tests the throttling of writers that outrun compaction. Sizes and rates are scaled down by a factor of a thousand.
 import { expect, test, vi } from "vitest"
-import { CompactionControl } from "../compaction/pace.ts"
+import { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
 import { CompactionBehindError } from "../directory/errors.ts"
 import type { CompactSpec } from "../jobs/compact.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
 import { COLUMN } from "../testing.ts"
-import { CALM_THROUGHPUT_BYTES, SLOW_FROM } from "./write-throttle.ts"
+import { BASE_THROUGHPUT_BYTES, SLOW_FROM } from "./write-throttle.ts"
 
 const OPTIONS = { memtableSpaceBytes: 64 << 10, compactionThroughputBytes: 64 << 10, commitlogSegmentBytes: 1 << 20 }
 const OTHER = 1001
@@ -22,26 +22,26 @@ function tableOf(strategy: string, texts: Readonly<Record<string, string>> = {})
  * SSTables.
  */
 async function write(rig: StoreRig, rows: number): Promise<number> {
-  let most = 0
+  let maxBehind = 0
   for (let number = 0; number < rows; number += 50) {
     await Promise.all(Array.from({ length: 50 }, (_, index) => rig.store.apply(row(number + index), "client", null)))
-    most = Math.max(most, rig.store.stats(1000).sstablesBehind)
+    maxBehind = Math.max(maxBehind, rig.store.stats(1000).sstablesBehind)
   }
-  return most
+  return maxBehind
 }
 
 test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
   "%s: writers are throttled to the rate of compaction",
   async (strategy) => {
     const rig = await new StoreRig([tableOf(strategy)], { options: { ...OPTIONS, waitingWriteMs: 60_000 } }).open()
-    const most = await rig.settle(write(rig, 10_000))
-    expect(most).toBeGreaterThanOrEqual(SLOW_FROM)
-    expect(most).toBeLessThanOrEqual(20)
+    const maxBehind = await rig.settle(write(rig, 10_000))
+    expect(maxBehind).toBeGreaterThanOrEqual(SLOW_FROM)
+    expect(maxBehind).toBeLessThanOrEqual(20)
     await rig.quiet()
     expect(rig.store.stats(1000).sstablesBehind).toBe(0)
     expect(
       rig.store.operations
-        .sstableFigures(1000)
+        .sstableStats(1000)
         .reduce((sum, { partitions }) => sum + partitions, rig.store.stats(1000).memtablePartitions),
     ).toBe(10_000)
     expect(
@@ -54,8 +54,8 @@ test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
 
 test("a write that would wait too long is rejected unapplied; other or uncompacted tables are not slowed", async () => {
   const other = tableWith({}, { id: OTHER })
-  const told: string[] = []
-  const events = { writesSlowed: ({ name }: { name: string }) => void told.push(name) }
+  const reported: string[] = []
+  const events = { writesSlowed: ({ name }: { name: string }) => void reported.push(name) }
   const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" }), other], {
     options: OPTIONS,
     events,
@@ -64,7 +64,7 @@ test("a write that would wait too long is rejected unapplied; other or uncompact
   expect(await rig.settle(write(rig, 5000))).toBe(0)
   await rig.flush()
   store.setTables([tableOf("SizeTiered"), other])
-  expect(told).toEqual(["t1000"])
+  expect(reported).toEqual(["t1000"])
   const burst = Promise.allSettled(
     Array.from({ length: 200 }, (_, number) => store.apply(row(number), "client", null, 400)),
   )
@@ -95,10 +95,10 @@ test("compaction throughput rises with the backlog, unless an operator has set i
     rig.store.setTables([tableOf("SizeTiered")])
     expect(rig.store.stats(1000).sstablesBehind).toBe(sstables)
     await rig.quiet()
-    return new CompactionControl((run.mock.lastCall![1] as CompactSpec).control).bytesPerSecond / CALM_THROUGHPUT_BYTES
+    return new CompactionControl((run.mock.lastCall![1] as CompactSpec).control).bytesPerSecond / BASE_THROUGHPUT_BYTES
   }
   expect([await rateBehind(4), await rateBehind(6), await rateBehind(8), await rateBehind(1)]).toEqual([1, 2, 4, 1])
-  compactor.throughputBytes = CALM_THROUGHPUT_BYTES
+  compactor.throughputBytes = BASE_THROUGHPUT_BYTES
   expect(await rateBehind(8)).toBe(1)
 })
 
@@ -115,9 +115,9 @@ test("a running compaction returns to the base rate when the backlogged table is
   await rig.pass(1)
   const rate = (): number =>
     Math.max(...run.mock.calls.map(([, spec]) => new CompactionControl((spec as CompactSpec).control).bytesPerSecond))
-  expect(rate()).toBeGreaterThan(CALM_THROUGHPUT_BYTES)
+  expect(rate()).toBeGreaterThan(BASE_THROUGHPUT_BYTES)
   await rig.settle(rig.store.truncate(1000))
-  expect(rate()).toBeLessThanOrEqual(CALM_THROUGHPUT_BYTES)
+  expect(rate()).toBeLessThanOrEqual(BASE_THROUGHPUT_BYTES)
 })
 
 test("a small compaction runs beside a much larger one on the only compactor, with most of the throughput", async () => {

@@ -16,12 +16,12 @@ import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
 /** The compaction throughput, in bytes per second, while compaction keeps up. */
-export const CALM_THROUGHPUT_BYTES = 64 << 20
+export const BASE_THROUGHPUT_BYTES = 64 << 20
 /** A backlog up to this size is normal: it results from one running compaction in each of four tiers. */
-const CALM_UP_TO = 4
+const NORMAL_BACKLOG = 4
 export const SLOW_FROM = 8
 const SSTABLES_PER_DOUBLING = 2
-const MOST_DOUBLINGS = 8
+const MAX_DOUBLINGS = 8
 /** Shorter waits are not worth a timer. */
 const BURST_MS = 10
 
@@ -48,10 +48,10 @@ export class WriteThrottle {
   /** Records that the table's compaction is `behind` SSTables behind. */
   set(table: TableStore, behind: number): void {
     table.sstablesBehind = behind
-    if (behind <= CALM_UP_TO && !this.#behind.has(table.id)) return
+    if (behind <= NORMAL_BACKLOG && !this.#behind.has(table.id)) return
     const wasSlowed = this.#isFarBehind(table.id)
     this.#drain()
-    if (behind > CALM_UP_TO) this.#behind.set(table.id, behind)
+    if (behind > NORMAL_BACKLOG) this.#behind.set(table.id, behind)
     else this.#behind.delete(table.id)
     this.#worst = maxOf(this.#behind.values(), 0)
     this.isOn = this.#worst >= SLOW_FROM
@@ -61,7 +61,7 @@ export class WriteThrottle {
 
   /** The current limit on the combined read rate of all compactions, in bytes per second. 0 means no limit. */
   get compactionLimitBytes(): number {
-    return this.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES * this.#factorBeyond(CALM_UP_TO)
+    return this.compactionThroughputBytes ?? BASE_THROUGHPUT_BYTES * this.#factorBeyond(NORMAL_BACKLOG)
   }
 
   /**
@@ -69,14 +69,14 @@ export class WriteThrottle {
    * CompactionBehindError if the wait would be too long. `timeoutMs` is how long the sender waits; 0 selects the
    * store's limit.
    */
-  admit(mutation: Buffer, patienceMs: number): Promise<void> | null {
+  admit(mutation: Buffer, timeoutMs: number): Promise<void> | null {
     if (!tablesOf(mutation).some((id) => this.#isSlowed(id))) return null
     const { clock, options } = this.#state
     this.#drain()
     const waitMs = this.#bytes / this.#bytesPerMs
     // Wait for at most half of the timeout, to leave time for the response.
-    const longestMs = patienceMs === 0 ? options.waitingWriteMs : Math.min(patienceMs / 2, options.waitingWriteMs)
-    if (waitMs > longestMs || this.#bytes > options.waitingWriteBytes)
+    const maxWaitMs = timeoutMs === 0 ? options.waitingWriteMs : Math.min(timeoutMs / 2, options.waitingWriteMs)
+    if (waitMs > maxWaitMs || this.#bytes > options.waitingWriteBytes)
       return Promise.reject(new CompactionBehindError(this.#worst))
     this.#bytes += mutation.readUInt32BE(0)
     return waitMs < BURST_MS ? null : clock.sleep(Math.floor(waitMs))
@@ -96,12 +96,12 @@ export class WriteThrottle {
   }
 
   get #bytesPerMs(): number {
-    return (this.compactionThroughputBytes || CALM_THROUGHPUT_BYTES) / 1000 / this.#factorBeyond(SLOW_FROM)
+    return (this.compactionThroughputBytes || BASE_THROUGHPUT_BYTES) / 1000 / this.#factorBeyond(SLOW_FROM)
   }
 
   /** Returns 1 up to a backlog of `sstables`. Beyond that, the factor doubles every SSTABLES_PER_DOUBLING. */
   #factorBeyond(sstables: number): number {
-    return 2 ** Math.min(Math.max(this.#worst - sstables, 0) / SSTABLES_PER_DOUBLING, MOST_DOUBLINGS)
+    return 2 ** Math.min(Math.max(this.#worst - sstables, 0) / SSTABLES_PER_DOUBLING, MAX_DOUBLINGS)
   }
 
   #drain(): void {

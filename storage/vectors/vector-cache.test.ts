@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest"
 import { CELL_KIND } from "../../data/row.ts"
-import { type Similarity, WantedVector } from "../../data/vector-similarity.ts"
+import { type Similarity, QueryVector } from "../../data/vector-similarity.ts"
 import { createUsearchGraph } from "../../runtime/real/usearch-graph.ts"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { CreateVectorGraph, VectorGraph } from "../../runtime/vector-graph.ts"
@@ -18,16 +18,16 @@ function drawn(): Buffer {
 }
 const VECTORS = Array.from({ length: COUNT }, drawn)
 
-function filled(similarity: Similarity, createGraph: CreateVectorGraph, mostBytes = 1 << 20) {
+function filled(similarity: Similarity, createGraph: CreateVectorGraph, maxBytes = 1 << 20) {
   const space = {
     bytes: 0,
-    mostBytes,
+    maxBytes,
     exactFloats: 4 * PER_CHUNK * (DIMENSION + 32),
     createGraph,
     graphFailed: vi.fn<(error: unknown) => void>(),
   }
-  const question = () => ({ column: 3, wanted: new WantedVector(drawn(), DIMENSION, similarity), count: 10 })
-  const cache = new VectorCache(question(), 0, space)
+  const query = () => ({ column: 3, wanted: new QueryVector(drawn(), DIMENSION, similarity), count: 10 })
+  const cache = new VectorCache(query(), 0, space)
   for (const [index, value] of VECTORS.entries()) {
     const cell = {
       column: 3,
@@ -46,11 +46,11 @@ function filled(similarity: Similarity, createGraph: CreateVectorGraph, mostByte
    * first.
    */
   const search = async () => {
-    const nearest = question()
+    const nearest = query()
     const rows = await cache.search(nearest, () => Promise.resolve())
-    const sorted = VECTORS.map((value, index) => [nearest.wanted.to(value) as number, index] as const).toSorted(
-      (a, b) => b[0] - a[0],
-    )
+    const sorted = VECTORS.map(
+      (value, index) => [nearest.wanted.similarityTo(value) as number, index] as const,
+    ).toSorted((a, b) => b[0] - a[0])
     const found = rows?.places
       .map((place) => [place.similarity, place.token.low] as const)
       .toSorted((a, b) => b[0] - a[0])
@@ -85,7 +85,7 @@ test.each(SIMILARITIES)("%s: a graph finds the nearest vectors, during and after
   // vectors.
   graph.close()
   expect((await search()).found).toBeUndefined()
-  expect([cache.isWhole, cache.isRefused, space.bytes, space.graphFailed.mock.calls.length]).toEqual([
+  expect([cache.isUsable, cache.isRefused, space.bytes, space.graphFailed.mock.calls.length]).toEqual([
     false,
     false,
     0,

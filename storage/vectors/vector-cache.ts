@@ -18,11 +18,11 @@ import type { Token } from "../../data/topology.ts"
 import {
   type Nearest,
   type Similarity,
-  type WantedVector,
+  type QueryVector,
   decodePlace,
   encodePlace,
 } from "../../data/vector-similarity.ts"
-import { NearestPlaces } from "./nearest-places.ts"
+import { NearestVectors } from "./nearest-vectors.ts"
 
 /** The exact search limit corresponds to this many chunks. One chunk is scanned per turn of the event loop. */
 const EXACT_CHUNKS = 4
@@ -35,12 +35,12 @@ const OVERHEAD_BYTES = 200
 /**
  * The cache is rebuilt when it has grown to twice its initial count plus this many, since many vectors may be stale.
  */
-const MOST_STALE = 10_000
+const MAX_STALE = 10_000
 
 /** The memory budget and settings that all vector caches of a store have in common. */
 export interface VectorSpace {
   bytes: number
-  readonly mostBytes: number
+  readonly maxBytes: number
   /** See StoreOptions.exactVectorFloats. */
   readonly exactFloats: number
   readonly createGraph: CreateVectorGraph
@@ -72,7 +72,7 @@ export class VectorCache {
   #bytes = 0
   #countWhenFilled = Infinity
   /** False once the cache has been released. */
-  isWhole = true
+  isUsable = true
   /** True if the cache was released because the vectors do not fit or are not finite. Rebuilding it would not help. */
   isRefused = false
 
@@ -97,14 +97,14 @@ export class VectorCache {
    * Whether the cache can still serve this search: it matches the table's generation and the similarity function, and
    * is not too stale.
    */
-  fits(generation: number, { similarity }: WantedVector): boolean {
+  fits(generation: number, { similarity }: QueryVector): boolean {
     const isSame = this.#generation === generation && this.#similarity === similarity
-    return this.isWhole && isSame && this.count <= 2 * this.#countWhenFilled + MOST_STALE
+    return this.isUsable && isSame && this.count <= 2 * this.#countWhenFilled + MAX_STALE
   }
 
   /** Adds the row's vector, if it has one. */
   add(token: Token, key: Uint8Array, row: Row): void {
-    if (!this.isWhole) return
+    if (!this.isUsable) return
     for (const { column, value } of row.cells) {
       if (column === this.column && value !== null && value.length === 4 * this.#dimension)
         this.#addVector(token, key, row.clustering, value)
@@ -124,14 +124,14 @@ export class VectorCache {
       inGraph === 0
         ? null
         : this.#graph?.search(wanted.floats, count + 1).catch((error: unknown) => this.#graphFailed(error))
-    const found = new NearestPlaces(count)
+    const found = new NearestVectors(count)
     for (const chunk of chunks) {
       if (chunk !== chunks[0]) await pause()
       compareChunk(chunk, wanted, found)
     }
     for (const { index, distance } of (await asked) ?? [])
-      if (index < inGraph) found.add(wanted.ofDistance(distance), index)
-    if (!this.isWhole) return null
+      if (index < inGraph) found.add(wanted.similarityFromDistance(distance), index)
+    if (!this.isUsable) return null
     const places = found
       .finish()
       .map(({ index, similarity }) =>
@@ -142,7 +142,7 @@ export class VectorCache {
 
   /** Frees the cache's memory and makes it unusable. */
   release(): void {
-    this.isWhole = false
+    this.isUsable = false
     this.#space.bytes -= this.#bytes
     this.#bytes = 0
     this.#chunks = []
@@ -160,7 +160,7 @@ export class VectorCache {
 
   #addVector(token: Token, key: Uint8Array, clustering: Uint8Array, value: Uint8Array): void {
     const bytes = value.length + key.length + clustering.length + OVERHEAD_BYTES
-    if (this.#space.bytes + bytes > this.#space.mostBytes) return this.#refuse()
+    if (this.#space.bytes + bytes > this.#space.maxBytes) return this.#refuse()
     if (this.count % this.#perChunk === 0 && !this.#addChunk()) return this.#refuse()
     this.#space.bytes += bytes
     this.#bytes += bytes
@@ -204,14 +204,14 @@ export class VectorCache {
 
   /** The vectors in the graph are lost, so release the cache. The next search builds a new one. */
   #graphFailed(error: unknown): null {
-    if (this.isWhole) this.#space.graphFailed(error)
+    if (this.isUsable) this.#space.graphFailed(error)
     this.release()
     return null
   }
 }
 
-function compareChunk({ first, vectors, lengths }: Chunk, wanted: WantedVector, into: NearestPlaces): void {
+function compareChunk({ first, vectors, lengths }: Chunk, wanted: QueryVector, into: NearestVectors): void {
   const sums = vectors.compare(wanted.floats, wanted.isEuclidean ? "distances" : "products")
   for (let index = 0; index < sums.length; index++)
-    into.add(wanted.ofSums(sums[index] as number, lengths[index] as number), first + index)
+    into.add(wanted.similarityFromSums(sums[index] as number, lengths[index] as number), first + index)
 }

@@ -12,7 +12,7 @@
 // The total is a sum of disjoint parts, each read at the consistency level. No part is corrected afterwards, so writes
 // that arrive between the rounds do no harm.
 import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
-import type { FiguresSink } from "../../../cql/select/view-aggregates.ts"
+import type { AggregatesSink } from "../../../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
@@ -31,8 +31,8 @@ import { caughtUpOr } from "../../requests/catch-up.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import type { Trace } from "../../requests/trace.ts"
-import { type SentSpan, type Stretch, liveRows, receivedSpans, sliceOf, stretchOf } from "./figure-messages.ts"
-import { EntryCounter, FINGERPRINT_BYTES, type Figures } from "./figures.ts"
+import { type SentSpan, type EntryRange, liveRows, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
+import { EntryAggregator, FINGERPRINT_BYTES, type PartialAggregate } from "./partial-aggregate.ts"
 import { type Boundary, compareEnds } from "./spans.ts"
 
 /** The pseudo-level below level 0, at which entries are read instead of spans. */
@@ -46,7 +46,7 @@ export interface GroupReadParts {
   readonly reads: ReadPath
 }
 
-interface Question extends Stretch {
+interface SpanRequest extends EntryRange {
   readonly level: number
 }
 
@@ -54,14 +54,14 @@ export class GroupRead {
   readonly #parts: GroupReadParts
   readonly #command: ReadCommand
   readonly #consistency: Consistency
-  readonly #counter: EntryCounter
+  readonly #aggregator: EntryAggregator
   readonly #trace: Trace | null
-  readonly #total: Figures
+  readonly #total: PartialAggregate
   /**
    * The ranges that are still to be requested. INVARIANT: these, the requests in flight and the ranges already added to
    * `#total` cover the whole group and do not overlap.
    */
-  readonly #open: Question[]
+  readonly #open: SpanRequest[]
 
   /**
    * REQUIRES: the command asks for the aggregates of a whole group. Throws InvalidRequestError if the consistency level
@@ -72,15 +72,15 @@ export class GroupRead {
     this.#parts = parts
     this.#command = command
     this.#consistency = consistency
-    this.#counter = EntryCounter.of(command.table, parts.view.snapshot().schema)
+    this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
     this.#trace = parts.deps.router.tracing.trace
-    this.#total = this.#counter.empty()
-    this.#open = [{ ...stretchOf(command), level: GROUP_LEVEL }]
+    this.#total = this.#aggregator.empty()
+    this.#open = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
   }
 
-  start(sink: FiguresSink, completion: Completion): void {
+  start(sink: AggregatesSink, completion: Completion): void {
     this.#read()
-      .then((figures) => sink.figures(figures))
+      .then((aggregate) => sink.aggregates(aggregate))
       .then(
         () => completion.done(null),
         (error: unknown) => completion.done(clientErrorOf(error)),
@@ -91,12 +91,12 @@ export class GroupRead {
    * Resolves with null if a replica failed or an aggregate's argument did. The caller must then read the group's rows,
    * which gives the client the same result or error as a read without partial aggregates.
    */
-  async #read(): Promise<Figures | null> {
+  async #read(): Promise<PartialAggregate | null> {
     try {
       while (this.#open.length > 0) {
-        const questions = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
+        const requests = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
         await Promise.all(
-          questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))),
+          requests.map((request) => (request.level === ENTRIES ? this.#merge(request) : this.#compare(request))),
         )
         // The local replica responds synchronously. Yield to the event loop, so that a statement that reads thousands
         // of groups does not starve other requests.
@@ -110,29 +110,29 @@ export class GroupRead {
   }
 
   /** Adds the spans on which the replicas agree to the total, and queues the other ranges one level lower. */
-  async #compare(question: Question): Promise<void> {
+  async #compare(request: SpanRequest): Promise<void> {
     const { table } = this.#command
-    let { start } = question
-    for (const { end, figures } of align(table, await this.#ask(question))) {
-      if (figures === null) this.#open.push({ ...question, start, end, level: question.level - 1 })
-      else this.#total.merge(this.#counter.read(figures), 1)
+    let { start } = request
+    for (const { end, aggregate } of align(table, await this.#requestSpans(request))) {
+      if (aggregate === null) this.#open.push({ ...request, start, end, level: request.level - 1 })
+      else this.#total.merge(this.#aggregator.read(aggregate), 1)
       start = end
     }
-    if (compareEnds(table, start, question.end) < 0) this.#open.push({ ...question, start })
+    if (compareEnds(table, start, request.end) < 0) this.#open.push({ ...request, start })
   }
 
   /**
    * Sends the request and resolves with the spans of each replica that the consistency level needed. Retries if a
    * replica has newer metadata.
    */
-  async #ask(question: Question): Promise<SentSpan[][]> {
+  async #requestSpans(request: SpanRequest): Promise<SentSpan[][]> {
     const { deps, view, exchanges, latency } = this.#parts
     const { keyspace } = this.#command.table
     const snapshot = view.snapshot()
-    const owners = snapshot.placement(keyspace, question.token.high, question.token.low).read
+    const owners = snapshot.placement(keyspace, request.token.high, request.token.low).read
     const replicas = chooseReplicas(view, latency, keyspace, owners, this.#consistency)
     if (replicas instanceof UnavailableError) throw replicas
-    const command = this.#commandFor(question)
+    const command = this.#commandFor(request)
     const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
       deps.router.tracing.run(this.#trace, () => {
         exchanges.start(command, this.#consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) })
@@ -141,44 +141,44 @@ export class GroupRead {
     if (error === null) return exchange.answers.map(({ bytes }) => receivedSpans(bytes))
     if (exchange.staleEpoch <= snapshot.epoch) throw error
     await caughtUpOr(deps, exchange.staleEpoch, error)
-    return this.#ask(question)
+    return this.#requestSpans(request)
   }
 
   /**
    * Reads one page of the range's entries through the normal read path, adds them to the total, and queues the rest.
    */
-  #merge(question: Question): Promise<void> {
+  #merge(request: SpanRequest): Promise<void> {
     const { deps, reads } = this.#parts
     this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
     let rows = 0
     const sink = liveRows((bytes, from) => {
       if (rows === deps.sizes.groupCommandEntries) return
-      this.#counter.add(this.#total, question.key, bytes, from, this.#command.nowSeconds)
+      this.#aggregator.add(this.#total, request.key, bytes, from, this.#command.nowSeconds)
       if (++rows < deps.sizes.groupCommandEntries) return
       const start = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
-      if (compareEnds(this.#command.table, start, question.end) < 0) this.#open.push({ ...question, start })
+      if (compareEnds(this.#command.table, start, request.end) < 0) this.#open.push({ ...request, start })
     })
     return new Promise((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
       deps.router.tracing.run(this.#trace, () =>
-        reads.read(this.#commandFor(question), this.#consistency, sink, completion),
+        reads.read(this.#commandFor(request), this.#consistency, sink, completion),
       )
     })
   }
 
-  #commandFor(question: Question): ReadCommand {
+  #commandFor(request: SpanRequest): ReadCommand {
     const { table, nowSeconds } = this.#command
-    const { token, key, level } = question
+    const { token, key, level } = request
     return {
       table,
       nowSeconds,
       target: { kind: "partition", token, key },
-      slices: [sliceOf(question)],
+      slices: [sliceOf(request)],
       reversed: false,
       after: null,
       limit: this.#parts.deps.sizes.groupCommandEntries,
       perPartitionLimit: NO_LIMIT,
-      figures: level === ENTRIES ? undefined : level,
+      aggregateLevel: level === ENTRIES ? undefined : level,
     }
   }
 }
@@ -191,19 +191,21 @@ export class GroupRead {
 function* align(
   view: TableSchema,
   answers: SentSpan[][],
-): Generator<{ readonly end: Boundary; readonly figures: Buffer | null }> {
+): Generator<{ readonly end: Boundary; readonly aggregate: Buffer | null }> {
   for (const spans of answers) spans.reverse()
   for (let startsTogether = true, isLast = false; !isLast;) {
     const heads = answers.map((spans) => spans.at(-1) as SentSpan)
-    const { end, figures } = heads.reduce((least, head) => (compareEnds(view, head.end, least.end) < 0 ? head : least))
+    const { end, aggregate } = heads.reduce((least, head) =>
+      compareEnds(view, head.end, least.end) < 0 ? head : least,
+    )
     const ending = answers.filter((spans) => compareEnds(view, (spans.at(-1) as SentSpan).end, end) === 0)
     for (const spans of ending) spans.pop()
     isLast = ending.some((spans) => spans.length === 0)
     const endsTogether = ending.length === answers.length
     const isEqual = heads.every(
-      (head) => head.figures.compare(figures, 0, FINGERPRINT_BYTES, 0, FINGERPRINT_BYTES) === 0,
+      (head) => head.aggregate.compare(aggregate, 0, FINGERPRINT_BYTES, 0, FINGERPRINT_BYTES) === 0,
     )
-    if (endsTogether || isLast) yield { end, figures: startsTogether && endsTogether && isEqual ? figures : null }
+    if (endsTogether || isLast) yield { end, aggregate: startsTogether && endsTogether && isEqual ? aggregate : null }
     startsTogether = endsTogether
   }
 }

@@ -2,27 +2,33 @@
 // as they are. A missing span is summed from the level below, or on level 0 computed from the stored entries.
 //
 // The walk is synchronous, so that no write can arrive between computing a span and caching it.
-import { lastingCopy } from "../../../data/bytes.ts"
+import { unpooledCopy } from "../../../data/bytes.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
-import { type EntryStore, type FigureSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
-import { type Stretch, sliceOf } from "./figure-messages.ts"
-import type { EntryCounter } from "./figures.ts"
+import { type EntryStore, type AggregateSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
+import { type EntryRange, sliceOf } from "./aggregate-messages.ts"
+import type { EntryAggregator } from "./partial-aggregate.ts"
 import { type Boundary, type GroupSpans, type Span, compareEnds, rankOf } from "./spans.ts"
 
 export class SpanWalk {
   /** The number of entries read from storage so far. */
   counted = 0
   readonly #store: EntryStore
-  readonly #counter: EntryCounter
+  readonly #aggregator: EntryAggregator
   readonly #group: GroupSpans
-  readonly #stretch: Stretch
-  readonly #sizes: FigureSizes
+  readonly #range: EntryRange
+  readonly #sizes: AggregateSizes
 
-  constructor(store: EntryStore, counter: EntryCounter, group: GroupSpans, stretch: Stretch, sizes: FigureSizes) {
+  constructor(
+    store: EntryStore,
+    aggregator: EntryAggregator,
+    group: GroupSpans,
+    range: EntryRange,
+    sizes: AggregateSizes,
+  ) {
     this.#store = store
-    this.#counter = counter
+    this.#aggregator = aggregator
     this.#group = group
-    this.#stretch = stretch
+    this.#range = range
     this.#sizes = sizes
   }
 
@@ -31,7 +37,7 @@ export class SpanWalk {
    * one. The last one ends before the range does if the limit on entries per request was reached.
    */
   spans(level: number): Span[] {
-    return this.#run(level, this.#stretch.start, GROUP_LEVEL)
+    return this.#run(level, this.#range.start, GROUP_LEVEL)
   }
 
   /** Collects spans of `level` up to the next boundary of level `within`, the end of the range, or the work limit. */
@@ -40,8 +46,8 @@ export class SpanWalk {
     for (let start = from; ;) {
       const span = this.#span(level, start)
       spans.push(span)
-      const isLast = compareEnds(this.#counter.view, span.end, this.#stretch.end) >= 0
-      if (isLast || this.#bounds(span.end, within) || this.counted >= this.#sizes.entriesPerRead) return spans
+      const isLast = compareEnds(this.#aggregator.view, span.end, this.#range.end) >= 0
+      if (isLast || this.#isBoundary(span.end, within) || this.counted >= this.#sizes.entriesPerRead) return spans
       start = span.end
     }
   }
@@ -49,41 +55,41 @@ export class SpanWalk {
   #span(level: number, start: Boundary): Span {
     const group = this.#group
     const kept = group.startingAt(level, start)
-    const fits = kept !== null && compareEnds(this.#counter.view, kept.end, this.#stretch.end) <= 0
-    if (fits && kept.figures.holdsAt(group.nowSeconds)) return kept
-    const span = level === 0 ? this.#count(start) : this.#addUp(level, start)
+    const fits = kept !== null && compareEnds(this.#aggregator.view, kept.end, this.#range.end) <= 0
+    if (fits && kept.aggregate.holdsAt(group.nowSeconds)) return kept
+    const span = level === 0 ? this.#scanEntries(start) : this.#addUp(level, start)
     // A span that does not begin and end on boundaries of its level is only used for this request, and is not cached.
-    if (this.#bounds(start, level) && this.#bounds(span.end, level)) group.keep(level, span)
+    if (this.#isBoundary(start, level) && this.#isBoundary(span.end, level)) group.keep(level, span)
     return span
   }
 
   #addUp(level: number, start: Boundary): Span {
     const parts = this.#run(level - 1, start, level)
-    const figures = this.#counter.empty()
-    for (const part of parts) figures.merge(part.figures, 1)
-    return { start, end: (parts.at(-1) as Span).end, figures }
+    const aggregate = this.#aggregator.empty()
+    for (const part of parts) aggregate.merge(part.aggregate, 1)
+    return { start, end: (parts.at(-1) as Span).end, aggregate }
   }
 
-  #count(start: Boundary): Span {
-    const counter = this.#counter
-    const { id, keyForms } = counter.view
-    const { token, key } = this.#stretch
-    const figures = counter.empty()
-    let { end } = this.#stretch
-    this.#store.scan(id, token, key, sliceOf({ ...this.#stretch, start }), (bytes, at) => {
-      counter.add(figures, key, bytes, at, this.#group.nowSeconds)
+  #scanEntries(start: Boundary): Span {
+    const aggregator = this.#aggregator
+    const { id, keyForms } = aggregator.view
+    const { token, key } = this.#range
+    const aggregate = aggregator.empty()
+    let { end } = this.#range
+    this.#store.scan(id, token, key, sliceOf({ ...this.#range, start }), (bytes, at) => {
+      aggregator.add(aggregate, key, bytes, at, this.#group.nowSeconds)
       const written = bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))
       const clustering = keyForms.clustering?.(written) ?? written
       // A client could choose keys so that none is a boundary, so the scan also stops at a hard limit.
-      if (++this.counted < 2 * this.#sizes.entriesPerRead && !this.#bounds(clustering, 0)) return true
-      end = lastingCopy(clustering)
+      if (++this.counted < 2 * this.#sizes.entriesPerRead && !this.#isBoundary(clustering, 0)) return true
+      end = unpooledCopy(clustering)
       return false
     })
-    return { start, end, figures }
+    return { start, end, aggregate }
   }
 
   /** Whether `place` is a boundary between spans of `level`. */
-  #bounds(place: Boundary, level: number): boolean {
+  #isBoundary(place: Boundary, level: number): boolean {
     return place === null || rankOf(place, this.#sizes) > level
   }
 }

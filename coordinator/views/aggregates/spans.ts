@@ -14,10 +14,15 @@
 // below or from the entries (span-walk.ts).
 import { murmur3Token, tokenLow } from "../../../data/murmur3.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { type FigureSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
-import type { Figures } from "./figures.ts"
+import { type AggregateSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
+import type { PartialAggregate } from "./partial-aggregate.ts"
 
-export const FIGURE_SIZES: FigureSizes = { leafBits: 7, fanoutBits: 5, entriesPerRead: 4096, mostBytes: 64 << 20 }
+export const DEFAULT_AGGREGATE_SIZES: AggregateSizes = {
+  leafBits: 7,
+  fanoutBits: 5,
+  entriesPerRead: 4096,
+  maxBytes: 64 << 20,
+}
 
 /**
  * The position just after the entry with this clustering, which is in key form (normalized, so that equal values have
@@ -28,16 +33,16 @@ export type Boundary = Uint8Array | null
 export interface Span {
   readonly start: Boundary
   readonly end: Boundary
-  readonly figures: Figures
+  readonly aggregate: PartialAggregate
 }
 
-interface KeptSpan extends Span {
+interface CachedSpan extends Span {
   /** The span's memory use when it was last estimated. */
   bytes: number
 }
 
 /** Returns the rank of an entry, from 0 to GROUP_LEVEL, given its clustering in key form. */
-export function rankOf(clustering: Uint8Array, { leafBits, fanoutBits }: FigureSizes): number {
+export function rankOf(clustering: Uint8Array, { leafBits, fanoutBits }: AggregateSizes): number {
   murmur3Token(clustering, 0, clustering.length)
   const zeros = Math.clz32(tokenLow)
   return zeros < leafBits ? 0 : Math.min(GROUP_LEVEL, 1 + Math.floor((zeros - leafBits) / fanoutBits))
@@ -56,7 +61,7 @@ export class GroupSpans {
   /** The time of the latest read. Writes use it to decide whether an entry's cells have expired. */
   nowSeconds = 0
   readonly #view: TableSchema
-  readonly #levels: KeptSpan[][] = Array.from({ length: GROUP_LEVEL + 1 }, () => [])
+  readonly #levels: CachedSpan[][] = Array.from({ length: GROUP_LEVEL + 1 }, () => [])
 
   constructor(view: TableSchema) {
     this.#view = view
@@ -70,11 +75,11 @@ export class GroupSpans {
 
   /** Caches the span, replacing any spans of the level that it overlaps. */
   keep(level: number, span: Span): void {
-    const spans = this.#levels[level] as KeptSpan[]
+    const spans = this.#levels[level] as CachedSpan[]
     const first = this.#firstEnding(spans, span.start, false)
     let end = first
     while (this.#startsBefore(spans[end], span.end)) end++
-    const kept = { start: span.start, end: span.end, figures: span.figures, bytes: bytesOf(span) }
+    const kept = { start: span.start, end: span.end, aggregate: span.aggregate, bytes: bytesOf(span) }
     for (const old of spans.splice(first, end - first, kept)) this.bytes -= old.bytes
     this.bytes += kept.bytes
   }
@@ -83,13 +88,17 @@ export class GroupSpans {
    * Calls `follow` for each span that contains the entry, and drops the spans for which it returns false. If `mayGrow`
    * is set, the memory use of the remaining ones is estimated again.
    */
-  change(clustering: Uint8Array, follow: (figures: Figures, level: number) => boolean, mayGrow: boolean): void {
+  change(
+    clustering: Uint8Array,
+    follow: (aggregate: PartialAggregate, level: number) => boolean,
+    mayGrow: boolean,
+  ): void {
     for (let level = 0; level <= GROUP_LEVEL; level++) {
-      const spans = this.#levels[level] as KeptSpan[]
+      const spans = this.#levels[level] as CachedSpan[]
       const index = this.#firstEnding(spans, clustering, true)
       const span = spans[index]
       if (span === undefined || !this.#startsBefore(span, clustering)) continue
-      const isKept = follow(span.figures, level)
+      const isKept = follow(span.aggregate, level)
       if (!isKept) spans.splice(index, 1)
       const bytes = !isKept ? 0 : mayGrow ? bytesOf(span) : span.bytes
       this.bytes += bytes - span.bytes
@@ -97,9 +106,9 @@ export class GroupSpans {
     }
   }
 
-  drop(isUnwanted: (figures: Figures, level: number) => boolean): void {
+  drop(isUnwanted: (aggregate: PartialAggregate, level: number) => boolean): void {
     this.#levels.forEach((spans, level) => {
-      this.#levels[level] = spans.filter(({ figures }) => !isUnwanted(figures, level))
+      this.#levels[level] = spans.filter(({ aggregate }) => !isUnwanted(aggregate, level))
     })
     this.bytes = this.#levels.flat().reduce((sum, span) => sum + span.bytes, 0)
   }
@@ -124,6 +133,6 @@ export class GroupSpans {
   }
 }
 
-function bytesOf({ end, figures }: Span): number {
-  return 250 + (end?.length ?? 0) + figures.bytes
+function bytesOf({ end, aggregate }: Span): number {
+  return 250 + (end?.length ?? 0) + aggregate.bytes
 }

@@ -18,12 +18,12 @@ import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.t
 import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
 import { digestRows } from "../entries/row-walk.ts"
 
-const ANSWER_TIMEOUT_MS = 5000
-const ASK_AGAIN_MS = 100
+const RESPONSE_TIMEOUT_MS = 5000
+const POLL_MS = 100
 /** How long a digest is cached. A write to the table invalidates it sooner. */
 const DIGEST_KEPT_MS = 10_000
 
-type Answer =
+type DigestResponse =
   | { readonly state: "pending" }
   | { readonly state: "built"; readonly digest: Buffer }
   | { readonly state: "silent" }
@@ -40,7 +40,7 @@ export class BuildAgreement {
   readonly #options: BuildAgreementOptions
   /** The ranges that this node has built, by view id. Ranges are encoded by `nameOf`. */
   readonly #built = new Map<number, Set<string>>()
-  readonly #asked = new Map<number, { readonly resolve: (answer: Answer) => void; readonly timer: Timer }>()
+  readonly #asked = new Map<number, { readonly resolve: (answer: DigestResponse) => void; readonly timer: Timer }>()
   /**
    * Cached digests by base table and range. Every other replica asks for the same digest, for each view being built.
    */
@@ -52,8 +52,8 @@ export class BuildAgreement {
 
   constructor(options: BuildAgreementOptions) {
     this.#options = options
-    options.router.handle(VERB.buildDigest, (message) => this.#question(message))
-    options.router.handle(VERB.buildDigestAnswer, (message) => this.#answered(message))
+    options.router.handle(VERB.buildDigest, (message) => this.#handleRequest(message))
+    options.router.handle(VERB.buildDigestAnswer, (message) => this.#handleResponse(message))
   }
 
   /** Records that this node has built the range, which means that every entry is durable on its view replicas. */
@@ -77,14 +77,14 @@ export class BuildAgreement {
     view: number,
     base: TableSchema,
     range: TokenRange,
-    goesOn: () => boolean,
+    shouldContinue: () => boolean,
   ): Promise<boolean> {
     const { liveness, clock } = this.#options
-    while (goesOn() && liveness.isAlive(node)) {
+    while (shouldContinue() && liveness.isAlive(node)) {
       const answer = await this.#ask(node, view, range)
       if (answer.state === "silent") return false
       if (answer.state === "built") return answer.digest.equals(await this.#digest(base, range))
-      await clock.sleep(ASK_AGAIN_MS)
+      await clock.sleep(POLL_MS)
     }
     return false
   }
@@ -102,11 +102,11 @@ export class BuildAgreement {
     return digest
   }
 
-  #ask(node: number, view: number, range: TokenRange): Promise<Answer> {
+  #ask(node: number, view: number, range: TokenRange): Promise<DigestResponse> {
     const { router, clock } = this.#options
     const requestId = ++this.#lastRequest
     return new Promise((resolve) => {
-      const timer = clock.after(ANSWER_TIMEOUT_MS, () => {
+      const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
         this.#asked.delete(requestId)
         resolve({ state: "silent" })
       })
@@ -119,7 +119,7 @@ export class BuildAgreement {
     })
   }
 
-  #question(message: Message): void {
+  #handleRequest(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
     const viewId = reader.uint32("view")
     const start = { high: reader.int32("start"), low: reader.uint32("start") }
@@ -151,7 +151,7 @@ export class BuildAgreement {
     this.#options.router.send(to)
   }
 
-  #answered(message: Message): void {
+  #handleResponse(message: Message): void {
     const asked = this.#asked.get(message.requestId)
     if (asked === undefined) return
     this.#asked.delete(message.requestId)

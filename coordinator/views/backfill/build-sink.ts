@@ -18,14 +18,14 @@ import type { FailedRows } from "../entries/failed-rows.ts"
 import { FlatObligations, encodeObligation } from "../entries/obligation.ts"
 
 /** Receives the view updates that a `BuildSink` produces. */
-export interface Debtor {
+export interface UpdateSink {
   /** Whether the sink accepts a finished entry along with the next obligation. */
   takesEntry(): boolean
   /**
    * Receives an obligation and optionally its entry, encoded as in obligation.ts and mutation.ts. Both are valid only
    * during the call.
    */
-  owe(obligation: ByteWriter, entry: ByteWriter | null): void
+  add(obligation: ByteWriter, entry: ByteWriter | null): void
 }
 
 export class BuildSink implements RowSink {
@@ -34,7 +34,7 @@ export class BuildSink implements RowSink {
   token: Token | null = null
   readonly #base: TableSchema
   readonly #view: TableSchema
-  readonly #debtor: Debtor
+  readonly #updates: UpdateSink
   readonly #failedRows: FailedRows
   /**
    * The view's plan for the allocation-free path (flat-entry.ts), or null if rows must be decoded into objects. Compact
@@ -55,11 +55,11 @@ export class BuildSink implements RowSink {
    */
   #isPlain = false
 
-  constructor(base: TableSchema, view: TableSchema, debtor: Debtor, failedRows: FailedRows) {
+  constructor(base: TableSchema, view: TableSchema, updates: UpdateSink, failedRows: FailedRows) {
     this.#failedRows = failedRows
     this.#base = base
     this.#view = view
-    this.#debtor = debtor
+    this.#updates = updates
     this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
   }
 
@@ -80,12 +80,12 @@ export class BuildSink implements RowSink {
   row(bytes: Buffer, from: number): boolean {
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) return true
     this.rows++
-    if (this.#flat !== null && readFlatRow(this.#row, bytes, from)) this.#oweFlat(this.#flat)
-    else this.#oweByObjects(bytes, from)
+    if (this.#flat !== null && readFlatRow(this.#row, bytes, from)) this.#addFlatRow(this.#flat)
+    else this.#addDecodedRow(bytes, from)
     return true
   }
 
-  #oweFlat(view: FlatView): void {
+  #addFlatRow(view: FlatView): void {
     const row = this.#row
     const key = this.#key
     this.#parts.set(this.#base, key, 0, key.length, row)
@@ -94,29 +94,29 @@ export class BuildSink implements RowSink {
     if (this.#keys.count === 0) return
     const keyRow = this.#keys.rows[0] as FlatRow
     const cell = this.#keys.cells[0] as number
-    this.#entries.place(view, this.#parts, keyRow, cell)
+    this.#entries.locateWithToken(view, this.#parts, keyRow, cell)
     this.#obligations.begin(this.#base.id, key, 0, key.length, row, this.#parts)
     const { tokenHigh, tokenLow } = this.#entries
     this.#obligations.write(this.#out, false, view, 0, tokenHigh, tokenLow, keyRow, cell)
-    if (!this.#isPlain || !this.#debtor.takesEntry()) return this.#handOver(null)
+    if (!this.#isPlain || !this.#updates.takesEntry()) return this.#emit(null)
     this.#writer.reset()
     this.#entries.write(this.#writer, view, this.#parts, keyRow, cell, row, tokenHigh, tokenLow)
-    this.#handOver(this.#writer.out)
+    this.#emit(this.#writer.out)
   }
 
-  #oweByObjects(bytes: Buffer, from: number): void {
+  #addDecodedRow(bytes: Buffer, from: number): void {
     const row = decodeRow(new ByteReader(bytes, from))
     const state = { row, key: this.#key, token: this.token as Token }
     const place = { base: this.#base.id, view: this.#view.id, key: this.#key, clustering: row.clustering }
     for (const viewKey of this.#failedRows.keysToNotify(this.#base, this.#view, null, state, state)) {
       const token = tokenOf(viewPartitionKey(this.#view, viewKey))
       encodeObligation({ ...place, viewKey, token, selfWritten: false, incarnation: 0, counter: 0 }, this.#out)
-      this.#handOver(null)
+      this.#emit(null)
     }
   }
 
-  #handOver(entry: ByteWriter | null): void {
-    this.#debtor.owe(this.#out, entry)
+  #emit(entry: ByteWriter | null): void {
+    this.#updates.add(this.#out, entry)
     this.#out.reset()
   }
 }

@@ -17,7 +17,7 @@
 // the job `build-ID` (job-throttle.ts).
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { fractionWalked, restOf, unwrap } from "../../../data/token.ts"
+import { fractionWalked, rangeFromToken, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
@@ -27,16 +27,16 @@ import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.t
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import { type JobOrder, jobId } from "../../cluster/view-jobs.ts"
-import type { Pace } from "../../requests/backlog-pace.ts"
-import { allReplicasTell } from "../entries/base-replicas.ts"
+import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
+import { allReplicasSendUpdates } from "../entries/base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
 import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
-import { JobPace, type JobProgress } from "../state/job-pace.ts"
-import { OpenWork } from "./open-work.ts"
+import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
+import { InFlightUpdates } from "./in-flight-updates.ts"
 import type { Outbox } from "../outbox/outbox.ts"
 import { walkRows } from "../entries/row-walk.ts"
-import type { Shipments } from "./shipments.ts"
+import type { BackfillSender } from "./backfill-sender.ts"
 import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
 
 /**
@@ -51,7 +51,7 @@ export interface ViewBuilderOptions {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly outbox: Outbox
-  readonly shipments: Shipments
+  readonly batchSender: BackfillSender
   readonly failedRows: FailedRows
   readonly agreement: BuildAgreement
   readonly clock: Clock
@@ -81,7 +81,7 @@ interface BuildCheckpoint {
 export class ViewBuilder {
   readonly #checkpoints: Checkpoints<BuildCheckpoint>
   /** The throttles of the running builds, by job id. */
-  readonly #paces = new Map<string, JobPace>()
+  readonly #throttles = new Map<string, JobThrottle>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
   #stopped = false
@@ -100,29 +100,29 @@ export class ViewBuilder {
   stop(): void {
     this.#stopped = true
     this.#watch.stop()
-    this.#options.shipments.stop()
+    this.#options.batchSender.stop()
   }
 
   /** Returns the progress of the running builds, by job id. */
   progress(): Record<string, JobProgress> {
-    return Object.fromEntries([...this.#paces].map(([id, pace]) => [id, pace.progress]))
+    return Object.fromEntries([...this.#throttles].map(([id, throttle]) => [id, throttle.progress]))
   }
 
   async #run(view: number): Promise<void> {
     const { self, metadata, clock, log } = this.#options
     const id = jobId("build", view)
-    const pace = new JobPace(id, this.#options)
-    this.#paces.set(id, pace)
+    const throttle = new JobThrottle(id, this.#options)
+    this.#throttles.set(id, throttle)
     while (this.#isWanted(view) && metadata.current().viewBuilds.get(view)?.get(self) !== "SUCCESS") {
       try {
-        if (await this.#build(view, pace)) await this.#report(view, "SUCCESS")
+        if (await this.#build(view, throttle)) await this.#report(view, "SUCCESS")
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
         log(`View build interrupted, retrying: ${String(error)}`)
         await clock.sleep(RETRY_MS)
       }
     }
-    this.#paces.delete(id)
+    this.#throttles.delete(id)
     if (!this.#stopped) this.#checkpoints.keepOnly((job) => job !== id)
     this.#options.agreement.forget(view)
     this.#watch.forget(view)
@@ -141,11 +141,11 @@ export class ViewBuilder {
    * Builds this node's part of the view. Resolves with false if the view is dropped or deferred meanwhile, or if this
    * node stops. REQUIRES: `#isWanted` holds for the view.
    */
-  async #build(viewId: number, pace: JobPace): Promise<boolean> {
+  async #build(viewId: number, throttle: JobThrottle): Promise<boolean> {
     const { self, metadata, agreement, clock, log } = this.#options
     // Once false, `shouldContinue` stays false, because a range has been left unfinished.
     let isWhole = true
-    const goesOn = (): boolean => (isWhole &&= this.#isWanted(viewId))
+    const shouldContinue = (): boolean => (isWhole &&= this.#isWanted(viewId))
     // The view has been refreshed before, so this node joined after it was built. Its base rows are newer than that
     // refresh, so it does not build from them. It receives the view's entries by streaming instead.
     if (metadata.current().viewJobs.refreshed[viewId] !== undefined) return true
@@ -162,36 +162,37 @@ export class ViewBuilder {
     const ranges = owned.map(({ range }) => range)
     // Stop waiting for primary replicas when the ring changes. Nodes may then disagree on who is primary, and two of
     // them could wait for each other forever.
-    const mayWait = (): boolean => goesOn() && metadata.current().ringEpoch === snapshot.ringEpoch
+    const mayWait = (): boolean => shouldContinue() && metadata.current().ringEpoch === snapshot.ringEpoch
     let [rows, savedMs] = [0, clock.monotonicMs()]
     const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
     const changesBefore = changes()
     let mayDiffer = saved !== undefined
     for (const [index, { range, first }] of owned.entries()) {
-      const left = from === null || index > from.index ? range : index === from.index ? restOf(range, from.token) : null
-      const step = async (work: OpenWork, newRows: number): Promise<boolean> => {
+      const left =
+        from === null || index > from.index ? range : index === from.index ? rangeFromToken(range, from.token) : null
+      const step = async (work: InFlightUpdates, newRows: number): Promise<boolean> => {
         const token = work.sink.token ?? range.start
-        pace.reached(fractionWalked(ranges, index, token))
+        throttle.reached(fractionWalked(ranges, index, token))
         if (clock.monotonicMs() - savedMs >= CHECKPOINT_MS) {
-          await work.below(0)
+          await work.waitUntilAtMost(0)
           await this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token })
           savedMs = clock.monotonicMs()
         }
-        return pace.rest(newRows, goesOn)
+        return throttle.wait(newRows, shouldContinue)
       }
       if (left !== null) {
-        pace.reached(fractionWalked(ranges, index, left.start))
-        if (!(await pace.rest(0, goesOn))) return false
+        throttle.reached(fractionWalked(ranges, index, left.start))
+        if (!(await throttle.wait(0, shouldContinue))) return false
         const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
         mayDiffer ||= first !== self && !isBuilt
-        if (!isBuilt && goesOn())
-          rows += await this.#buildRange(base, new OpenWork(base, view, this.#options), left, step)
+        if (!isBuilt && shouldContinue())
+          rows += await this.#buildRange(base, new InFlightUpdates(base, view, this.#options), left, step)
       }
-      if (!goesOn()) return false
+      if (!shouldContinue()) return false
       if (first === self) agreement.built(viewId, range)
     }
     const hasMoved = metadata.current().ringEpoch > view.descriptor.epoch
-    if (hasMoved || mayDiffer || changes() !== changesBefore) await this.#orderCatchUp(viewId, hasMoved)
+    if (hasMoved || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasMoved)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
   }
@@ -200,7 +201,7 @@ export class ViewBuilder {
    * Starts the catch-up repair that follows the build of a non-immediate view, unless a suitable job is already
    * running.
    */
-  async #orderCatchUp(id: TableId, hasMoved: boolean): Promise<void> {
+  async #startCatchUp(id: TableId, hasMoved: boolean): Promise<void> {
     const { metadata, clock } = this.#options
     const { schema, viewJobs } = metadata.current()
     const view = schema.tableById(id)
@@ -220,19 +221,29 @@ export class ViewBuilder {
    * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all of them
    * are acknowledged, and with false if it was stopped.
    */
-  async tellAgain(view: TableSchema, buckets: Buckets, pace: Pace, goesOn: () => boolean): Promise<boolean> {
+  async resend(
+    view: TableSchema,
+    buckets: Buckets,
+    rateLimiter: RateLimiter,
+    shouldContinue: () => boolean,
+  ): Promise<boolean> {
     const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
     if (base === null) return false
     // Once false, this stays false, because a range has been left unfinished.
     let isWhole = true
     const parts = this.#ownedRanges(base).flatMap(({ range }) => partsWithin(range, buckets))
-    const step = async (_: OpenWork, rows: number): Promise<boolean> => {
-      await pace.take(rows)
-      return (isWhole &&= goesOn())
+    const step = async (_: InFlightUpdates, rows: number): Promise<boolean> => {
+      await rateLimiter.take(rows)
+      return (isWhole &&= shouldContinue())
     }
     for (const part of parts)
       if (isWhole)
-        await this.#buildRange(base, new OpenWork(base, view, { ...this.#options, shipments: null }), part, step)
+        await this.#buildRange(
+          base,
+          new InFlightUpdates(base, view, { ...this.#options, batchSender: null }),
+          part,
+          step,
+        )
     return isWhole
   }
 
@@ -242,18 +253,18 @@ export class ViewBuilder {
    */
   async #buildRange(
     base: TableSchema,
-    work: OpenWork,
+    work: InFlightUpdates,
     range: TokenRange,
-    step: (work: OpenWork, rows: number) => Promise<boolean>,
+    step: (work: InFlightUpdates, rows: number) => Promise<boolean>,
   ): Promise<number> {
-    let paid = 0
+    let rowsReported = 0
     const pause = async (): Promise<boolean> => {
-      await work.below(MAX_OPEN)
-      const rows = work.sink.rows - paid
-      paid = work.sink.rows
+      await work.waitUntilAtMost(MAX_OPEN)
+      const rows = work.sink.rows - rowsReported
+      rowsReported = work.sink.rows
       return step(work, rows)
     }
-    if (await walkRows(this.#options.store(), base, range, work.sink, pause)) await work.below(0)
+    if (await walkRows(this.#options.store(), base, range, work.sink, pause)) await work.waitUntilAtMost(0)
     return work.sink.rows
   }
 
@@ -265,8 +276,8 @@ export class ViewBuilder {
     const owned: OwnedRange[] = []
     const snapshot = this.#options.metadata.current()
     for (const { startHigh, startLow, endHigh, endLow, placement } of snapshot.ranges(base.keyspace)) {
-      const tellers = allReplicasTell(snapshot, base.keyspace) ? placement.write : placement.read
-      if (!tellers.includes(this.#options.self)) continue
+      const senders = allReplicasSendUpdates(snapshot, base.keyspace) ? placement.write : placement.read
+      if (!senders.includes(this.#options.self)) continue
       const range = { start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }
       for (const part of unwrap(range)) owned.push({ range: part, first: placement.read[0] ?? this.#options.self })
     }

@@ -12,11 +12,11 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
  * True unless a change of the keyspace's replication is in progress. This is on the hot path: it runs for every row
  * written to a table with views.
  */
-export function allReplicasTell(snapshot: Snapshot, keyspace: string): boolean {
+export function allReplicasSendUpdates(snapshot: Snapshot, keyspace: string): boolean {
   return snapshot.replication(keyspace).readers === null
 }
 
 /** Whether `node` sends view updates for the token when `allReplicasSendUpdates` is false. */
-export function isTeller(node: NodeId, snapshot: Snapshot, keyspace: string, { high, low }: Token): boolean {
+export function sendsViewUpdates(node: NodeId, snapshot: Snapshot, keyspace: string, { high, low }: Token): boolean {
   return snapshot.placement(keyspace, high, low).read.includes(node)
 }

@@ -12,7 +12,7 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { allReplicasTell, isTeller } from "./base-replicas.ts"
+import { allReplicasSendUpdates, sendsViewUpdates } from "./base-replicas.ts"
 import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
@@ -50,7 +50,7 @@ export function createDerive(
   partials: PartialEntrySink = NO_PARTIALS,
   failedRows = new FailedRows(),
 ): Derive {
-  const plain = new PlainDerivation(self, current, counter, partials, failedRows)
+  const plain = new ObjectDerivation(self, current, counter, partials, failedRows)
   const derive = (
     base: TableSchema,
     existing: RowView | null,
@@ -62,7 +62,7 @@ export function createDerive(
 }
 
 /** The general derivation, which handles any row and any view by working on decoded row objects. */
-class PlainDerivation {
+class ObjectDerivation {
   readonly #self: number
   readonly #current: () => Snapshot
   readonly #counter: ObligationCounter
@@ -87,7 +87,10 @@ class PlainDerivation {
 
   derive(base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void {
     const snapshot = this.#current()
-    if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, merged.token))
+    if (
+      !allReplicasSendUpdates(snapshot, base.keyspace) &&
+      !sendsViewUpdates(this.#self, snapshot, base.keyspace, merged.token)
+    )
       return
     for (const view of base.immediateViews) {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
@@ -154,7 +157,7 @@ class FlatDerivation implements FlatDerive {
     this.#obligations = new FlatObligations(counter.incarnation)
   }
 
-  takes(base: TableSchema): boolean {
+  supports(base: TableSchema): boolean {
     return flatViewsOf(base) !== null
   }
 
@@ -173,8 +176,8 @@ class FlatDerivation implements FlatDerive {
     const keys = this.#keys
     const snapshot = this.#current()
     if (
-      !allReplicasTell(snapshot, base.keyspace) &&
-      !isTeller(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))
+      !allReplicasSendUpdates(snapshot, base.keyspace) &&
+      !sendsViewUpdates(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))
     )
       return
     parts.set(base, key, keyStart, keyEnd, merged)
@@ -185,7 +188,7 @@ class FlatDerivation implements FlatDerive {
       for (let at = 0; at < keys.count; at++) {
         const row = keys.rows[at] as FlatRow
         const cell = keys.cells[at] as number
-        this.#entries.place(view, parts, row, cell)
+        this.#entries.locateWithToken(view, parts, row, cell)
         const { tokenHigh: high, tokenLow: low } = this.#entries
         const targets = snapshot.placement(view.view.keyspace, high, low).write
         const selfWritten = targets.includes(this.#self)

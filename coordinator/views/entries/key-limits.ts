@@ -20,13 +20,13 @@ import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
 
 const NO_VALUE = Buffer.alloc(0)
 /** Mutations shorter than this cannot produce an oversized key, so they are not checked. */
-export const SUSPECT_BYTES = MAX_KEY_SIZE - 256
+export const MIN_CHECKED_BYTES = MAX_KEY_SIZE - 256
 
 /**
  * Throws InvalidRequestError for an oversized view key or index value. `mutations` holds `count` consecutive mutations.
  */
 export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<Schema, "tableById">): void {
-  if (mutations.length < SUSPECT_BYTES) return
+  if (mutations.length < MIN_CHECKED_BYTES) return
   const reader = new ByteReader(mutations)
   for (let left = count; left > 0; left--) {
     const key = mutationKey(mutations.subarray(reader.at))
@@ -54,7 +54,7 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
  * During a rolling upgrade, throws InvalidRequestError for a clustering so long that an older node would misread it.
  */
 export function checkLongClusterings(mutations: Buffer, count: number, metadata: ClusterMetadata): void {
-  const outdated = mutations.length < SUSPECT_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  const outdated = mutations.length < MIN_CHECKED_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return
   const item = (bytes: Buffer, from: number, to: number): void => {
     const isRange = (itemFlags(bytes, from) & FLAG.range) !== 0

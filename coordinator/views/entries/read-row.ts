@@ -2,14 +2,14 @@
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
-import { ownTombstone } from "../../../data/range-tombstones.ts"
+import { copyTombstone } from "../../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../../data/reconcile.ts"
 import type { Deletion, RangeTombstone, Row } from "../../../data/row.ts"
 import { decodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
-import { Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
 
 /**
  * Reads a row from the local store. Its `deletion` is the newest deletion that covers it. Returns null if there is
@@ -20,7 +20,7 @@ export function readRowView(
   table: TableSchema,
   key: Uint8Array,
   clustering: Uint8Array,
-): Maybe<RowView | null> {
+): MaybePromise<RowView | null> {
   const sink = new OneRowSink(table, key, tokenOf(key), clustering)
   const reading = store.read(readOneRow(table, key, clustering, 0), sink)
   return isPromise(reading) ? reading.then(() => sink.result()) : sink.result()
@@ -69,7 +69,7 @@ export class OneRowSink implements RowSink {
     this.#partitionDeletion = deletion
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#tombstones.push(ownTombstone(tombstone))
+    this.#tombstones.push(copyTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     // Copy the bytes. They belong to the store, and the row is used after this call returns.

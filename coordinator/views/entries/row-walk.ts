@@ -2,7 +2,7 @@
 // entries, and another to compute a digest that it compares with another replica's.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
-import { ownTombstone } from "../../../data/range-tombstones.ts"
+import { copyTombstone } from "../../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../../data/reconcile.ts"
 import type { Deletion, RangeTombstone } from "../../../data/row.ts"
 import { FLAG, decodeRow, encodeRangeTombstone, itemFlags } from "../../../data/row-format.ts"
@@ -60,7 +60,7 @@ export class RowViewSink implements RowSink {
     this.#tombstones = []
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#tombstones.push(ownTombstone(tombstone))
+    this.#tombstones.push(copyTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const found = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))

@@ -7,8 +7,8 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { type JobCounts, type ViewJob, jobId, sumCounts } from "../../cluster/view-jobs.ts"
 import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allViews, buildState } from "../state/view-state.ts"
-import type { ShareReport } from "./job-share.ts"
-import type { Answers, NodeReport } from "./node-reports.ts"
+import type { TaskReport } from "./job-task.ts"
+import type { Responses, NodeReport } from "./node-reports.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -30,13 +30,13 @@ export interface JobStatus extends Partial<JobCounts> {
   readonly ended_at?: number | undefined
 }
 
-const NOT_BEGUN: ShareReport = { fraction: 0, remainingSeconds: null }
-const FINISHED: ShareReport = { fraction: 1, remainingSeconds: 0 }
+const NOT_BEGUN: TaskReport = { fraction: 0, remainingSeconds: null }
+const FINISHED: TaskReport = { fraction: 1, remainingSeconds: 0 }
 
 /** Lists the jobs of every view: its build, its background scrub, and the jobs that were started on it. */
-export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): JobStatus[] {
+export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>): JobStatus[] {
   /** Returns every node's task in the job. `known` supplies a task whose state is known without a progress report. */
-  const sharesOf = (id: string, known: (node: number) => ShareReport | null): ShareReport[] =>
+  const tasksOf = (id: string, known: (node: number) => TaskReport | null): TaskReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
       const silent =
         reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not respond` } : NOT_BEGUN
@@ -46,28 +46,28 @@ export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): J
   const build = (view: TableSchema): JobStatus => {
     const id = jobId("build", view.id)
     const state = ({ deferred: "deferred", building: "running", built: "done" } as const)[buildState(snapshot, view)]
-    const shares = sharesOf(id, (node) => (snapshot.viewBuilds.get(view.id)?.get(node) === "SUCCESS" ? FINISHED : null))
-    return statusOf(snapshot, view, { id, kind: "build", state }, shares)
+    const tasks = tasksOf(id, (node) => (snapshot.viewBuilds.get(view.id)?.get(node) === "SUCCESS" ? FINISHED : null))
+    return statusOf(snapshot, view, { id, kind: "build", state }, tasks)
   }
   const scrub = (view: TableSchema): JobStatus => {
     const id = jobId("scrub", view.view?.baseTable ?? 0)
     const isIdle = (node: number): boolean => reports.get(node)?.shares[id] === undefined
     const state = [...reports.keys()].every(isIdle) ? "idle" : "running"
-    const shares = sharesOf(id, (node) =>
+    const tasks = tasksOf(id, (node) =>
       isIdle(node) && (reports.get(node)?.views[view.id]?.scrubbedAtMicros ?? 0) > 0 ? FINISHED : null,
     )
-    return statusOf(snapshot, view, { id, kind: "scrub", state }, shares)
+    return statusOf(snapshot, view, { id, kind: "scrub", state }, tasks)
   }
   const ordered = (view: TableSchema, job: ViewJob): JobStatus => {
     const isOver = job.state === "done" || job.state === "incomplete"
-    const reported = (node: number): ShareReport | null =>
+    const reported = (node: number): TaskReport | null =>
       job.shares[node]?.ringEpoch === snapshot.ringEpoch ? { ...FINISHED, ...job.shares[node] } : null
-    const shares = isOver
+    const tasks = isOver
       ? Object.values(job.shares).map(({ counts }) => ({ ...FINISHED, counts }))
-      : sharesOf(job.id, reported)
-    const counts = sumCounts(shares.map((share) => share.counts ?? {}))
+      : tasksOf(job.id, reported)
+    const counts = sumCounts(tasks.map((task) => task.counts ?? {}))
     return {
-      ...statusOf(snapshot, view, job, shares),
+      ...statusOf(snapshot, view, job, tasks),
       ...counts,
       dry_run: job.isDryRun,
       started_at: job.startedAtMs,
@@ -89,12 +89,12 @@ export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
 
 type Named = Pick<JobStatus, "kind" | "state"> & { readonly id: string }
 
-function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, shares: readonly ShareReport[]): JobStatus {
+function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, tasks: readonly TaskReport[]): JobStatus {
   const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } =
     snapshot.viewJobs.controls[job.id] ?? {}
   const state = isPaused && isOpen(job) ? "paused" : job.state
-  const waitsFor = shares.map((share) => share.waitsFor).find((each) => typeof each === "string") ?? null
-  const slowest = maxOf(shares.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
+  const waitsFor = tasks.map((task) => task.waitsFor).find((each) => typeof each === "string") ?? null
+  const slowest = maxOf(tasks.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
   return {
     keyspace_name: view.keyspace,
     view_name: view.name,
@@ -102,7 +102,7 @@ function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, shares: rea
     kind: job.kind,
     state,
     dry_run: false,
-    progress_percent: Math.floor((1000 * shares.reduce((sum, { fraction }) => sum + fraction, 0)) / shares.length) / 10,
+    progress_percent: Math.floor((1000 * tasks.reduce((sum, { fraction }) => sum + fraction, 0)) / tasks.length) / 10,
     remaining_seconds: state === "running" && waitsFor === null && slowest < Infinity ? slowest : null,
     rows_per_second: rowsPerSecond === 0 ? null : rowsPerSecond,
     waits_for: state === "running" ? waitsFor : null,

@@ -4,12 +4,12 @@ import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { ViewBacklog } from "../outbox/backlog.ts"
-import type { Question } from "../scrub/scrub-messages.ts"
+import type { ScrubRequestKind } from "../scrub/scrub-messages.ts"
 import type { ViewManager } from "../view-manager.ts"
 import { allViews } from "../state/view-state.ts"
-import type { ShareDeps, ShareReport } from "./job-share.ts"
+import type { TaskDeps, TaskReport } from "./job-task.ts"
 
-const ASK_TIMEOUT_MS = 2000
+const REQUEST_TIMEOUT_MS = 2000
 
 /** One node's report on one view. Serialized as JSON; property names are part of the format. */
 export interface ViewReport extends ViewBacklog {
@@ -35,20 +35,20 @@ export interface NodeReport {
   readonly lastVersion: number
   readonly views: Readonly<Record<TableId, ViewReport>>
   /** The progress of the node's task in each job, by job id. */
-  readonly shares: Readonly<Record<string, ShareReport>>
+  readonly shares: Readonly<Record<string, TaskReport>>
 }
 
 /** Responses by node id. The value is null for a node that did not respond. */
-export type Answers<T> = ReadonlyMap<number, T | null>
+export type Responses<T> = ReadonlyMap<number, T | null>
 
-export interface ReportDeps extends ShareDeps {
+export interface ReportDeps extends TaskDeps {
   readonly incarnation: number
   readonly views: ViewManager
 }
 
 export function ownReport(
   { incarnation, metadata, views, scrubber }: ReportDeps,
-  shares: NodeReport["shares"],
+  tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
   const backlogOf = views.backlogs()
@@ -62,35 +62,35 @@ export function ownReport(
     incarnation,
     lastVersion: views.lastVersion,
     views: Object.fromEntries(reports),
-    shares: { ...views.buildProgress(), ...scrubber.progress(), ...shares },
+    shares: { ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }
 }
 
 /**
  * Sends one kind of JSON request to all nodes and collects their responses. It also serves that request on this node.
  */
-export class Survey<Asked, Answer> {
-  readonly #deps: ShareDeps
-  readonly #kind: Question
+export class Broadcast<TRequest, TResponse> {
+  readonly #deps: TaskDeps
+  readonly #kind: ScrubRequestKind
 
   /** `answer` computes this node's response to a request. */
-  constructor(deps: ShareDeps, kind: Question, answer: (asked: Asked) => Answer) {
+  constructor(deps: TaskDeps, kind: ScrubRequestKind, answer: (asked: TRequest) => TResponse) {
     this.#deps = deps
     this.#kind = kind
     deps.scrubber.messages.answer(kind, async (payload) =>
-      Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as Asked))),
+      Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as TRequest))),
     )
   }
 
-  async ask(asked: Asked): Promise<Answers<Answer>> {
+  async ask(asked: TRequest): Promise<Responses<TResponse>> {
     const { self, metadata, liveness, scrubber } = this.#deps
     const payload = Buffer.from(JSON.stringify(asked))
-    const askOne = async (node: number): Promise<[number, Answer | null]> => {
+    const askOne = async (node: number): Promise<[number, TResponse | null]> => {
       const answer =
         node === self || liveness.isAlive(node)
-          ? await scrubber.messages.ask(node, this.#kind, payload, ASK_TIMEOUT_MS)
+          ? await scrubber.messages.ask(node, this.#kind, payload, REQUEST_TIMEOUT_MS)
           : null
-      return [node, answer === null ? null : (JSON.parse(answer.payload.toString()) as Answer)]
+      return [node, answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)]
     }
     return new Map(await Promise.all([...metadata.current().nodes.keys()].map(askOne)))
   }

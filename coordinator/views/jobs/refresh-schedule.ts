@@ -8,11 +8,11 @@ import { kindOfError } from "../../../runtime/bugs.ts"
 import type { Timer } from "../../../runtime/clock.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { allViews, buildState, refreshedAt } from "../state/view-state.ts"
-import type { ShareDeps } from "./job-share.ts"
+import type { TaskDeps } from "./job-task.ts"
 
-const LOOK_MS = 500
+const POLL_MS = 500
 
-type ScheduleDeps = Pick<ShareDeps, "metadata" | "clock" | "reportBug"> & { readonly isLeader: () => boolean }
+type ScheduleDeps = Pick<TaskDeps, "metadata" | "clock" | "reportBug"> & { readonly isLeader: () => boolean }
 
 export class RefreshSchedule {
   readonly #deps: ScheduleDeps
@@ -28,7 +28,7 @@ export class RefreshSchedule {
 
   follow(snapshot: Snapshot): void {
     this.#views = allViews(snapshot).filter((view) => periodMs(view) < Infinity)
-    if (this.#timer === null) this.#lookSoon()
+    if (this.#timer === null) this.#schedulePoll()
   }
 
   stop(): void {
@@ -36,11 +36,11 @@ export class RefreshSchedule {
     if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
   }
 
-  #lookSoon(): void {
-    this.#timer = this.#views.length === 0 ? null : this.#deps.clock.after(LOOK_MS, () => void this.#look())
+  #schedulePoll(): void {
+    this.#timer = this.#views.length === 0 ? null : this.#deps.clock.after(POLL_MS, () => void this.#poll())
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { metadata, clock, isLeader, reportBug } = this.#deps
     for (const view of this.#views) {
       if (!isLeader() || !isDue(metadata.current(), view, clock.nowMicros() / 1000)) continue
@@ -51,7 +51,7 @@ export class RefreshSchedule {
         if (kindOfError(error) === "request") reportBug(error, `the scheduled refresh of ${view.keyspace}.${view.name}`)
       })
     }
-    this.#lookSoon()
+    this.#schedulePoll()
   }
 }
 

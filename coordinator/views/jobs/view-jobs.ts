@@ -11,19 +11,19 @@ import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, bucketsAt, bucketsText } from "../../cluster/ring-buckets.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, type WriteMarks, jobId } from "../../cluster/view-jobs.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
-import { QUESTION } from "../scrub/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
 import { allViews } from "../state/view-state.ts"
-import { JobShare, type ShareCheckpoint } from "./job-share.ts"
+import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
-import { type NodeReport, type ReportDeps, Survey, ownReport } from "./node-reports.ts"
+import { type NodeReport, type ReportDeps, Broadcast, ownReport } from "./node-reports.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
 import { deferredError, waitForView } from "./view-wait.ts"
 
-const FINDINGS_AT_ONCE = 500
-const FINDINGS_BYTES_AT_ONCE = 1 << 20
-const SPREAD_TIMEOUT_MS = 2000
+const MAX_FINDINGS_PER_RESPONSE = 500
+const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
+const PROPAGATION_TIMEOUT_MS = 2000
 
 export interface ViewJobsDeps extends ReportDeps {
   readonly file: CheckpointFile
@@ -44,7 +44,7 @@ export type KnownFindings = Readonly<Record<string, number>>
  * Asks a node which token buckets of a base table were written since its mark in `marks`. Serialized as JSON; property
  * names are part of the format.
  */
-interface WrittenQuestion {
+interface WrittenSinceRequest {
   readonly base: TableId
   /** Older releases omit this field. */
   readonly view?: TableId
@@ -55,19 +55,19 @@ interface WrittenQuestion {
  * The node's new write mark and the buckets written since the old one. Serialized as JSON; property names are part of
  * the format.
  */
-interface Written {
+interface WrittenSinceResponse {
   readonly mark: WriteMarks[string]
   readonly dirty: string
 }
 
 export class ViewJobs {
   readonly #deps: ViewJobsDeps
-  readonly #checkpoints: Checkpoints<ShareCheckpoint>
+  readonly #checkpoints: Checkpoints<TaskCheckpoint>
   /** This node's tasks by job id. It includes jobs that have ended, for as long as the metadata lists them. */
-  readonly #shares = new Map<string, JobShare>()
-  readonly #reports: Survey<null, NodeReport>
-  readonly #findings: Survey<{ readonly id: string; readonly known: KnownFindings }, string[]>
-  readonly #written: Survey<WrittenQuestion, Written | null>
+  readonly #tasks = new Map<string, JobTask>()
+  readonly #reports: Broadcast<null, NodeReport>
+  readonly #findings: Broadcast<{ readonly id: string; readonly known: KnownFindings }, string[]>
+  readonly #written: Broadcast<WrittenSinceRequest, WrittenSinceResponse | null>
   /**
    * By view: the number of its quarantined SSTables, and the write mark of the first refresh that began after the last
    * of them was quarantined.
@@ -81,14 +81,14 @@ export class ViewJobs {
   constructor(deps: ViewJobsDeps) {
     this.#deps = deps
     this.#checkpoints = new Checkpoints(deps.file, deps.log)
-    this.#reports = new Survey(deps, QUESTION.report, () => this.ownReport())
-    this.#findings = new Survey(deps, QUESTION.findings, ({ id, known }) => {
+    this.#reports = new Broadcast(deps, SCRUB_REQUEST.report, () => this.ownReport())
+    this.#findings = new Broadcast(deps, SCRUB_REQUEST.findings, ({ id, known }) => {
       const from = known[deps.self] ?? 0
       let bytes = 0
-      const lines = [...(this.#shares.get(id)?.findings ?? [])].slice(from, from + FINDINGS_AT_ONCE)
-      return lines.filter(({ length }, index) => (bytes += length) <= FINDINGS_BYTES_AT_ONCE || index === 0)
+      const lines = [...(this.#tasks.get(id)?.findings ?? [])].slice(from, from + MAX_FINDINGS_PER_RESPONSE)
+      return lines.filter(({ length }, index) => (bytes += length) <= MAX_FINDINGS_BYTES_PER_RESPONSE || index === 0)
     })
-    this.#written = new Survey(deps, QUESTION.written, (question) => this.#writtenSince(question))
+    this.#written = new Broadcast(deps, SCRUB_REQUEST.written, (request) => this.#writtenSince(request))
     this.#rebuilds = new ViewRebuilds(deps)
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
   }
@@ -103,7 +103,7 @@ export class ViewJobs {
     this.#unsubscribe?.()
     this.#schedule.stop()
     this.#rebuilds.stop()
-    for (const share of this.#shares.values()) share.stop()
+    for (const task of this.#tasks.values()) task.stop()
   }
 
   /**
@@ -183,8 +183,8 @@ export class ViewJobs {
     const snapshot = metadata.current()
     // Wait until all nodes know that the job has ended. The client's next read may go to any node, and that node must
     // evaluate TTLs as of this refresh.
-    if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + SPREAD_TIMEOUT_MS)
-    return named(jobStatuses(snapshot, await this.#reports.ask(null)), id)
+    if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + PROPAGATION_TIMEOUT_MS)
+    return findJob(jobStatuses(snapshot, await this.#reports.ask(null)), id)
   }
 
   /**
@@ -225,21 +225,21 @@ export class ViewJobs {
   }
 
   ownReport(): NodeReport {
-    const shares = Object.fromEntries([...this.#shares].map(([id, share]) => [id, share.report]))
-    return ownReport(this.#deps, shares, (view) => this.#hasLostFiles(view))
+    const tasks = Object.fromEntries([...this.#tasks].map(([id, task]) => [id, task.report]))
+    return ownReport(this.#deps, tasks, (view) => this.#hasLostFiles(view))
   }
 
   #follow(snapshot: Snapshot): void {
     const states = new Map(snapshot.viewJobs.jobs.map(({ id, state }) => [id, state]))
-    for (const [id, share] of this.#shares) {
-      if (states.get(id) !== "running") share.stop()
-      if (!states.has(id)) this.#shares.delete(id)
+    for (const [id, task] of this.#tasks) {
+      if (states.get(id) !== "running") task.stop()
+      if (!states.has(id)) this.#tasks.delete(id)
     }
     for (const job of snapshot.viewJobs.jobs) {
-      if (job.state !== "running" || this.#shares.has(job.id)) continue
-      const share = new JobShare(job, this.#deps, this.#checkpoints)
-      this.#shares.set(job.id, share)
-      void share.run()
+      if (job.state !== "running" || this.#tasks.has(job.id)) continue
+      const task = new JobTask(job, this.#deps, this.#checkpoints)
+      this.#tasks.set(job.id, task)
+      void task.run()
     }
     // Just after a restart the local metadata may be older than the checkpoints. Keep the checkpoint of a job whose id
     // contains an epoch that this node has not reached yet.
@@ -258,7 +258,7 @@ export class ViewJobs {
     const since = last?.ringEpoch === ringEpoch ? last.marks : {}
     const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, view: view.id, marks: since })
     let dirty = isComplete ? ALL_BUCKETS : 0n
-    const marks: Record<string, Written["mark"]> = {}
+    const marks: Record<string, WrittenSinceResponse["mark"]> = {}
     for (const [node, written] of answers) {
       if (nodes.get(node)?.tokens.length === 0) continue
       dirty |= written === null ? ALL_BUCKETS : BigInt(written.dirty)
@@ -267,7 +267,7 @@ export class ViewJobs {
     return { refresh: { atSeconds: Math.floor(nowMs / 1000), marks, ringEpoch, dirty: bucketsText(dirty) } }
   }
 
-  #writtenSince({ base, view, marks }: WrittenQuestion): Written | null {
+  #writtenSince({ base, view, marks }: WrittenSinceRequest): WrittenSinceResponse | null {
     const { self, incarnation, store } = this.#deps
     const since = marks[self]
     const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
@@ -275,7 +275,7 @@ export class ViewJobs {
     // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
     // that the node has lost.
     const isWhole = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
-    const files = view === undefined ? 0 : (store.scrub?.filesAside(view) ?? 0)
+    const files = view === undefined ? 0 : (store.scrub?.quarantinedFiles(view) ?? 0)
     if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
       this.#losses.set(view, { files, mark: written.mark })
     }
@@ -288,7 +288,7 @@ export class ViewJobs {
    */
   #hasLostFiles(view: TableId): boolean {
     const { self, incarnation, metadata, store } = this.#deps
-    const files = store.scrub?.filesAside(view) ?? 0
+    const files = store.scrub?.quarantinedFiles(view) ?? 0
     if (files === 0) return false
     const loss = this.#losses.get(view)
     const refreshed = metadata.current().viewJobs.refreshed[view]?.marks[self]
@@ -297,8 +297,8 @@ export class ViewJobs {
 
   async #known(id: string): Promise<JobStatus> {
     const { metadata } = this.#deps
-    await metadata.reachedNewest()
-    return named(jobStatuses(metadata.current(), new Map()), id)
+    await metadata.catchUpToLatest()
+    return findJob(jobStatuses(metadata.current(), new Map()), id)
   }
 
   #nowMs(): number {
@@ -306,7 +306,7 @@ export class ViewJobs {
   }
 }
 
-function named(jobs: readonly JobStatus[], id: string): JobStatus {
+function findJob(jobs: readonly JobStatus[], id: string): JobStatus {
   const job = jobs.find(({ job_id }) => job_id === id)
   if (job === undefined)
     throw new InvalidRequestError(`There is no job ${id}: it is too old, or its view was dropped or altered`)

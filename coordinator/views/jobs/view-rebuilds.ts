@@ -9,7 +9,7 @@ import { kindOfError } from "../../../runtime/bugs.ts"
 import type { Timer } from "../../../runtime/clock.ts"
 import { MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
-import type { ShareDeps } from "./job-share.ts"
+import type { TaskDeps } from "./job-task.ts"
 import { type Rebuild, type RebuildStep, isOutdated, nextRebuildStep, openRebuilds } from "./rebuild-steps.ts"
 
 const POLL_MS = 500
@@ -17,7 +17,7 @@ const WAIT_POLL_MS = 100
 /** How long paged reads that began before the switch can continue on the predecessor. */
 export const PREDECESSOR_LIFETIME_MS = 600_000
 
-export interface RebuildDeps extends Pick<ShareDeps, "metadata" | "clock" | "reportBug"> {
+export interface RebuildDeps extends Pick<TaskDeps, "metadata" | "clock" | "reportBug"> {
   readonly isLeader: () => boolean
   readonly log: (line: string) => void
 }

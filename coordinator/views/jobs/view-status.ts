@@ -7,7 +7,7 @@ import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from "../state/view-state.ts"
-import type { Answers, NodeReport } from "./node-reports.ts"
+import type { Responses, NodeReport } from "./node-reports.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since the Unix
@@ -16,7 +16,7 @@ import type { Answers, NodeReport } from "./node-reports.ts"
 export function viewStatus(
   snapshot: Snapshot,
   view: TableSchema,
-  answers: Answers<NodeReport>,
+  answers: Responses<NodeReport>,
   nowMs: number,
 ): Record<string, string | number | null> {
   const stored = storedViews(snapshot, view)

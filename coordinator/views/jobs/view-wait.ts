@@ -10,28 +10,28 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
 import { buildState, storedViews } from "../state/view-state.ts"
-import type { ShareDeps } from "./job-share.ts"
-import type { Answers, NodeReport } from "./node-reports.ts"
+import type { TaskDeps } from "./job-task.ts"
+import type { Responses, NodeReport } from "./node-reports.ts"
 
 const FIRST_PAUSE_MS = 5
-const LONGEST_PAUSE_MS = 500
+const MAX_PAUSE_MS = 500
 
 /**
  * Resolves when the view has caught up. Rejects with a ReadTimeoutError that names the cause of the delay, or with
  * InvalidRequestError if the view is deferred or gets dropped.
  */
 export async function waitForView(
-  { metadata, clock, scrubber }: Pick<ShareDeps, "metadata" | "clock" | "scrubber">,
-  reports: () => Promise<Answers<NodeReport>>,
+  { metadata, clock, scrubber }: Pick<TaskDeps, "metadata" | "clock" | "scrubber">,
+  reports: () => Promise<Responses<NodeReport>>,
   view: TableSchema,
   timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
-  await metadata.reachedNewest()
+  await metadata.catchUpToLatest()
   const waits = storedViews(metadata.current(), view).map(
     (each) => new ViewWait(each, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
   )
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
     const answers = await reports()
     const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
     if (missing === undefined) return
@@ -62,7 +62,7 @@ class ViewWait {
   /** By node, the report whose `lastVersion` defines which obligations are waited for. */
   readonly #first = new Map<number, NodeReport>()
   /** By node, the first report in which all of those obligations were gone. */
-  readonly #told = new Map<number, NodeReport>()
+  readonly #drained = new Map<number, NodeReport>()
   readonly #delivered = new Set<number>()
   readonly #hurry: (node: number) => void
 
@@ -73,7 +73,7 @@ class ViewWait {
   }
 
   /** Returns a description of what is still being waited for, or null if the wait is over. */
-  missing(reports: Answers<NodeReport>, snapshot: Snapshot): string | null {
+  missing(reports: Responses<NodeReport>, snapshot: Snapshot): string | null {
     const view = snapshot.schema.tableById(this.#view.id)
     if (view === null)
       throw new InvalidRequestError(`Materialized view '${this.#view.keyspace}.${this.#view.name}' doesn't exist`)
@@ -110,12 +110,12 @@ class ViewWait {
     if (backlog.inLog > 0) return false
     const first = this.#first.get(node) ?? report
     this.#first.set(node, first)
-    const isTold = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
-    if (!isTold) return false
+    const isDrained = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
+    if (!isDrained) return false
     // The obligations may have been converted to dirty ranges instead of being delivered. So only a repair whose claim
     // was made after they disappeared counts.
-    if (this.#told.get(node)?.incarnation !== report.incarnation) this.#told.set(node, report)
-    const claimBefore = this.#told.get(node)?.views[this.#view.id]?.lastClaim ?? Infinity
+    if (this.#drained.get(node)?.incarnation !== report.incarnation) this.#drained.set(node, report)
+    const claimBefore = this.#drained.get(node)?.views[this.#view.id]?.lastClaim ?? Infinity
     return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > claimBefore
   }
 }

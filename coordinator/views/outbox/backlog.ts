@@ -4,7 +4,7 @@ import type { ClaimCounts } from "./dirty-ranges.ts"
 import { viewOf } from "../entries/obligation.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
-export interface KeptBacklog {
+export interface InMemoryBacklog {
   /** The number of obligations in memory. `bytes` is the total size of their records. */
   rows: number
   bytes: number
@@ -16,7 +16,7 @@ export interface KeptBacklog {
  * One node's backlog for one view. Older releases omit the claim counts. Serialized as JSON; property names are part of
  * the format.
  */
-export interface ViewBacklog extends Readonly<KeptBacklog>, Partial<ClaimCounts> {
+export interface ViewBacklog extends Readonly<InMemoryBacklog>, Partial<ClaimCounts> {
   readonly oldestAgeMs: number
   /**
    * False if some obligations were read back from the commit log or are still only there. They may be older than
@@ -32,16 +32,16 @@ export interface ViewBacklog extends Readonly<KeptBacklog>, Partial<ClaimCounts>
   readonly dirtyBuckets: number
 }
 
-export const NO_BACKLOG: Readonly<KeptBacklog> = { rows: 0, bytes: 0, oldestVersion: null }
+export const NO_BACKLOG: Readonly<InMemoryBacklog> = { rows: 0, bytes: 0, oldestVersion: null }
 
-export function backlogByView(obligations: Iterable<Obligation>): Map<TableId, KeptBacklog> {
-  const byView = new Map<TableId, KeptBacklog>()
-  for (const { bytes, oldestUntold } of obligations) {
+export function backlogByView(obligations: Iterable<Obligation>): Map<TableId, InMemoryBacklog> {
+  const byView = new Map<TableId, InMemoryBacklog>()
+  for (const { bytes, oldestUnacknowledged } of obligations) {
     let backlog = byView.get(viewOf(bytes))
     if (backlog === undefined) byView.set(viewOf(bytes), (backlog = { ...NO_BACKLOG }))
     backlog.rows++
     backlog.bytes += bytes.length
-    backlog.oldestVersion = Math.min(backlog.oldestVersion ?? Infinity, oldestUntold)
+    backlog.oldestVersion = Math.min(backlog.oldestVersion ?? Infinity, oldestUnacknowledged)
   }
   return byView
 }

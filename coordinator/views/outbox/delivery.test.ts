@@ -10,7 +10,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { SimulatedClock } from "../../../runtime/simulated/simulated-clock.ts"
 import { DiskError } from "../../../runtime/disk.ts"
 import { throwBug } from "../../../runtime/simulated/loud-bugs.ts"
-import { VoidedTables } from "../../cluster/voided-tables.ts"
+import { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { ENVELOPE_SIZE, MessageRouter, VERB } from "../../requests/messages.ts"
 import { WaitingRequests } from "../../requests/waiting-requests.ts"
@@ -54,7 +54,7 @@ class Peer {
     } as unknown as ClusterMetadata
     const router = new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug)
     this.messenger = new ViewMessenger({
-      voided: new VoidedTables(),
+      truncationBarrier: new TruncationBarrier(),
       waiting: new WaitingRequests(clock),
       incarnation,
       router,
@@ -63,7 +63,7 @@ class Peer {
       clock,
       log: (line) => this.lines.push(line),
       reportBug: throwBug,
-      answered: (target, batch, refused) =>
+      onAck: (target, batch, refused) =>
         this.answered.push(`${target}:${batch}${refused.length === 0 ? "" : ` but ${refused.join()}`}`),
     })
     router.start()

@@ -43,9 +43,9 @@ import { VIEW_MESSAGE_MAX_AGE_MS } from "../../../data/view-message-age.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { LANE } from "../../../runtime/network.ts"
-import { type Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
-import type { VoidedTables } from "../../cluster/voided-tables.ts"
+import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { afterCatchUp } from "../../requests/catch-up.ts"
 import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
 import type { TracePart } from "../../requests/trace.ts"
@@ -70,10 +70,10 @@ export interface ViewMessengerOptions {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly clock: Clock
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
   /** Called when `target` acknowledges a batch. `refused` holds the indexes of the entries that it rejected. */
-  readonly answered: (target: number, batch: number, refused: readonly number[]) => void
+  readonly onAck: (target: number, batch: number, refused: readonly number[]) => void
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
@@ -97,7 +97,7 @@ export class ViewMessenger implements Delivery {
         () => undefined,
       ),
     )
-    options.router.handle(VERB.viewAck, (message) => this.#receiveAnswer(message))
+    options.router.handle(VERB.viewAck, (message) => this.#receiveAck(message))
   }
 
   /**
@@ -127,11 +127,11 @@ export class ViewMessenger implements Delivery {
   }
 
   #transmit(batch: BatchHeader, bytes: Buffer): void {
-    const { router, incarnation, answered } = this.#options
+    const { router, incarnation, onAck } = this.#options
     if (batch.target === router.self) {
       // Local batches are validated too, because the metadata may have changed while the batch waited for the log sync.
       const accepts = this.#acceptance(router.self, batch.epoch, batch.builtAtMicros)
-      this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => answered(router.self, batch.number, refused))
+      this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => onAck(router.self, batch.number, refused))
       return
     }
     const out = router.begin(VERB.view, 0, 0, RESEND_AFTER_MS)
@@ -147,11 +147,11 @@ export class ViewMessenger implements Delivery {
   }
 
   #receive({ from, bytes, at, trace }: Message): void {
-    if (trace === null) this.#take(from, bytes, at, null)
-    else this.#options.router.tracing.run(trace, () => this.#take(from, bytes, at, trace))
+    if (trace === null) this.#applyMessage(from, bytes, at, null)
+    else this.#options.router.tracing.run(trace, () => this.#applyMessage(from, bytes, at, trace))
   }
 
-  #take(from: number, bytes: Buffer, at: number, trace: TracePart | null): void {
+  #applyMessage(from: number, bytes: Buffer, at: number, trace: TracePart | null): void {
     const reader = new ByteReader(bytes, at)
     if (reader.uint8("view message version") !== VERSION)
       throw new CorruptionError(`expected view message version ${VERSION}`, at)
@@ -163,22 +163,22 @@ export class ViewMessenger implements Delivery {
     const batch = reader.uint32("batch")
     this.#applyAll(bytes, reader.at, entries, this.#acceptance(from, epoch, builtAtMicros), (refused) => {
       trace?.end()
-      this.#answer(from, incarnation, batch, refused)
+      this.#sendAck(from, incarnation, batch, refused)
     })
   }
 
   /** Returns the predicate that decides which entries of a batch are accepted. */
   #acceptance(from: number, epoch: number, builtAtMicros: number): (mutation: Buffer) => boolean {
-    const { clock, metadata, voided } = this.#options
+    const { clock, metadata, truncationBarrier } = this.#options
     if (clock.nowMicros() - builtAtMicros > VIEW_MESSAGE_MAX_AGE_MS * 1000) return () => false
     if (this.#isFenced(from, builtAtMicros)) return () => false
     const snapshot = metadata.current()
     // A TRUNCATE is in progress. Reject the entries of affected views, so that they are rebuilt from the rows that
     // remain.
-    if (voided.epoch !== 0)
-      return (mutation) => !voided.has(viewIdOf(mutation)) && wasBuiltKnowing(mutation, epoch, snapshot)
+    if (truncationBarrier.epoch !== 0)
+      return (mutation) => !truncationBarrier.has(viewIdOf(mutation)) && wasBuiltAtValidEpoch(mutation, epoch, snapshot)
     // If both nodes are at the same epoch, the sender cannot have missed a truncation or a change of ownership.
-    return epoch === snapshot.epoch ? () => true : (mutation) => wasBuiltKnowing(mutation, epoch, snapshot)
+    return epoch === snapshot.epoch ? () => true : (mutation) => wasBuiltAtValidEpoch(mutation, epoch, snapshot)
   }
 
   /** Applies the `entries` mutations that start at `at`, and calls `done` once the accepted ones are durable. */
@@ -191,7 +191,7 @@ export class ViewMessenger implements Delivery {
   ): void {
     const store = this.#options.store()
     const { schema } = this.#options.metadata.current()
-    const arrival = new Arrival(store, done)
+    const arrival = new ReceivedBatch(store, done)
     let from = at
     for (let index = 0; index < entries; index++) {
       const end = from + 4 <= bytes.length ? from + readUint32(bytes, from) : bytes.length + 1
@@ -206,8 +206,8 @@ export class ViewMessenger implements Delivery {
     arrival.end()
   }
 
-  #apply(store: LocalStore, mutation: Buffer, index: number, arrival: Arrival): void {
-    let applied: Maybe<LogPosition>
+  #apply(store: LocalStore, mutation: Buffer, index: number, arrival: ReceivedBatch): void {
+    let applied: MaybePromise<LogPosition>
     try {
       applied = store.apply(mutation, "view", null)
     } catch (error) {
@@ -232,7 +232,7 @@ export class ViewMessenger implements Delivery {
     else this.#options.log(`View entry not applied: ${String(error)}`)
   }
 
-  #answer(to: number, incarnation: number, batch: number, refused: readonly number[]): void {
+  #sendAck(to: number, incarnation: number, batch: number, refused: readonly number[]): void {
     const out = this.#options.router.begin(VERB.viewAck, 0, 0, RESEND_AFTER_MS)
     out.uint8(VERSION)
     out.uint8(0)
@@ -243,7 +243,7 @@ export class ViewMessenger implements Delivery {
     this.#options.router.send(to, LANE.data)
   }
 
-  #receiveAnswer(message: Message): void {
+  #receiveAck(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
     if (reader.uint8("view ack version") !== VERSION)
       throw new CorruptionError(`expected view ack version ${VERSION}`, message.at)
@@ -254,7 +254,7 @@ export class ViewMessenger implements Delivery {
     const batch = reader.uint32("batch")
     const refused: number[] = []
     for (let left = count; left > 0; left--) refused.push(reader.uint16("index"))
-    this.#options.answered(message.from, batch, refused)
+    this.#options.onAck(message.from, batch, refused)
   }
 }
 
@@ -266,7 +266,7 @@ function viewIdOf(mutation: Buffer): number {
 /**
  * Whether `epoch`, at which the entry was built, includes the view's last truncation and the last change of ownership.
  */
-function wasBuiltKnowing(mutation: Buffer, epoch: number, snapshot: Snapshot): boolean {
+function wasBuiltAtValidEpoch(mutation: Buffer, epoch: number, snapshot: Snapshot): boolean {
   const view = snapshot.schema.tableById(viewIdOf(mutation))
   if (view === null) return true
   if (epoch < view.descriptor.truncationEpoch) return false
@@ -274,7 +274,7 @@ function wasBuiltKnowing(mutation: Buffer, epoch: number, snapshot: Snapshot): b
 }
 
 /** Tracks the entries of one received batch, and calls `done` once all accepted entries are durable. */
-class Arrival {
+class ReceivedBatch {
   readonly #store: LocalStore
   readonly #done: (refused: readonly number[]) => void
   #refused: number[] | null = null

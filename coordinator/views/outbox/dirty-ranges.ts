@@ -27,7 +27,7 @@ export interface DirtyState {
  * again and `scrubbed` after the scrub. Both leave buckets that were marked after the claim untouched.
  */
 export interface Claim extends DirtyState {
-  told(): Promise<void>
+  resent(): Promise<void>
   scrubbed(): Promise<void>
 }
 
@@ -79,8 +79,8 @@ export class DirtyRanges {
     this.#file = file
     const saved = (file.read() ?? {}) as Saved
     this.#savedText = JSON.stringify(saved)
-    for (const [view, { dirty, untold, ownersSince }] of Object.entries(saved)) {
-      this.#views.set(Number(view), { dirty: BigInt(dirty), untold: BigInt(untold), markedAgain: 0n, ownersSince })
+    for (const [view, { dirty, untold: unsent, ownersSince }] of Object.entries(saved)) {
+      this.#views.set(Number(view), { dirty: BigInt(dirty), untold: BigInt(unsent), markedAgain: 0n, ownersSince })
     }
   }
 
@@ -116,7 +116,7 @@ export class DirtyRanges {
    * changed becomes dirty everywhere, because a node that left or gave up base rows took its obligations and marks with
    * it.
    */
-  ownersAre(views: ReadonlyMap<TableId, Epoch>): Promise<void> {
+  updateOwners(views: ReadonlyMap<TableId, Epoch>): Promise<void> {
     for (const view of this.#views.keys()) if (!views.has(view)) this.#views.delete(view)
     for (const [view, since] of views) {
       const record = this.#record(view)
@@ -134,14 +134,14 @@ export class DirtyRanges {
       for (const set of sets) record[set] &= record.markedAgain
       return this.#save()
     }
-    const { dirty, untold } = record
+    const { dirty, untold: unsent } = record
     const number = this.claimsOf(view).lastClaim + 1
     this.#claims.set(view, { ...this.claimsOf(view), lastClaim: number })
     const scrubbed = (): Promise<void> => {
       this.#claims.set(view, { ...this.claimsOf(view), lastScrubbedClaim: number })
       return keepNewMarks("untold", "dirty")
     }
-    return { dirty, untold, told: () => keepNewMarks("untold"), scrubbed }
+    return { dirty, untold: unsent, resent: () => keepNewMarks("untold"), scrubbed }
   }
 
   #record(view: TableId): ViewRecord {
@@ -154,8 +154,8 @@ export class DirtyRanges {
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}
-      for (const [view, { dirty, untold, ownersSince }] of this.#views) {
-        saved[view] = { dirty: bucketsText(dirty), untold: bucketsText(untold), ownersSince }
+      for (const [view, { dirty, untold: unsent, ownersSince }] of this.#views) {
+        saved[view] = { dirty: bucketsText(dirty), untold: bucketsText(unsent), ownersSince }
       }
       const text = JSON.stringify(saved)
       if (text === this.#savedText) return

@@ -15,7 +15,7 @@ import { MutationWriter } from "../../../data/mutation.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../../data/murmur3.ts"
 import { itemSize } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
 import { writeEntry } from "../entries/entry-mutation.ts"
 import {
   clusteringStartOf,
@@ -46,7 +46,7 @@ export class EntryBuilder {
   readonly #row = new FlatRow()
   /** The view key in the form that flat-entry.ts expects: a row with a single cell. */
   readonly #key = new FlatRow()
-  readonly #reader = new RowReader()
+  readonly #reader = new DirectRowReader()
   /** The obligation whose base row is loaded in `#row` in this round, or null. */
   #rowOf: Buffer | null = null
 
@@ -63,7 +63,7 @@ export class EntryBuilder {
    * Builds the entry, and returns a promise if the row must be read from disk. REQUIRES: the obligation refers to these
    * tables.
    */
-  build(obligation: Buffer, base: TableSchema, view: TableSchema): Maybe<BuiltEntry> {
+  build(obligation: Buffer, base: TableSchema, view: TableSchema): MaybePromise<BuiltEntry> {
     const usual = flatViewOf(base, view)
     if (usual !== null && this.#readRow(obligation, base)) return this.#project(obligation, usual)
     const end = viewAt(obligation)
@@ -135,7 +135,7 @@ export class EntryBuilder {
  * Reads one row through the store's direct read path. To avoid allocations, the object is both the request and the
  * sink.
  */
-class RowReader implements DirectRead, DirectSink {
+class DirectRowReader implements DirectRead, DirectSink {
   table!: TableSchema
   tokenHigh = 0
   tokenLow = 0
@@ -177,7 +177,7 @@ class RowReader implements DirectRead, DirectSink {
     return false
   }
   /** The store must always consult older data too, because the entry needs all cells of the row. */
-  answersAlone(): boolean {
+  isSufficientAlone(): boolean {
     return false
   }
 }

@@ -7,7 +7,7 @@ import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { Obligation, SharedHold } from "./outbox-obligation.ts"
 
-interface Move {
+interface HoldTransfer {
   readonly obligation: Obligation
   readonly to: SharedHold
 }
@@ -22,7 +22,7 @@ export class LogHolds {
    * The holds to move to a newer segment, collected during this event loop iteration so that they wait for one sync
    * together.
    */
-  #moves: Move[] = []
+  #moves: HoldTransfer[] = []
   #movesPosition: LogPosition | null = null
 
   constructor(store: () => LocalStore, clock: Clock) {
@@ -42,7 +42,7 @@ export class LogHolds {
   }
 
   /** Releases the hold of an obligation that has left the outbox. */
-  letGo(obligation: Obligation): void {
+  releaseFor(obligation: Obligation): void {
     if (obligation.hold !== null) this.#release(obligation.hold)
     obligation.hold = null
   }

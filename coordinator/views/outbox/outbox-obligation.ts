@@ -20,11 +20,11 @@ export interface SharedHold {
   users: number
 }
 
-const STATE = { unresolved: 0, owed: 1, discharged: 2, parked: 3 } as const
+const STATE = { unresolved: 0, pending: 1, completed: 2, parked: 3 } as const
 type State = (typeof STATE)[keyof typeof STATE]
 
 /** A shared empty list, which must never be modified. */
-const NOBODY: number[] = []
+const NO_NODES: number[] = []
 
 export class Obligation {
   /** The key by which the outbox coalesces obligations: the view id and the view key (`nameOf` in obligation.ts). */
@@ -34,9 +34,9 @@ export class Obligation {
   /** Increases with each new record. An acknowledgement counts only for the version that was sent. */
   version: number
   /** The replicas of the view key, as of the last time `missing` was computed or corrected. */
-  owners: readonly number[] = NOBODY
+  owners: readonly number[] = NO_NODES
   /** The replicas that have not acknowledged `version`. Empty unless the state is pending. */
-  missing: number[] = NOBODY
+  missing: number[] = NO_NODES
   /** The nodes in whose queues this obligation is waiting. */
   readonly waitsFor: number[] = []
   /**
@@ -65,11 +65,12 @@ export class Obligation {
 
   /** Returns the newest version that the target is known to have, or 0 if there is none. */
   versionAt(target: number): number {
-    const isAcknowledged = this.#state === STATE.owed && this.owners.includes(target) && !this.missing.includes(target)
-    return isAcknowledged || this.#state === STATE.discharged ? this.version : (this.#earlier?.get(target) ?? 0)
+    const isAcknowledged =
+      this.#state === STATE.pending && this.owners.includes(target) && !this.missing.includes(target)
+    return isAcknowledged || this.#state === STATE.completed ? this.version : (this.#earlier?.get(target) ?? 0)
   }
   /** The oldest version that some replica may still lack. Every replica has all versions below it. */
-  get oldestUntold(): number {
+  get oldestUnacknowledged(): number {
     if (this.#earlier === null) return this.#firstVersion
     return Math.max(this.#firstVersion, 1 + minOf(this.owners.map((owner) => this.versionAt(owner))))
   }
@@ -83,25 +84,25 @@ export class Obligation {
   }
   /** Whether the obligation is neither completed nor parked. */
   get isOpen(): boolean {
-    return this.#state <= STATE.owed
+    return this.#state <= STATE.pending
   }
   /** Whether `version` is the current version and some replica has not acknowledged it yet. */
-  isOwed(version: number): boolean {
-    return this.#state === STATE.owed && this.version === version
+  isPending(version: number): boolean {
+    return this.#state === STATE.pending && this.version === version
   }
   /** Whether `version` is the current version and the target has not acknowledged it yet. */
-  isOwedTo(target: number, version = this.version): boolean {
-    return this.isOwed(version) && this.missing.includes(target)
+  isPendingFor(target: number, version = this.version): boolean {
+    return this.isPending(version) && this.missing.includes(target)
   }
 
   /** Replaces the record with a newer one. All replicas must then receive the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that has ended is replaced, not renewed")
-    if (this.#state === STATE.owed)
+    if (this.#state === STATE.pending)
       for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
     this.bytes = bytes
     this.version = version
-    this.missing = NOBODY
+    this.missing = NO_NODES
     this.#state = STATE.unresolved
   }
   /** Sets the replicas of the view key, and those among them that still need the entry. */
@@ -109,11 +110,11 @@ export class Obligation {
     assert(this.isUnresolved && missing.length > 0, "owners are looked up once for each record")
     this.owners = owners
     this.missing = missing
-    this.#state = STATE.owed
+    this.#state = STATE.pending
   }
   /** Updates the replicas after a change of range ownership. */
   changeOwners(owners: readonly number[], missing: number[]): void {
-    assert(this.#state === STATE.owed, "only a pending obligation can change its replicas")
+    assert(this.#state === STATE.pending, "only a pending obligation can change its replicas")
     this.owners = owners
     this.missing = missing
   }
@@ -125,12 +126,12 @@ export class Obligation {
     this.missing.splice(this.missing.indexOf(target), 1)
     return this.missing.length === 0
   }
-  discharge(): void {
-    this.#end(STATE.discharged)
+  complete(): void {
+    this.#end(STATE.completed)
   }
   park(): void {
     assert(
-      this.#state === STATE.owed && this.hold !== null && this.onDone === null,
+      this.#state === STATE.pending && this.hold !== null && this.onDone === null,
       "a parked obligation is pending, is in the commit log, and has no waiting view builder",
     )
     this.#end(STATE.parked)
@@ -140,14 +141,14 @@ export class Obligation {
     assert(this.isOpen, "an obligation ends once")
     this.trace?.end()
     this.#state = state
-    this.missing = NOBODY
+    this.missing = NO_NODES
   }
 
   /** Asserts the invariants that hold between any two events. */
   check(): void {
     assert(this.isOpen, "every obligation in the outbox is open")
     assert(
-      this.missing.length > 0 === (this.#state === STATE.owed),
+      this.missing.length > 0 === (this.#state === STATE.pending),
       "an obligation has missing replicas exactly when it is pending",
     )
     for (const target of this.missing) assert(this.owners.includes(target), "only owners are missing")

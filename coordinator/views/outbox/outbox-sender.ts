@@ -36,9 +36,9 @@ export interface SenderEvents {
    * Called when batches have been sent, or when an entry was built after a disk read. The outbox may then have more to
    * do.
    */
-  left(): void
+  progressed(): void
   /** Called when the obligation needs no message, because its view or its base row no longer exists. */
-  nothingToTell(obligation: Obligation): void
+  nothingToSend(obligation: Obligation): void
 }
 
 /** The limit on log syncs awaited at once. More than one is awaited only if a large backlog builds up during a sync. */
@@ -89,7 +89,7 @@ export class OutboxSender {
     const view = schema.tableById(viewOf(obligation.bytes))
     if (base === null || view === null) {
       // The view or its base table was dropped.
-      this.#events.nothingToTell(obligation)
+      this.#events.nothingToSend(obligation)
       return
     }
     const partial = this.#options.partials.build(obligation, queues, view, epoch)
@@ -101,26 +101,26 @@ export class OutboxSender {
   /** Waits for an entry whose base row is being read from disk. */
   #await(obligation: Obligation, entry: Promise<Buffer | null>, queues: readonly TargetQueue[]): void {
     const { version } = obligation
-    for (const queue of queues) queue.reads(obligation)
+    for (const queue of queues) queue.readStarted(obligation)
     const read = (then: () => void): void => {
-      for (const queue of queues) queue.hasRead(obligation)
+      for (const queue of queues) queue.readEnded(obligation)
       // Skip an obligation that has ended meanwhile, or that has a newer record and will be built again.
-      if (!this.#stopped && obligation.isOwed(version)) then()
+      if (!this.#stopped && obligation.isPending(version)) then()
     }
     entry.then(
       (built) =>
         read(() => {
           this.#built(obligation, built, queues)
-          this.#events.left()
+          this.#events.progressed()
         }),
       // The row could not be read, for example after a disk error. Retry at the next sweep.
-      () => read(() => queues.forEach((queue) => queue.waitLonger(obligation))),
+      () => read(() => queues.forEach((queue) => queue.retryLater(obligation))),
     )
   }
 
   #built(obligation: Obligation, entry: Buffer | null, queues: readonly TargetQueue[]): void {
     // The store has no trace of the row, because its table was truncated.
-    if (entry === null) this.#events.nothingToTell(obligation)
+    if (entry === null) this.#events.nothingToSend(obligation)
     else this.#gather(obligation, entry, queues)
   }
 
@@ -146,7 +146,7 @@ export class OutboxSender {
     store.onDurable(store.lastPosition(), () => {
       this.#syncs--
       for (const batch of batches) this.#transmit(batch)
-      this.#events.left()
+      this.#events.progressed()
     })
   }
 

@@ -33,7 +33,7 @@ import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
-import { BEAT_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
+import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { Trace } from "../../requests/trace.ts"
@@ -48,7 +48,7 @@ import {
   tokenLowOf,
   viewOf,
 } from "../entries/obligation.ts"
-import { type Backlog, Overflow } from "./overflow.ts"
+import { type BacklogPolicy, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
 import { RESEND_AFTER_MS } from "./outbox-batch.ts"
@@ -79,7 +79,7 @@ const USUAL_RECORD_BYTES = 256
  * The limit on unacknowledged entries per replica. It allows about four batches, so that neither side idles during the
  * other's log sync.
  */
-const WINDOW = 8192
+const MAX_IN_FLIGHT_ENTRIES = 8192
 /** The `#ready` array is compacted once this many of its elements have been consumed. */
 const MAX_TAKEN = 10_000
 
@@ -92,7 +92,7 @@ export interface OutboxOptions {
   readonly delivery: Delivery
   /** The limit on obligations in memory, normally MAX_OPEN. */
   readonly maxOpen: number
-  readonly backlog: Backlog
+  readonly backlog: BacklogPolicy
   readonly sizes?: InternalSizes
   /** The partial entries that the write path produces (partial-entries.ts). */
   readonly partials?: PartialEntries
@@ -133,7 +133,7 @@ export class Outbox {
     this.#partials = options.partials ?? new PartialEntries()
     this.#sender = new OutboxSender(
       { ...options, sizes: this.#sizes, partials: this.#partials },
-      { left: () => this.#pumpSoon(), nothingToTell: (obligation) => this.#discharge(obligation) },
+      { progressed: () => this.#pumpSoon(), nothingToSend: (obligation) => this.#complete(obligation) },
     )
   }
 
@@ -171,18 +171,18 @@ export class Outbox {
    * The back-pressure signal: the longest queue of any live view replica, plus updates not yet queued. Replicas that
    * are down are excluded, so that an outage does not throttle writes.
    */
-  get pressing(): number {
+  get liveBacklog(): number {
     const queued = [...this.#queues.values()]
       .filter(({ target }) => this.#isUp(target))
       .map(({ length, inFlight }) => length + inFlight)
-    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.untold
+    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.unsent
   }
 
   /**
    * Returns the tokens of the base partitions that have pending view updates, or "all" if they are unknown or too many
    * to list. Compaction must not purge their tombstones, which the views still have to receive (rule F2).
    */
-  owedOf(base: TableId): readonly Token[] | "all" {
+  pendingTokensOf(base: TableId): readonly Token[] | "all" {
     if (this.#overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
     const tokens: Token[] = []
     for (const { bytes } of this.#byName.values())
@@ -194,7 +194,7 @@ export class Outbox {
     const { clock } = this.#options
     const noteTime = (): void => this.times.note(this.#lastVersion, clock.monotonicMs(), this.#overflow.size > 0)
     noteTime()
-    this.#timer = clock.every(BEAT_MS, () => {
+    this.#timer = clock.every(CLOCK_TICK_MS, () => {
       this.#sweep()
       noteTime()
     })
@@ -216,7 +216,7 @@ export class Outbox {
     const name = nameOf(own)
     const partial = this.#partials.take(own)
     // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
-    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.pass(position.segment)
+    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.spill(position.segment)
     else {
       // If anything has overflowed, an earlier update of this row may be unsent, and the replicas need the whole entry.
       const obligation = this.#upsert(name, own, this.#overflow.size === 0 ? partial : null)
@@ -239,7 +239,7 @@ export class Outbox {
    * exists.
    */
   addSegment(segment: number): void {
-    this.#overflow.pass(segment)
+    this.#overflow.spill(segment)
   }
 
   /**
@@ -253,13 +253,13 @@ export class Outbox {
     this.times.readBack(this.#lastVersion)
   }
 
-  #makeUseOfRoom(): void {
+  #readBackOverflow(): void {
     if (this.#overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
     const { liveness } = this.#options
     this.#overflow.readNext(
       (node) => liveness.isAlive(node),
       (bytes, position) => this.#addAgain(bytes, position),
-      () => this.#makeUseOfRoom(),
+      () => this.#readBackOverflow(),
     )
   }
 
@@ -286,7 +286,7 @@ export class Outbox {
       for (let tries = queue.length; tries > 0 && left > 0 && this.#load > kept; tries--, left--) {
         const obligation = queue.take()
         if (obligation === null) break
-        if (!obligation.isOwedTo(queue.target)) continue
+        if (!obligation.isPendingFor(queue.target)) continue
         const { hold, missing } = obligation
         // An obligation that a view builder waits for stays in memory. It may not be in the log, and its callback would
         // be lost.
@@ -322,9 +322,9 @@ export class Outbox {
    * Handles the ack of a batch. `target` has made all entries durable except those at the indexes in `refused`, which
    * must be built and sent again.
    */
-  answered(target: number, number: number, refused: readonly number[]): void {
+  handleAck(target: number, number: number, refused: readonly number[]): void {
     const queue = this.#queues.get(target)
-    const batch = queue?.answered(number) ?? null
+    const batch = queue?.acknowledged(number) ?? null
     if (queue === undefined || batch === null) return
     const { obligations, versions } = batch
     for (let index = 0; index < obligations.length; index++) {
@@ -332,9 +332,9 @@ export class Outbox {
       if (obligation.version !== versions[index] && !refused.includes(index))
         obligation.noteEarlier(target, versions[index] as number)
       // An ack for an older version must not complete the obligation, or the view would keep the older row.
-      if (!obligation.isOwedTo(target, versions[index])) continue
-      if (refused.length > 0 && refused.includes(index)) queue.waitLonger(obligation)
-      else if (obligation.acknowledge(target)) this.#discharge(obligation)
+      if (!obligation.isPendingFor(target, versions[index])) continue
+      if (refused.length > 0 && refused.includes(index)) queue.retryLater(obligation)
+      else if (obligation.acknowledge(target)) this.#complete(obligation)
     }
     if (queue.isWaiting) this.#pumpSoon()
   }
@@ -358,7 +358,7 @@ export class Outbox {
     if (next.schema === previous.schema && haveEqualOwners(next, previous)) return
     for (const obligation of this.#byName.values()) {
       const view = next.schema.tableById(viewOf(obligation.bytes))
-      if (view === null) this.#discharge(obligation)
+      if (view === null) this.#complete(obligation)
       else if (!obligation.isUnresolved) this.#correctTargets(obligation, view, next)
     }
     for (const target of this.#queues.keys()) if (!next.nodes.has(target)) this.#queues.delete(target)
@@ -374,7 +374,7 @@ export class Outbox {
       this.#queue(owner).wait(obligation)
     }
     if (corrected.length === 0) {
-      this.#discharge(obligation)
+      this.#complete(obligation)
       return
     }
     obligation.changeOwners(write, corrected)
@@ -440,7 +440,7 @@ export class Outbox {
       while (left > 0 && this.#canSend(queue)) {
         const obligation = queue.take()
         if (obligation === null) break
-        if (!obligation.isOwedTo(queue.target)) continue
+        if (!obligation.isPendingFor(queue.target)) continue
         this.#sender.build(obligation, [queue])
         left--
       }
@@ -469,14 +469,14 @@ export class Outbox {
     const { bytes } = obligation
     const view = current().schema.tableById(viewOf(bytes))
     if (view === null) {
-      this.#discharge(obligation)
+      this.#complete(obligation)
       return
     }
     const owners = current().placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write
     const missing: number[] = []
     for (const target of owners) if (target !== self || !isSelfWritten(bytes)) missing.push(target)
     if (missing.length === 0) {
-      this.#discharge(obligation)
+      this.#complete(obligation)
       return
     }
     obligation.resolve(owners, missing)
@@ -492,14 +492,14 @@ export class Outbox {
   #queue(target: number): TargetQueue {
     let queue = this.#queues.get(target)
     if (queue === undefined) {
-      queue = new TargetQueue(target, WINDOW, this.#sizes.viewWindowBytes)
+      queue = new TargetQueue(target, MAX_IN_FLIGHT_ENTRIES, this.#sizes.viewWindowBytes)
       this.#queues.set(target, queue)
     }
     return queue
   }
 
-  #discharge(obligation: Obligation): void {
-    obligation.discharge()
+  #complete(obligation: Obligation): void {
+    obligation.complete()
     this.#forget(obligation)
     obligation.onDone?.()
   }
@@ -509,8 +509,8 @@ export class Outbox {
     this.#byName.delete(obligation.name)
     this.#bytes -= obligation.bytes.length
     this.#partials.forget(obligation)
-    for (const target of obligation.waitsFor) this.#queues.get(target)?.gone()
-    this.#holds.letGo(obligation)
+    for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()
+    this.#holds.releaseFor(obligation)
   }
 
   /**
@@ -519,14 +519,14 @@ export class Outbox {
    */
   #sweep(): void {
     this.#boundLog()
-    this.#makeUseOfRoom()
+    this.#readBackOverflow()
     const nowMs = this.#options.clock.monotonicMs()
     for (const queue of this.#queues.values()) {
       queue.readmit()
       for (const { obligations, versions, target } of queue.expire(nowMs - RESEND_AFTER_MS, nowMs - FORGET_AFTER_MS)) {
         for (let index = 0; index < obligations.length; index++) {
           const obligation = obligations[index] as Obligation
-          if (obligation.isOwedTo(target, versions[index])) queue.wait(obligation)
+          if (obligation.isPendingFor(target, versions[index])) queue.wait(obligation)
         }
       }
     }

@@ -13,33 +13,33 @@ describe("overflow", () => {
     setting.add("x", { position: setting.store.append(4) })
     setting.store.sync()
     await setting.pass(10_000)
-    expect([setting.take(), setting.outbox.owedOf(1000)]).toEqual([[], "all"])
+    expect([setting.take(), setting.outbox.pendingTokensOf(1000)]).toEqual([[], "all"])
     expect(setting.outbox.size).toBeGreaterThanOrEqual(6)
     expect(setting.store.heldSegments).toEqual([1, 2, 3, 4])
     setting.alive.add(2)
     setting.alive.add(3)
-    const told = new Set<string>()
+    const delivered = new Set<string>()
     for (let round = 0; round < 20; round++) {
       await setting.pass(300)
       const { sent } = setting
-      for (const text of setting.take()) told.add(text)
+      for (const text of setting.take()) delivered.add(text)
       setting.acknowledge(sent)
     }
-    const masks = ["u", "v", "w", "y", "z"].flatMap((key) => [`2 ${key}=null`, `3 ${key}=null`])
-    expect([...told].toSorted()).toEqual(["2 x=1", "3 x=1", ...masks].toSorted())
-    expect([setting.outbox.size, setting.outbox.owedOf(1000), setting.store.heldSegments]).toEqual([0, [], []])
+    const retractions = ["u", "v", "w", "y", "z"].flatMap((key) => [`2 ${key}=null`, `3 ${key}=null`])
+    expect([...delivered].toSorted()).toEqual(["2 x=1", "3 x=1", ...retractions].toSorted())
+    expect([setting.outbox.size, setting.outbox.pendingTokensOf(1000), setting.store.heldSegments]).toEqual([0, [], []])
   })
 
   test("a replica that is down for long neither fills the memory nor delays others, and gets everything when it is up", async () => {
     const setting = start("1", 8)
     setting.alive.delete(3)
-    const told: string[] = []
+    const delivered: string[] = []
     const exchange = async (rounds: number): Promise<void> => {
       for (let round = 0; round < rounds; round++) {
         setting.store.sync()
         await setting.pass(300)
         const { sent } = setting
-        told.push(...setting.take())
+        delivered.push(...setting.take())
         setting.acknowledge(sent)
       }
     }
@@ -50,15 +50,15 @@ describe("overflow", () => {
     }
     await exchange(3)
     const keys = Array.from({ length: 20 }, (_, count) => `x${count}=null`)
-    expect(told.toSorted(), "once each").toEqual(keys.map((key) => `2 ${key}`).toSorted())
+    expect(delivered.toSorted(), "once each").toEqual(keys.map((key) => `2 ${key}`).toSorted())
     // Two obligations, a quarter of the limit, stay in memory. The others are in the commit log.
     expect([setting.outbox.size, setting.outbox.kept, setting.store.heldSegments]).toEqual([20, 2, [1, 2, 3]])
     await exchange(100)
-    expect(told).toHaveLength(20)
+    expect(delivered).toHaveLength(20)
     setting.alive.add(3)
     setting.outbox.nodeUp(3)
     await exchange(20)
-    expect(new Set(told)).toEqual(new Set(keys.flatMap((key) => [`2 ${key}`, `3 ${key}`])))
+    expect(new Set(delivered)).toEqual(new Set(keys.flatMap((key) => [`2 ${key}`, `3 ${key}`])))
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
@@ -72,15 +72,15 @@ describe("overflow", () => {
       await setting.pass(10)
     }
     setting.alive.add(3)
-    const told = new Set<string>()
+    const delivered = new Set<string>()
     for (let round = 0; round < 30; round++) {
       setting.store.sync()
       await setting.pass(300)
       const { sent } = setting
-      for (const text of setting.take()) told.add(text)
+      for (const text of setting.take()) delivered.add(text)
       setting.acknowledge(sent)
     }
-    expect(told).toEqual(new Set(Array.from({ length: 20 }, (_, count) => `3 x${count}=null`)))
+    expect(delivered).toEqual(new Set(Array.from({ length: 20 }, (_, count) => `3 x${count}=null`)))
     expect([setting.outbox.size, setting.outbox.kept, setting.store.heldSegments]).toEqual([20, 2, [1, 2, 3]])
     // Node 2 is removed permanently, so nothing stays pending for it.
     const previous = setting.metadata.change({ kind: "remove", node: 2 })

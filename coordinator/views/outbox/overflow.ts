@@ -18,39 +18,39 @@ import type { TableId } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { bucketIndex, bucketsAt } from "../../cluster/ring-buckets.ts"
-import type { Pace } from "../../requests/backlog-pace.ts"
+import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { DirtyRanges } from "./dirty-ranges.ts"
 import { checkObligation, keyEndOf, keyStart, viewOf } from "../entries/obligation.ts"
 
-const HANDED_AT_ONCE = 250
+const READ_BACK_CHUNK = 250
 
 /** The limits on the backlog that is kept for replicas that are down, and on the rate at which they catch up. */
-export interface Backlog {
+export interface BacklogPolicy {
   /** The most commit log segments that obligations may hold before old ones are collapsed into dirty ranges. */
   readonly maxSegments: number
   readonly dirty: Pick<DirtyRanges, "mark">
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
 }
 
 /** A held commit log segment that contains obligations which are not in memory. */
-interface Passed {
+interface SpilledSegment {
   readonly hold: SegmentHold
   count: number
-  untoldCount: number
-  isUntold: boolean
+  unsentCount: number
+  hasUnsent: boolean
   /** The replicas that the segment's parked obligations are waiting for. */
   readonly targets: Set<number>
 }
 
 export class Overflow {
   readonly #store: () => LocalStore
-  readonly #backlog: Backlog
+  readonly #backlog: BacklogPolicy
   /** The held segments by number, in insertion order. */
-  readonly #segments = new Map<number, Passed>()
+  readonly #segments = new Map<number, SpilledSegment>()
   #count = 0
   #isReading = false
 
-  constructor(store: () => LocalStore, backlog: Backlog) {
+  constructor(store: () => LocalStore, backlog: BacklogPolicy) {
     this.#backlog = backlog
     this.#store = store
   }
@@ -64,23 +64,23 @@ export class Overflow {
   }
 
   /** The number of unsent obligations, not counting the segment that is being read. */
-  get untold(): number {
+  get unsent(): number {
     let count = 0
-    for (const passed of this.#segments.values()) count += passed.untoldCount
+    for (const spilled of this.#segments.values()) count += spilled.unsentCount
     return count
   }
 
   /** Records that the outbox had no room for an obligation in this segment. */
-  pass(segment: number): void {
-    const passed = this.#at(segment)
-    passed.isUntold = true
-    passed.untoldCount++
+  spill(segment: number): void {
+    const spilled = this.#at(segment)
+    spilled.hasUnsent = true
+    spilled.unsentCount++
   }
 
   /** Records an obligation in this segment that is pending only for `targets`, all of which are down. */
   park(segment: number, targets: readonly number[]): void {
-    const passed = this.#at(segment)
-    for (const target of targets) passed.targets.add(target)
+    const spilled = this.#at(segment)
+    for (const target of targets) spilled.targets.add(target)
   }
 
   /**
@@ -88,7 +88,7 @@ export class Overflow {
    * a node that is no longer a replica, and must go to the new one.
    */
   ownersChanged(): void {
-    for (const passed of this.#segments.values()) passed.isUntold = true
+    for (const spilled of this.#segments.values()) spilled.hasUnsent = true
   }
 
   /**
@@ -102,9 +102,9 @@ export class Overflow {
     taken: () => void,
   ): void {
     if (this.#isReading) return
-    for (const [segment, passed] of this.#segments) {
-      if (!passed.isUntold && !someAlive(passed.targets, isAlive)) continue
-      this.#read(segment, passed, () => this.#handOn(segment, passed, take), taken)
+    for (const [segment, spilled] of this.#segments) {
+      if (!spilled.hasUnsent && !someAlive(spilled.targets, isAlive)) continue
+      this.#read(segment, spilled, () => this.#readBack(segment, spilled, take), taken)
       return
     }
   }
@@ -121,9 +121,9 @@ export class Overflow {
   collapseNext(isAlive: (node: number) => boolean, collapsed: () => void): void {
     if (this.#isReading) return
     const active = this.#store().lastPosition().segment
-    for (const [segment, passed] of this.#segments) {
-      if (segment >= active || passed.isUntold || someAlive(passed.targets, isAlive)) continue
-      this.#read(segment, passed, () => this.#markDirty(segment), collapsed)
+    for (const [segment, spilled] of this.#segments) {
+      if (segment >= active || spilled.hasUnsent || someAlive(spilled.targets, isAlive)) continue
+      this.#read(segment, spilled, () => this.#markDirty(segment), collapsed)
       return
     }
   }
@@ -139,25 +139,25 @@ export class Overflow {
     await Promise.all([...byView].map(([view, indexes]) => this.#backlog.dirty.mark(view, bucketsAt(indexes))))
   }
 
-  async #handOn(
+  async #readBack(
     segment: number,
-    { isUntold }: Passed,
+    { hasUnsent }: SpilledSegment,
     take: (bytes: Uint8Array, position: LogPosition) => void,
   ): Promise<void> {
     const position = { segment, offset: 0 }
     // Live replicas are waiting for unsent obligations, so the catch-up rate limit does not apply to them.
-    if (isUntold) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
+    if (hasUnsent) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
     const found: Uint8Array[] = []
     await this.#store().obligationsIn(segment, (bytes) => found.push(bytes))
-    for (let at = 0; at < found.length; at += HANDED_AT_ONCE) {
-      const some = found.slice(at, at + HANDED_AT_ONCE)
-      await this.#backlog.pace.take(some.length)
+    for (let at = 0; at < found.length; at += READ_BACK_CHUNK) {
+      const some = found.slice(at, at + READ_BACK_CHUNK)
+      await this.#backlog.rateLimiter.take(some.length)
       for (const bytes of some) take(bytes, position)
     }
   }
 
   /** Runs `work` on the segment, and releases the segment only if that succeeds. */
-  #read(segment: number, passed: Passed, work: () => Promise<void>, taken: () => void): void {
+  #read(segment: number, spilled: SpilledSegment, work: () => Promise<void>, taken: () => void): void {
     this.#isReading = true
     // Obligations that overflow into this segment from here on get a new record and hold, because the read may miss
     // them.
@@ -165,45 +165,45 @@ export class Overflow {
     work().then(
       () => {
         this.#isReading = false
-        this.#count -= passed.count
-        passed.hold.release()
+        this.#count -= spilled.count
+        spilled.hold.release()
         taken()
       },
       () => {
         this.#isReading = false
-        this.#putBack(segment, passed)
+        this.#putBack(segment, spilled)
       },
     )
   }
 
-  #at(segment: number): Passed {
-    let passed = this.#segments.get(segment)
-    if (passed === undefined) {
-      passed = {
+  #at(segment: number): SpilledSegment {
+    let spilled = this.#segments.get(segment)
+    if (spilled === undefined) {
+      spilled = {
         hold: this.#store().hold({ segment, offset: 0 }),
         count: 0,
-        untoldCount: 0,
-        isUntold: false,
+        unsentCount: 0,
+        hasUnsent: false,
         targets: new Set(),
       }
-      this.#segments.set(segment, passed)
+      this.#segments.set(segment, spilled)
     }
-    passed.count++
+    spilled.count++
     this.#count++
-    return passed
+    return spilled
   }
 
-  #putBack(segment: number, passed: Passed): void {
+  #putBack(segment: number, spilled: SpilledSegment): void {
     const again = this.#segments.get(segment)
     if (again === undefined) {
-      this.#segments.set(segment, passed)
+      this.#segments.set(segment, spilled)
       return
     }
-    again.count += passed.count
-    again.untoldCount += passed.untoldCount
-    again.isUntold = again.isUntold || passed.isUntold
-    for (const target of passed.targets) again.targets.add(target)
-    passed.hold.release()
+    again.count += spilled.count
+    again.unsentCount += spilled.unsentCount
+    again.hasUnsent = again.hasUnsent || spilled.hasUnsent
+    for (const target of spilled.targets) again.targets.add(target)
+    spilled.hold.release()
   }
 }
 

@@ -96,7 +96,7 @@ export class PartialEntries {
     if (run === undefined || run.epoch !== epoch) return null
     const known = owners.reduce((least, { target }) => Math.min(least, obligation.versionAt(target)), Infinity)
     if (known < run.after) return null
-    this.#dropBelow(run, obligation.oldestUntold)
+    this.#dropBelow(run, obligation.oldestUnacknowledged)
     const mutations = run.entries.slice(run.entries.findLastIndex(({ version }) => version <= known) + 1)
     const [first] = mutations
     if (first === undefined || mutations.length === 1) return first?.mutation ?? null

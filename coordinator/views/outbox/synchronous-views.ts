@@ -14,7 +14,7 @@ import { tablesOf } from "../../../data/mutation-updates.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { isSynchronous } from "../../../data/view-maintenance.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { Buffer, type Maybe } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { ClusterView } from "../../cluster/cluster-view.ts"
 import type { ViewWaits } from "../../requests/coordinator-deps.ts"
@@ -24,7 +24,7 @@ import { baseOf, isSelfWritten, keyEndOf, keyStart, tokenHighOf, tokenLowOf, vie
 import type { Obligation } from "./outbox-obligation.ts"
 import { allViews } from "../state/view-state.ts"
 
-const LOOK_MS = 50
+const POLL_MS = 50
 
 interface Awaited {
   readonly bytes: Buffer
@@ -69,7 +69,12 @@ export class SynchronousViews implements ViewWaits {
     this.isUsed = views.length > 0
   }
 
-  around(mutation: Buffer, level: Consistency, timeoutMs: number, apply: () => Maybe<boolean>): Maybe<boolean> {
+  around(
+    mutation: Buffer,
+    level: Consistency,
+    timeoutMs: number,
+    apply: () => MaybePromise<boolean>,
+  ): MaybePromise<boolean> {
     const tables = tablesOf(mutation)
     if (!tables.some((table) => this.#bases.has(table))) return apply()
     const key = Buffer.from(mutationKey(mutation)).toString("latin1")
@@ -77,7 +82,7 @@ export class SynchronousViews implements ViewWaits {
     return this.#applyAndWait({ key, tables, level, deadlineMs, awaited: [], isCollecting: true, end: null }, apply)
   }
 
-  async #applyAndWait(waiter: Waiter, apply: () => Maybe<boolean>): Promise<boolean> {
+  async #applyAndWait(waiter: Waiter, apply: () => MaybePromise<boolean>): Promise<boolean> {
     const others = this.#byKey.get(waiter.key) ?? new Set()
     this.#byKey.set(waiter.key, others.add(waiter))
     try {
@@ -87,7 +92,7 @@ export class SynchronousViews implements ViewWaits {
       if (!(await applied)) return false
       await new Promise<void>((resolve, reject) => {
         waiter.end = (error) => (error === null ? resolve() : reject(error))
-        this.#judge(waiter, this.#clock.monotonicMs())
+        this.#checkWaiter(waiter, this.#clock.monotonicMs())
         this.#tick()
       })
       return true
@@ -111,23 +116,23 @@ export class SynchronousViews implements ViewWaits {
   }
 
   /** Ends the waits that are satisfied or have timed out. Called after each ack and periodically. */
-  look(): void {
+  checkWaiters(): void {
     if (this.#byKey.size === 0) return
     const nowMs = this.#clock.monotonicMs()
-    for (const waiters of this.#byKey.values()) for (const waiter of waiters) this.#judge(waiter, nowMs)
+    for (const waiters of this.#byKey.values()) for (const waiter of waiters) this.#checkWaiter(waiter, nowMs)
   }
 
   #tick(): void {
     if (this.#isTicking || this.#byKey.size === 0) return
     this.#isTicking = true
-    this.#clock.after(LOOK_MS, () => {
+    this.#clock.after(POLL_MS, () => {
       this.#isTicking = false
-      this.look()
+      this.checkWaiters()
       this.#tick()
     })
   }
 
-  #judge(waiter: Waiter, nowMs: number): void {
+  #checkWaiter(waiter: Waiter, nowMs: number): void {
     const { awaited, level, end } = waiter
     if (end === null) return
     waiter.isCollecting &&= this.#isDeleting()

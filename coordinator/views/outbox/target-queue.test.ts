@@ -53,9 +53,13 @@ test("limits the entries in flight to one window", () => {
   expect([queue.hasRoom, queue.inFlight]).toEqual([true, 2])
   const second = seal(queue, 1, 0)
   expect(queue.hasRoom).toBe(false)
-  expect([queue.answered(first.number), queue.answered(first.number), queue.answered(77)]).toEqual([first, null, null])
+  expect([queue.acknowledged(first.number), queue.acknowledged(first.number), queue.acknowledged(77)]).toEqual([
+    first,
+    null,
+    null,
+  ])
   expect([queue.hasRoom, queue.inFlight]).toEqual([true, 1])
-  expect(queue.answered(second.number)).toBe(second)
+  expect(queue.acknowledged(second.number)).toBe(second)
   expect(queue.inFlight).toBe(0)
 })
 
@@ -65,17 +69,17 @@ test("expires old batches once; a late response still finds its batch, and a ver
   expect(queue.expire(100, 0)).toEqual([])
   expect(queue.expire(201, 0)).toEqual([one, two])
   expect([queue.expire(201, 0), queue.inFlight]).toEqual([[], 3])
-  expect([queue.answered(one.number), queue.inFlight]).toEqual([one, 3])
+  expect([queue.acknowledged(one.number), queue.inFlight]).toEqual([one, 3])
   expect(queue.expire(1000, 250)).toEqual([three])
-  expect([queue.answered(two.number), queue.answered(three.number), queue.inFlight]).toEqual([null, three, 0])
+  expect([queue.acknowledged(two.number), queue.acknowledged(three.number), queue.inFlight]).toEqual([null, three, 0])
 })
 
 test("rejected obligations wait until they are readmitted", () => {
   const queue = new TargetQueue(2, 3)
   const [one, two] = [obligation(1), obligation(2)]
-  queue.waitLonger(one)
-  queue.waitLonger(one)
-  queue.waitLonger(two)
+  queue.retryLater(one)
+  queue.retryLater(one)
+  queue.retryLater(two)
   expect(queue.take()).toBeNull()
   queue.readmit()
   expect([queue.take(), queue.take(), queue.take(), one.waitsFor]).toEqual([one, two, null, []])
@@ -94,10 +98,10 @@ test("lists the obligations whose current version is waiting, rejected, being re
     Obligation,
   ]
   queue.wait(waiting)
-  queue.waitLonger(refused)
-  queue.reads(read)
-  queue.reads(read)
-  queue.hasRead(read)
+  queue.retryLater(refused)
+  queue.readStarted(read)
+  queue.readStarted(read)
+  queue.readEnded(read)
   const batches = [[expired], [sealed, renewed]].map((obligations, index) => {
     const batch = new OutboxBatch(2, queue.nextNumber(), 0, 1, new ByteWriter(8))
     for (const each of obligations) batch.add(each, Buffer.alloc(1))
@@ -107,7 +111,7 @@ test("lists the obligations whose current version is waiting, rejected, being re
   queue.expire(50, 0)
   renewed.renew(Buffer.alloc(0), 7)
   expect(queue.expected()).toEqual(new Set([refused, read, waiting, sealed]))
-  queue.hasRead(read)
-  queue.answered((batches[1] as OutboxBatch).number)
+  queue.readEnded(read)
+  queue.acknowledged((batches[1] as OutboxBatch).number)
   expect(queue.expected()).toEqual(new Set([refused, waiting]))
 })

@@ -14,7 +14,7 @@ import type { Obligation } from "./outbox-obligation.ts"
 /** The `#waiting` array is compacted once this many of its elements have been consumed. */
 const MAX_TAKEN = 10_000
 const FIRST_EXPECTED_BYTES = 1 << 20
-const LEAST_EXPECTED_BYTES = 16 << 10
+const MIN_EXPECTED_BYTES = 16 << 10
 
 export class TargetQueue {
   readonly target: number
@@ -69,7 +69,7 @@ export class TargetQueue {
     obligation.waitsFor.push(this.target)
     this.#waiting.push(obligation)
   }
-  waitLonger(obligation: Obligation): void {
+  retryLater(obligation: Obligation): void {
     this.#refused.add(obligation)
   }
   readmit(): void {
@@ -77,10 +77,10 @@ export class TargetQueue {
     for (const obligation of this.#refused) if (obligation.isOpen) this.wait(obligation)
     this.#refused.clear()
   }
-  reads(obligation: Obligation): void {
+  readStarted(obligation: Obligation): void {
     this.#reading.set(obligation, (this.#reading.get(obligation) ?? 0) + 1)
   }
-  hasRead(obligation: Obligation): void {
+  readEnded(obligation: Obligation): void {
     const left = (this.#reading.get(obligation) ?? 1) - 1
     if (left > 0) this.#reading.set(obligation, left)
     else this.#reading.delete(obligation)
@@ -120,7 +120,7 @@ export class TargetQueue {
    * Notes that a waiting obligation was completed or parked. Compacts the queue once many such obligations have
    * accumulated.
    */
-  gone(): void {
+  noteEnded(): void {
     this.#gone++
     if (this.#gone < MAX_TAKEN || this.#gone * 2 < this.#waiting.length - this.#first) return
     this.#waiting = this.#waiting.slice(this.#first).filter(({ isOpen }) => isOpen)
@@ -143,7 +143,7 @@ export class TargetQueue {
   added(bytes = 0): void {
     this.#inFlight++
     this.#inFlightBytes += bytes
-    this.#expectedBytes = Math.max(bytes, this.#expectedBytes >>> 1, LEAST_EXPECTED_BYTES)
+    this.#expectedBytes = Math.max(bytes, this.#expectedBytes >>> 1, MIN_EXPECTED_BYTES)
   }
 
   /** Registers a sealed batch and starts its timeout. */
@@ -156,7 +156,7 @@ export class TargetQueue {
    * Removes and returns the batch with this number, and frees its part of the window. Returns null if the batch is
    * unknown.
    */
-  answered(number: number): OutboxBatch | null {
+  acknowledged(number: number): OutboxBatch | null {
     const batch = this.#batches.get(number)
     if (batch === undefined) return null
     this.#batches.delete(number)

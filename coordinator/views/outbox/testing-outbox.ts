@@ -6,7 +6,7 @@ import { decodeRow, encodeClustering } from "../../../data/row-format.ts"
 import { tokenOf } from "../../../data/token.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { SimulatedClock } from "../../../runtime/simulated/simulated-clock.ts"
-import { NO_PACE } from "../../requests/backlog-pace.ts"
+import { NO_RATE_LIMIT } from "../../requests/backlog-rate-limiter.ts"
 import { encodeObligation } from "../entries/obligation.ts"
 import { Outbox } from "./outbox.ts"
 import type { BatchHeader } from "./outbox-batch.ts"
@@ -26,7 +26,7 @@ export interface Sent {
 }
 
 /** The outbox of node 1 and its environment. Nodes 1, 2 and 3 are replicas of every view key. */
-export class Setting implements Delivery {
+export class OutboxFixture implements Delivery {
   readonly clock = new SimulatedClock()
   readonly store = new FakeStore()
   readonly metadata = new TestMetadata()
@@ -45,7 +45,7 @@ export class Setting implements Delivery {
       current: () => this.metadata.snapshot,
       clock: this.clock,
       delivery: this,
-      backlog: { maxSegments: Infinity, dirty: { mark: () => Promise.resolve() }, pace: NO_PACE },
+      backlog: { maxSegments: Infinity, dirty: { mark: () => Promise.resolve() }, rateLimiter: NO_RATE_LIMIT },
       liveness: { isAlive: (node) => this.alive.has(node) },
     })
     this.outbox.start()
@@ -67,7 +67,10 @@ export class Setting implements Delivery {
     }: { selfWritten?: boolean; p?: string; q?: string; position?: LogPosition } = {},
   ): LogPosition {
     const out = this.#encode(a, p, q, selfWritten)
-    this.store.owed.set(position.segment, [...(this.store.owed.get(position.segment) ?? []), out.take()])
+    this.store.obligationsBySegment.set(position.segment, [
+      ...(this.store.obligationsBySegment.get(position.segment) ?? []),
+      out.take(),
+    ])
     this.outbox.add(out.take(), position)
     return position
   }
@@ -94,21 +97,21 @@ export class Setting implements Delivery {
     return out
   }
   acknowledge(sent: readonly Sent[]): void {
-    this.#answer(sent, false)
+    this.#acknowledgeBatches(sent, false)
   }
   refuse(sent: readonly Sent[]): void {
-    this.#answer(sent, true)
+    this.#acknowledgeBatches(sent, true)
   }
   /**
    * Acknowledges the batches that contain these entries. If `refused` is set, these entries are reported as rejected.
    */
-  #answer(sent: readonly Sent[], refused: boolean): void {
+  #acknowledgeBatches(sent: readonly Sent[], refused: boolean): void {
     const batches = new Map<string, Sent[]>()
     for (const each of sent)
       batches.set(`${each.target}:${each.batch}`, [...(batches.get(`${each.target}:${each.batch}`) ?? []), each])
     for (const entries of batches.values()) {
       const { target, batch } = entries[0] as Sent
-      this.outbox.answered(target, batch, refused ? entries.map(({ index }) => index) : [])
+      this.outbox.handleAck(target, batch, refused ? entries.map(({ index }) => index) : [])
     }
   }
   /** Advances the simulated clock, and then checks the outbox's invariants. */
@@ -140,8 +143,8 @@ export class Setting implements Delivery {
   }
 }
 
-export function start(b = "1", maxOpen?: number): Setting {
-  const setting = new Setting(maxOpen)
+export function start(b = "1", maxOpen?: number): OutboxFixture {
+  const setting = new OutboxFixture(maxOpen)
   setting.store.put("p", baseRow("q", 5, { a: "x", b }))
   return setting
 }

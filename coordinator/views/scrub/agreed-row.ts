@@ -17,13 +17,13 @@ import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import { OneRowSink, readOneRow } from "../entries/read-row.ts"
-import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
 
 const SYNC_TIMEOUT_MS = 10_000
 const NOTHING = Buffer.alloc(0)
 
 /** A distributed read, with the signature of `Coordinator.read`. */
-export type ReadAnywhere = (
+export type CoordinatedRead = (
   command: ReadCommand,
   consistency: Consistency,
   sink: RowSink,
@@ -31,7 +31,7 @@ export type ReadAnywhere = (
 ) => void
 
 export interface AgreedRowsOptions {
-  readonly read: ReadAnywhere
+  readonly read: CoordinatedRead
   readonly messages: ScrubMessages
   readonly metadata: ClusterMetadata
   readonly clock: Clock
@@ -95,7 +95,7 @@ export class AgreedRows {
       metadata
         .current()
         .placement(base.keyspace, high, low)
-        .write.map((node) => messages.ask(node, QUESTION.sync, NOTHING, SYNC_TIMEOUT_MS)),
+        .write.map((node) => messages.ask(node, SCRUB_REQUEST.sync, NOTHING, SYNC_TIMEOUT_MS)),
     )
     // A replica at another metadata epoch may have responded about different data, for example after a truncation.
     if (answers.some((answer) => answer === null || answer.epoch !== epoch))

@@ -5,7 +5,7 @@
 import type { Consistency } from "../../../cql/errors.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import type { RowSink } from "../../../data/local-store.ts"
-import { NO_LIMIT, type ReadCommand, ownReadCommand } from "../../../data/read-command.ts"
+import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../../../data/read-command.ts"
 import { rowBytes } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -40,8 +40,8 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
   }
 
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
-    this.#checked(ownReadCommand(command), consistency)
-      .then((rows) => handOn(rows, sink))
+    this.#checked(copyReadCommand(command), consistency)
+      .then((rows) => emitRows(rows, sink))
       .then(
         () => completion.done(null),
         (error: unknown) => completion.done(clientErrorOf(error)),
@@ -99,12 +99,12 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
   }
 }
 
-function handOn(rows: readonly FoundEntry[], sink: RowSink): void {
+function emitRows(rows: readonly FoundEntry[], sink: RowSink): void {
   for (const [index, { key, entry }] of rows.entries()) {
     if (rows[index - 1]?.key.equals(key) !== true) sink.partition(tokenOf(key), key, null)
     const bytes = rowBytes(entry)
-    const goesOn = sink.row(bytes, 0, bytes.length, true)
-    if (!goesOn || rows[index + 1]?.key.equals(key) !== true) sink.partitionEnd()
-    if (!goesOn) return
+    const shouldContinue = sink.row(bytes, 0, bytes.length, true)
+    if (!shouldContinue || rows[index + 1]?.key.equals(key) !== true) sink.partitionEnd()
+    if (!shouldContinue) return
   }
 }

@@ -16,21 +16,21 @@ import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
-import type { Pace } from "../../requests/backlog-pace.ts"
+import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
 import type { EntryScrub } from "./entry-scrub.ts"
-import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
-import { scrubObstacle, scrubShare } from "./scrub-pass.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
 
-const ASK_EVERY_MS = 500
-const ASK_TIMEOUT_MS = 5000
+const POLL_MS = 500
+const REQUEST_TIMEOUT_MS = 5000
 const FORGET_MS = 60_000
 /** The rate limiter charges this many rows for each compared entry, because its base row is read from all replicas. */
 const ROWS_PER_CHECK = 3
 
 /** Asks a node to scrub its part of the dirty buckets. Serialized as JSON; property names are part of the format. */
-interface Question {
+interface DirtyScrubRequest {
   readonly ticket: string
   readonly view: TableId
   readonly buckets: string
@@ -54,7 +54,7 @@ export interface DirtyScrubsOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly store: () => LocalStore
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
   readonly messages: ScrubMessages
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
@@ -71,10 +71,10 @@ export class DirtyScrubs {
 
   constructor(options: DirtyScrubsOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.dirty, async (payload) =>
-      Buffer.from(this.#answer(JSON.parse(payload.toString()) as Question)),
+    options.messages.answer(SCRUB_REQUEST.dirty, async (payload) =>
+      Buffer.from(this.#answer(JSON.parse(payload.toString()) as DirtyScrubRequest)),
     )
-    options.messages.answer(QUESTION.fence, async () => {
+    options.messages.answer(SCRUB_REQUEST.fence, async () => {
       const answer = Buffer.alloc(8)
       answer.writeDoubleBE(options.clock.nowMicros())
       return answer
@@ -85,12 +85,12 @@ export class DirtyScrubs {
   hurry(node: number, view: TableId): void {
     const payload = Buffer.alloc(4)
     payload.writeUInt32BE(view)
-    this.#options.messages.ask(node, QUESTION.hurry, payload, ASK_TIMEOUT_MS).catch(this.#options.failed)
+    this.#options.messages.ask(node, SCRUB_REQUEST.hurry, payload, REQUEST_TIMEOUT_MS).catch(this.#options.failed)
   }
 
   /** Registers the handler for `hurry` requests. REQUIRES: the router has not started. */
   onHurry(work: (view: TableId) => void): void {
-    this.#options.messages.answer(QUESTION.hurry, async (payload) => {
+    this.#options.messages.answer(SCRUB_REQUEST.hurry, async (payload) => {
       work(payload.readUInt32BE(0))
       return Buffer.alloc(0)
     })
@@ -100,18 +100,23 @@ export class DirtyScrubs {
    * Asks all `nodes` to scrub the view entries that stem from these base token buckets. Resolves with true if all
    * succeeded.
    */
-  async scrub(view: TableId, buckets: Buckets, nodes: readonly number[], goesOn: () => boolean): Promise<boolean> {
+  async scrub(
+    view: TableId,
+    buckets: Buckets,
+    nodes: readonly number[],
+    shouldContinue: () => boolean,
+  ): Promise<boolean> {
     const { self, incarnation, metadata, messages, clock } = this.#options
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
-    const question: Question = { ticket, view, buckets: bucketsText(buckets), epoch: metadata.current().epoch }
-    const payload = Buffer.from(JSON.stringify(question))
+    const request: DirtyScrubRequest = { ticket, view, buckets: bucketsText(buckets), epoch: metadata.current().epoch }
+    const payload = Buffer.from(JSON.stringify(request))
     const outcomes = await Promise.all(
       nodes.map(async (node) => {
-        while (goesOn()) {
+        while (shouldContinue()) {
           const state =
-            (await messages.ask(node, QUESTION.dirty, payload, ASK_TIMEOUT_MS))?.payload.toString() ?? "open"
+            (await messages.ask(node, SCRUB_REQUEST.dirty, payload, REQUEST_TIMEOUT_MS))?.payload.toString() ?? "open"
           if (state !== "open") return state === "done"
-          await clock.sleep(ASK_EVERY_MS)
+          await clock.sleep(POLL_MS)
         }
         return false
       }),
@@ -119,7 +124,7 @@ export class DirtyScrubs {
     return !outcomes.includes(false)
   }
 
-  #answer({ ticket: name, view, buckets, epoch }: Question): Ticket["state"] {
+  #answer({ ticket: name, view, buckets, epoch }: DirtyScrubRequest): Ticket["state"] {
     const { clock, metadata } = this.#options
     if (metadata.current().epoch < epoch) return "open"
     const nowMs = clock.monotonicMs()
@@ -147,7 +152,7 @@ export class DirtyScrubs {
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
     const fenced = await Promise.all(
       [...metadata.current().nodes.keys()].map(async (node) => {
-        const answer = await messages.ask(node, QUESTION.fence, Buffer.alloc(0), ASK_TIMEOUT_MS)
+        const answer = await messages.ask(node, SCRUB_REQUEST.fence, Buffer.alloc(0), REQUEST_TIMEOUT_MS)
         if (answer !== null) views.refuseBuiltUntil(node, answer.payload.readDoubleBE(0))
         return answer !== null
       }),
@@ -156,12 +161,12 @@ export class DirtyScrubs {
   }
 
   async #pass(id: TableId, tickets: readonly Ticket[]): Promise<boolean> {
-    const { self, metadata, clock, store, pace, entries, walk, isStopped } = this.#options
+    const { self, metadata, clock, store, rateLimiter, entries, walk, isStopped } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
     if (view === null || store().scrub === undefined || scrubObstacle(snapshot, [view]) !== null) return false
     const base = entries.baseOf(view)
-    const goesOn = (): boolean => {
+    const shouldContinue = (): boolean => {
       const now = metadata.current()
       const isSame =
         now.move === null && now.schema.tableById(id) !== null && tableEpoch(now, base.id) <= snapshot.epoch
@@ -170,19 +175,28 @@ export class DirtyScrubs {
     const counts = noCounts()
     let paid = 0
     const page = async (): Promise<boolean> => {
-      await pace.take(ROWS_PER_CHECK * (counts.checked - paid))
+      await rateLimiter.take(ROWS_PER_CHECK * (counts.checked - paid))
       paid = counts.checked
-      return goesOn()
+      return shouldContinue()
     }
     const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
-    if (!(await scrubShare(self, snapshot, base, [view], walk, { mends: true, counts, from: null, page, within })))
+    if (
+      !(await runScrubPass(self, snapshot, base, [view], walk, {
+        shouldRepair: true,
+        counts,
+        from: null,
+        page,
+        within,
+      }))
+    )
       return false
-    while (entries.heldOf(id) > 0 && goesOn()) {
+    while (entries.heldOf(id) > 0 && shouldContinue()) {
       await entries.fenceHeld(id, () => this.#raiseFence())
       await entries.replaceHeld()
-      if (entries.heldOf(id) > 0) await clock.sleep(ASK_EVERY_MS)
+      if (entries.heldOf(id) > 0) await clock.sleep(POLL_MS)
     }
-    if (counts.mended > 0) await this.#options.messages.ask(self, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)
+    if (counts.mended > 0)
+      await this.#options.messages.ask(self, SCRUB_REQUEST.sync, Buffer.alloc(0), REQUEST_TIMEOUT_MS)
     // A held entry may have been released instead of replaced, so the range is clean only after a pass that holds none.
     return counts.unsure + counts.held === 0
   }

@@ -20,13 +20,13 @@ import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.t
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketOf, bucketsText } from "../../cluster/ring-buckets.ts"
 import { NotAgreedError } from "./agreed-row.ts"
-import { type EntryPlace, baseKeyOf } from "./entry-scrub.ts"
-import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { type EntryKey, baseKeyOf } from "./entry-scrub.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
 import { rangesOf } from "./scrub-pass.ts"
 import { baseTableOf } from "../state/view-state.ts"
 
-const ANSWER_BYTES = 1 << 20
-const ASK_TIMEOUT_MS = 30_000
+const MAX_RESPONSE_BYTES = 1 << 20
+const REQUEST_TIMEOUT_MS = 30_000
 /** A scan that is not continued within this time is dropped. */
 const FORGET_MS = 600_000
 /** The state of a scan. `unknown` means that the replica has dropped the scan or has different metadata. */
@@ -36,7 +36,7 @@ const STATE = { more: 0, ended: 1, unknown: 2 } as const
  * One step of a scan. Serialized as JSON; property names are part of the format. `skipsMasks` leaves out retractions,
  * which are entries that only record that the row is not at their key.
  */
-interface Request {
+interface LocateRequest {
   readonly ticket: string
   /** The sequence number of the request within its ticket, starting at 0. */
   readonly step: number
@@ -67,12 +67,12 @@ export interface LocatorOptions {
   readonly stepEntries: number
 }
 
-export interface LocateOrder {
+export interface LocateParams {
   readonly within: Buckets
-  readonly skipsMasks: boolean
+  readonly skipsRetractions: boolean
   /** Returns the token range of the wanted base rows. It may shrink as entries are found. */
   readonly range: () => TokenRange
-  readonly found: (place: EntryPlace) => void
+  readonly found: (place: EntryKey) => void
   /** Called after each step. Resolving with false stops the scan. */
   readonly pause: () => Promise<boolean>
 }
@@ -84,38 +84,47 @@ export class EntryLocator {
 
   constructor(options: LocatorOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.locate, (payload) => this.#answer(JSON.parse(payload.toString()) as Request))
+    options.messages.answer(SCRUB_REQUEST.locate, (payload) =>
+      this.#answer(JSON.parse(payload.toString()) as LocateRequest),
+    )
   }
 
   /**
    * Scans the view on all of its replicas. Resolves with false if `pause` stopped it. Rejects with NotAgreedError if a
    * replica does not respond.
    */
-  async locate(view: TableSchema, order: LocateOrder): Promise<boolean> {
+  async locate(view: TableSchema, params: LocateParams): Promise<boolean> {
     const { self, incarnation, metadata, messages } = this.#options
     const snapshot = metadata.current()
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
-    const buckets = bucketsText(order.within)
-    const { skipsMasks } = order
-    const common = { ticket, requester: self, view: view.id, ringEpoch: snapshot.ringEpoch, buckets, skipsMasks }
+    const buckets = bucketsText(params.within)
+    const { skipsRetractions } = params
+    const common = {
+      ticket,
+      requester: self,
+      view: view.id,
+      ringEpoch: snapshot.ringEpoch,
+      buckets,
+      skipsMasks: skipsRetractions,
+    }
     let owners = ownersOf(snapshot, view.keyspace)
     for (let step = 0; owners.length > 0; step++) {
-      const payload = Buffer.from(JSON.stringify({ ...common, step, range: order.range() } satisfies Request))
-      const ask = (owner: number) => messages.ask(owner, QUESTION.locate, payload, ASK_TIMEOUT_MS)
+      const payload = Buffer.from(JSON.stringify({ ...common, step, range: params.range() } satisfies LocateRequest))
+      const ask = (owner: number) => messages.ask(owner, SCRUB_REQUEST.locate, payload, REQUEST_TIMEOUT_MS)
       const answers = await Promise.all(owners.map(ask))
       for (const answer of answers) {
         if (answer === null || answer.payload[0] === STATE.unknown) {
           throw new NotAgreedError(`a replica of ${view.keyspace}.${view.name} did not list its entries`)
         }
-        readPlaces(view, answer.payload, order.found)
+        readEntryKeys(view, answer.payload, params.found)
       }
       owners = owners.filter((_, index) => answers[index]?.payload[0] === STATE.more)
-      if (!(await order.pause())) return false
+      if (!(await params.pause())) return false
     }
     return true
   }
 
-  async #answer(request: Request): Promise<Buffer> {
+  async #answer(request: LocateRequest): Promise<Buffer> {
     const snapshot = this.#options.metadata.current()
     const view = snapshot.schema.tableById(request.view)
     const base = view === null ? null : baseTableOf(snapshot, view)
@@ -123,7 +132,7 @@ export class EntryLocator {
     const scan = this.#scanOf(request, snapshot, view)
     if (scan === null) return Buffer.from([STATE.unknown])
     const buckets = BigInt(request.buckets)
-    const sink = new PlaceSink(view, request.skipsMasks, (place) => {
+    const sink = new EntryKeySink(view, request.skipsMasks, (place) => {
       const { high, low } = tokenOf(baseKeyOf(base, place).key)
       return (
         rangeContains(request.range, high, low) &&
@@ -142,7 +151,7 @@ export class EntryLocator {
   }
 
   /** Starts or continues the ticket's scan. Returns null if the request is not the next step of a scan known here. */
-  #scanOf({ ticket, step }: Request, snapshot: Snapshot, view: TableSchema): Scan | null {
+  #scanOf({ ticket, step }: LocateRequest, snapshot: Snapshot, view: TableSchema): Scan | null {
     const { self, clock, store } = this.#options
     const askedMs = clock.monotonicMs()
     for (const [name, scan] of this.#scans) {
@@ -163,29 +172,29 @@ export class EntryLocator {
   }
 }
 
-function readPlaces(view: TableSchema, answer: Buffer, found: (place: EntryPlace) => void): void {
+function readEntryKeys(view: TableSchema, answer: Buffer, found: (place: EntryKey) => void): void {
   const reader = new ByteReader(answer, 1)
   const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
   while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
 }
 
 /** Encodes the keys of the wanted entries as a response. */
-class PlaceSink implements RowSink {
+class EntryKeySink implements RowSink {
   seen = 0
   readonly #view: TableSchema
-  readonly #skipsMasks: boolean
-  readonly #wants: (place: EntryPlace) => boolean
+  readonly #skipsRetractions: boolean
+  readonly #wants: (place: EntryKey) => boolean
   readonly #out = new ByteWriter()
   #key: Buffer = Buffer.alloc(0)
 
-  constructor(view: TableSchema, skipsMasks: boolean, wants: (place: EntryPlace) => boolean) {
-    this.#skipsMasks = skipsMasks
+  constructor(view: TableSchema, skipsRetractions: boolean, wants: (place: EntryKey) => boolean) {
+    this.#skipsRetractions = skipsRetractions
     this.#view = view
     this.#wants = wants
     this.#out.uint8(STATE.unknown)
   }
   get isFull(): boolean {
-    return this.#out.length >= ANSWER_BYTES
+    return this.#out.length >= MAX_RESPONSE_BYTES
   }
   partition(_token: Token, key: Uint8Array): void {
     this.#key = copyOf(key, 0, key.length)
@@ -195,7 +204,7 @@ class PlaceSink implements RowSink {
     this.seen++
     const clustering = bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))
     if (!this.#wants({ view: this.#view, key: this.#key, clustering })) return true
-    if (this.#skipsMasks && !isWitnessed(this.#view, decodeRow(new ByteReader(bytes, from)))) return true
+    if (this.#skipsRetractions && !isWitnessed(this.#view, decodeRow(new ByteReader(bytes, from)))) return true
     for (const part of [this.#key, clustering]) {
       this.#out.uint32(part.length)
       this.#out.bytes(part)

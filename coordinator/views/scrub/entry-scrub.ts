@@ -12,7 +12,7 @@
 //    and the entry is replaced from a fresh read of the base row. A fence (dirty-scrubs.ts) ends the wait early.
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
-import { nameOfViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
+import { normalizeViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
 import { partitionKeyValues, serializePartitionKey } from "../../../data/partition-key.ts"
 import type { Row } from "../../../data/row.ts"
 import { decodeClustering, decodeRow, encodeClustering } from "../../../data/row-format.ts"
@@ -23,7 +23,7 @@ import { VIEW_PURGE_AFTER_SECONDS } from "../../../data/view-message-age.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
-import type { VoidedTables } from "../../cluster/voided-tables.ts"
+import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import { readOneRow } from "../entries/read-row.ts"
 import { type Verdict, judgeEntry } from "./scrub-verdict.ts"
@@ -39,7 +39,7 @@ const MAX_REPLACED_BYTES = 16 << 20
 const PURGE_SLACK_SECONDS = 60
 
 /** Identifies one view entry by its view and primary key. */
-export interface EntryPlace {
+export interface EntryKey {
   readonly view: TableSchema
   readonly key: Buffer
   readonly clustering: Buffer
@@ -57,7 +57,7 @@ export interface EntryPlace {
 export type Outcome = "right" | "mended" | "held" | "wrong" | "unsure"
 
 /** The outcome of a check, with the stored entry and the entry that the base row produces (`wanted`). */
-export interface Checked {
+export interface CheckResult {
   readonly outcome: Outcome
   readonly entry: Row | null
   readonly wanted: Row | null
@@ -67,14 +67,14 @@ export interface EntryScrubOptions {
   readonly store: () => LocalStore
   readonly rows: AgreedRows
   readonly metadata: ClusterMetadata
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly clock: Clock
   /** Called when an entry of an immediate view is found that merging cannot repair. */
-  readonly foundAhead: (place: EntryPlace) => void
+  readonly foundAhead: (place: EntryKey) => void
 }
 
 interface Held {
-  readonly place: EntryPlace
+  readonly place: EntryKey
   readonly watch: RowWatch
   readonly sinceMs: number
   /**
@@ -83,7 +83,7 @@ interface Held {
   isFenced?: boolean
 }
 
-const UNSURE: Checked = { outcome: "unsure", entry: null, wanted: null }
+const UNSURE: CheckResult = { outcome: "unsure", entry: null, wanted: null }
 
 export class EntryScrub {
   readonly #options: EntryScrubOptions
@@ -119,12 +119,12 @@ export class EntryScrub {
    * Checks one entry, and repairs it if `shouldRepair` is set. A refresh (row-refresh.ts) passes the expected entry as
    * `given`; otherwise it is derived from the current base row. Rejects with a RequestError if a read fails.
    */
-  async check(place: EntryPlace, mends: boolean, given: Row | null = null): Promise<Checked> {
+  async check(place: EntryKey, shouldRepair: boolean, given: Row | null = null): Promise<CheckResult> {
     const { view, key, clustering } = place
     const watch = this.#scrub.watch(view.id, key, clustering)
     let isHeld = false
     try {
-      const checked = await this.#checkWatched(place, watch, mends, given)
+      const checked = await this.#checkWatched(place, watch, shouldRepair, given)
       isHeld = checked.outcome === "held" && this.#hold(place, watch)
       if (checked.outcome === "held" && isImmediate(view)) this.#options.foundAhead(place)
       return checked
@@ -136,7 +136,12 @@ export class EntryScrub {
     }
   }
 
-  async #checkWatched(place: EntryPlace, watch: RowWatch, mends: boolean, given: Row | null): Promise<Checked> {
+  async #checkWatched(
+    place: EntryKey,
+    watch: RowWatch,
+    shouldRepair: boolean,
+    given: Row | null,
+  ): Promise<CheckResult> {
     const { view } = place
     const { epoch } = this.#options.metadata.current()
     const base = this.baseOf(view)
@@ -147,8 +152,8 @@ export class EntryScrub {
     if (verdict === "right") return { outcome: "right", entry, wanted }
     // The given entry was derived before the local one was read, so the local one may simply be newer.
     if (verdict === "ahead" && given !== null && judge(await this.#wanted(place, base)) !== "ahead") return UNSURE
-    if (!this.#isStill(view.id, epoch) || !watch.isUntouched) return UNSURE
-    if (!mends) return { outcome: "wrong", entry, wanted }
+    if (!this.#isUnchangedSince(view.id, epoch) || !watch.isUntouched) return UNSURE
+    if (!shouldRepair) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }
     assert(wanted !== null, "an entry that is behind has an expected value")
     // There must be no `await` between the checks above and this call.
@@ -163,13 +168,13 @@ export class EntryScrub {
    * returned function reads the entry and the base row again. It resolves with true if the entry has everything that
    * the row had at the first call, and nothing that the row lacks now. It rejects with a RequestError if a read fails.
    */
-  follow(place: EntryPlace): () => Promise<boolean> {
+  follow(place: EntryKey): () => Promise<boolean> {
     const { rows, metadata } = this.#options
     const { view } = place
     const { epoch } = metadata.current()
     let first: Row | null | undefined
     return async () => {
-      if (!this.#isStill(view.id, epoch)) return false
+      if (!this.#isUnchangedSince(view.id, epoch)) return false
       const base = this.baseOf(view)
       const { key, clustering } = baseKeyOf(base, place)
       const entry = await this.readEntry(place)
@@ -178,7 +183,7 @@ export class EntryScrub {
       if (first === undefined) first = wanted
       const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
       const completed = entry === null || first === null ? (entry ?? first) : mergeEntries(view, [entry, first])
-      return judge(wanted) !== "ahead" && judge(completed) === "right" && this.#isStill(view.id, epoch)
+      return judge(wanted) !== "ahead" && judge(completed) === "right" && this.#isUnchangedSince(view.id, epoch)
     }
   }
 
@@ -202,7 +207,7 @@ export class EntryScrub {
         const { view } = held.place
         const isKnown = this.#options.metadata.current().schema.tableById(view.id) !== null
         // A write that reached the entry may have repaired it. If it did not, a later pass finds the entry again.
-        if (!held.watch.isUntouched || !isKnown) this.#letGo(name, held)
+        if (!held.watch.isUntouched || !isKnown) this.#release(name, held)
         else if (held.sinceMs <= dueMs || held.isFenced === true) {
           const due = byView.get(view.id) ?? []
           due.push(held)
@@ -225,8 +230,8 @@ export class EntryScrub {
       if (replacement !== null) rows.push(replacement)
       bytes += replacement?.mutation?.length ?? 0
     }
-    if (rows.length > 0 && this.#isStill(view, epoch)) await this.#scrub.replace(view, rows)
-    for (const held of all.slice(0, count)) this.#letGo(nameOf(held.place), held)
+    if (rows.length > 0 && this.#isUnchangedSince(view, epoch)) await this.#scrub.replace(view, rows)
+    for (const held of all.slice(0, count)) this.#release(nameOf(held.place), held)
   }
 
   async #replacementOf({ place, watch }: Held): Promise<RowReplacement | null> {
@@ -244,7 +249,7 @@ export class EntryScrub {
   }
 
   /** Returns the entry that the base row produces at this view key, or null if no replica has any trace of the row. */
-  async #wanted(place: EntryPlace, base: TableSchema): Promise<Row | null> {
+  async #wanted(place: EntryKey, base: TableSchema): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(base, place)
     // A non-immediate view does not need an agreed row, because the next refresh retracts its entries, not a base
     // replica. Using the merged row also lets constantly changing rows be refreshed.
@@ -255,7 +260,7 @@ export class EntryScrub {
     return row === null ? null : projectEntry(base, place.view, row, viewKeyOf(place))
   }
 
-  async readEntry({ view, key, clustering }: EntryPlace): Promise<Row | null> {
+  async readEntry({ view, key, clustering }: EntryKey): Promise<Row | null> {
     const sink = new EntrySink()
     await this.#options.store().read(readOneRow(view, key, clustering, 0), sink)
     return sink.entry
@@ -271,13 +276,15 @@ export class EntryScrub {
    * Whether the view's definition and range ownership are unchanged since `epoch`, and no TRUNCATE was or is being
    * applied.
    */
-  #isStill(id: TableId, epoch: number): boolean {
+  #isUnchangedSince(id: TableId, epoch: number): boolean {
     const snapshot = this.#options.metadata.current()
     const view = snapshot.schema.tableById(id)
-    return view !== null && isUnchanged(snapshot, this.baseOf(view), epoch) && this.#options.voided.epoch === 0
+    return (
+      view !== null && isUnchanged(snapshot, this.baseOf(view), epoch) && this.#options.truncationBarrier.epoch === 0
+    )
   }
 
-  #hold({ view, key, clustering }: EntryPlace, watch: RowWatch): boolean {
+  #hold({ view, key, clustering }: EntryKey, watch: RowWatch): boolean {
     // Keep only the key, because the caller's object may also reference the whole entry.
     const held: Held = { place: { view, key, clustering }, watch, sinceMs: this.#options.clock.monotonicMs() }
     const name = nameOf(held.place)
@@ -290,7 +297,7 @@ export class EntryScrub {
     return true
   }
 
-  #letGo(name: string, held: Held): void {
+  #release(name: string, held: Held): void {
     held.watch.close()
     if (this.#held.get(name) !== held) return
     this.#held.delete(name)
@@ -316,12 +323,12 @@ class EntrySink implements RowSink {
   partitionEnd(): void {}
 }
 
-function nameOf({ view, key, clustering }: EntryPlace): string {
+function nameOf({ view, key, clustering }: EntryKey): string {
   return `${view.id} ${key.length} ${key.toString("latin1")}${clustering.toString("latin1")}`
 }
 
-export function viewKeyOf({ view, key, clustering }: EntryPlace): readonly Buffer[] {
-  return nameOfViewKey(view, [
+export function viewKeyOf({ view, key, clustering }: EntryKey): readonly Buffer[] {
+  return normalizeViewKey(view, [
     ...partitionKeyValues(view, key),
     ...decodeClustering(clustering).slice(0, view.clustering.length),
   ])
@@ -330,7 +337,7 @@ export function viewKeyOf({ view, key, clustering }: EntryPlace): readonly Buffe
 /** Extracts the primary key of the entry's base row from the entry's view key. */
 export function baseKeyOf(
   base: TableSchema,
-  { view, key, clustering }: EntryPlace,
+  { view, key, clustering }: EntryKey,
 ): { readonly key: Buffer; readonly clustering: Buffer } {
   const values = [
     ...partitionKeyValues(view, writtenPartitionKey(view, key, clustering)),

@@ -30,7 +30,7 @@ export class KnownGaps {
   }
 
   hasLostFiles(view: TableId): boolean {
-    return this.#filesAside(view) > (this.#markedFiles.get(view) ?? 0)
+    return this.#quarantinedFiles(view) > (this.#markedFiles.get(view) ?? 0)
   }
 
   /**
@@ -49,7 +49,7 @@ export class KnownGaps {
     const saves = [markLate()]
     for (const range of late) scrub?.forgetLate(base.id, range)
     if (this.hasLostFiles(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
-    this.#markedFiles.set(view, this.#filesAside(view))
+    this.#markedFiles.set(view, this.#quarantinedFiles(view))
     const claim = this.#dirty.claim(view)
     await Promise.all(saves)
     return claim
@@ -59,7 +59,7 @@ export class KnownGaps {
     return (this.#store().scrub?.lateRanges(base) ?? []).reduce((all, range) => all | bucketsTouching(range), 0n)
   }
 
-  #filesAside(view: TableId): number {
-    return this.#store().scrub?.filesAside(view) ?? 0
+  #quarantinedFiles(view: TableId): number {
+    return this.#store().scrub?.quarantinedFiles(view) ?? 0
   }
 }

@@ -11,15 +11,15 @@
 import { OverloadedError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { BEAT_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
+import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { Completion } from "../../requests/coordinator.ts"
-import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
 
 const THROTTLE_FROM = 0.1
-const LONGEST_DELAY_MS = 500
-const HEARD_FOR_MS = 1000
+const MAX_DELAY_MS = 500
+const LEVEL_TTL_MS = 1000
 
 export interface ViewPressureOptions {
   readonly self: number
@@ -44,7 +44,7 @@ export class ViewPressure {
 
   constructor(options: ViewPressureOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.pressure, async (payload) => {
+    options.messages.answer(SCRUB_REQUEST.pressure, async (payload) => {
       this.#heard.push({ level: payload.readFloatBE(0), atMs: options.clock.monotonicMs() })
       return Buffer.alloc(0)
     })
@@ -55,18 +55,18 @@ export class ViewPressure {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.every(BEAT_MS, () => this.#look())
-    this.#look()
+    this.#timer = this.#options.clock.every(CLOCK_TICK_MS, () => this.#updateLevel())
+    this.#updateLevel()
   }
   stop(): void {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  #look(): void {
+  #updateLevel(): void {
     const { clock, pending, maxPending } = this.#options
     const own = pending() / maxPending
-    if (own > THROTTLE_FROM) this.#tell(own)
-    this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < HEARD_FOR_MS)
+    if (own > THROTTLE_FROM) this.#broadcast(own)
+    this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < LEVEL_TTL_MS)
     this.#level = maxOf(
       this.#heard.map(({ level }) => level),
       own,
@@ -85,18 +85,18 @@ export class ViewPressure {
       )
     }
     this.throttled++
-    return LONGEST_DELAY_MS * ((this.#level - THROTTLE_FROM) / (1 - THROTTLE_FROM)) ** 2
+    return MAX_DELAY_MS * ((this.#level - THROTTLE_FROM) / (1 - THROTTLE_FROM)) ** 2
   }
 
   delayed(completion: Completion, ms: number): Completion {
     return { done: (error) => void this.#options.clock.after(ms, () => completion.done(error)) }
   }
 
-  #tell(level: number): void {
+  #broadcast(level: number): void {
     const { self, metadata, messages } = this.#options
     const payload = Buffer.alloc(4)
     payload.writeFloatBE(level)
     for (const node of metadata.current().nodes.keys())
-      if (node !== self) void messages.ask(node, QUESTION.pressure, payload, HEARD_FOR_MS)
+      if (node !== self) void messages.ask(node, SCRUB_REQUEST.pressure, payload, LEVEL_TTL_MS)
   }
 }

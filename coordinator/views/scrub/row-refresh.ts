@@ -26,10 +26,10 @@ import type { ReadPosition } from "../../reads/read-position.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import type { EntryLocator } from "./entry-locator.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
-import { type EntryPlace, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import { type EntryKey, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
-import { type FoundEntry, type ScrubWalk, type WalkOrder, filterAtOnce, projectedAt } from "./scrub-walk.ts"
+import { type FoundEntry, type ScrubWalk, type WalkParams, filterConcurrently, projectedAt } from "./scrub-walk.ts"
 
 /**
  * The page size for rows that have view entries but did not appear in the scan of the base table. Most of them are
@@ -45,7 +45,7 @@ export interface RowRefreshOptions {
   readonly windowBytes: number
 }
 
-export interface RefreshOrder extends WalkOrder {
+export interface RefreshParams extends WalkParams {
   /** Whether `wants` filters by the view's key, in which case it may accept only some of a row's entries. */
   readonly isScopeOfView: boolean
 }
@@ -54,7 +54,7 @@ export interface RefreshOrder extends WalkOrder {
 interface Shared {
   readonly windows: Set<LocationWindow>
   /** The tail of the queue that serializes the jobs' pages. It resolves when the last queued page is done. */
-  lastTurn: Promise<unknown>
+  queueTail: Promise<unknown>
   rounds: number
 }
 
@@ -68,7 +68,7 @@ export class RowRefresh {
 
   /** Starts a round of a job on the view. The caller must close it. */
   round(base: TableSchema, view: TableSchema): RefreshRound {
-    const shared = this.#byView.get(view.id) ?? { windows: new Set(), lastTurn: Promise.resolve(), rounds: 0 }
+    const shared = this.#byView.get(view.id) ?? { windows: new Set(), queueTail: Promise.resolve(), rounds: 0 }
     this.#byView.set(view.id, shared)
     shared.rounds++
     return new RefreshRound(base, view, this.#options, shared, () => {
@@ -104,47 +104,48 @@ export class RefreshRound {
    * or a RequestError. The round cannot continue in either case. REQUIRES: this node is the primary replica of the
    * range, and the range comes after those of earlier calls.
    */
-  async walk(range: TokenRange, order: RefreshOrder): Promise<boolean> {
+  async walk(range: TokenRange, params: RefreshParams): Promise<boolean> {
     for (let left: TokenRange | null = range; left !== null;) {
       const isCovered = this.#window !== null && compareTokens(left.start, this.#window.range.end) < 0
-      if (!isCovered && !(await this.#locate(left.start, order))) return false
+      if (!isCovered && !(await this.#locate(left.start, params))) return false
       const window = this.#window as LocationWindow
       const part: TokenRange = commonRange(left, window.range) as TokenRange
-      if (!(await this.#walkWithin(window, part, order))) return false
+      if (!(await this.#walkWithin(window, part, params))) return false
       left = commonRange(left, { start: part.end, end: MAX_TOKEN })
     }
     return true
   }
 
-  async #locate(start: Token, order: RefreshOrder): Promise<boolean> {
+  async #locate(start: Token, params: RefreshParams): Promise<boolean> {
     const { locator, windowBytes } = this.#options
     const { windows } = this.#shared
     if (this.#window !== null) windows.delete(this.#window)
     const window = new LocationWindow(this.#base, { start, end: MAX_TOKEN }, windowBytes)
     this.#window = window
     // Wait for another job's current page, so that the entries it is writing have arrived before the scan starts.
-    await this.#inTurn(async () => void windows.add(window))
-    const found = (place: EntryPlace): void => {
-      if (!order.isScopeOfView && order.wants?.(place) === false) return
+    await this.#exclusively(async () => void windows.add(window))
+    const found = (place: EntryKey): void => {
+      if (!params.isScopeOfView && params.wants?.(place) === false) return
       window.add(baseKeyOf(this.#base, place), viewKeyOf(place))
     }
-    const pause = (): Promise<boolean> => order.page(start, 0)
+    const pause = (): Promise<boolean> => params.page(start, 0)
     const range = (): TokenRange => window.range
-    const skipsMasks = order.only === "ghosts"
-    if (!(await locator.locate(this.#view, { within: order.within, skipsMasks, range, found, pause }))) return false
+    const skipsRetractions = params.only === "ghosts"
+    if (!(await locator.locate(this.#view, { within: params.within, skipsRetractions, range, found, pause })))
+      return false
     window.seal()
     return true
   }
 
-  async #walkWithin(window: LocationWindow, range: TokenRange, order: RefreshOrder): Promise<boolean> {
+  async #walkWithin(window: LocationWindow, range: TokenRange, params: RefreshParams): Promise<boolean> {
     for (let from: ReadPosition | null = null; ;) {
       const start: ReadPosition | null = from
-      const page = await this.#inTurn(async () => {
+      const page = await this.#exclusively(async () => {
         const read = await this.#options.walk.readPage(this.#base, range, start)
-        await this.#move(
+        await this.#refreshRows(
           window,
           read.rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })),
-          order,
+          params,
         )
         return read
       })
@@ -152,8 +153,8 @@ export class RefreshRound {
       // The partition in which a page ends may have more rows, so its token does not count as passed yet.
       const isPassed = (token: Token): boolean =>
         end === null ? compareTokens(token, range.end) <= 0 : compareTokens(token, end.token) < 0
-      if (!(await this.#moveUnscanned(window, range, isPassed, order))) return false
-      if (!(await order.page(end?.token ?? range.end, page.rows.length))) return false
+      if (!(await this.#refreshUnscanned(window, range, isPassed, params))) return false
+      if (!(await params.page(end?.token ?? range.end, page.rows.length))) return false
       if (end === null) return true
       from = end
     }
@@ -163,11 +164,11 @@ export class RefreshRound {
    * Refreshes the located rows that the base scan passed without returning, because a partition or range deletion
    * covers them or they were purged.
    */
-  async #moveUnscanned(
+  async #refreshUnscanned(
     window: LocationWindow,
     range: TokenRange,
     isPassed: (token: Token) => boolean,
-    order: RefreshOrder,
+    params: RefreshParams,
   ): Promise<boolean> {
     for (;;) {
       const untaken = window.untaken(isPassed, UNSCANNED_PER_PAGE)
@@ -175,28 +176,28 @@ export class RefreshRound {
       const keys = untaken.filter(({ token }) => rangeContains(range, token.high, token.low))
       const last = keys.at(-1)
       if (last === undefined) continue
-      await this.#inTurn(async () => {
+      await this.#exclusively(async () => {
         const rows: ReadRow[] = []
-        await filterAtOnce(keys, order.concurrency, async ({ key, clustering }) => {
+        await filterConcurrently(keys, params.concurrency, async ({ key, clustering }) => {
           const row = await this.#options.rows.merged(this.#base, Buffer.from(key), Buffer.from(clustering))
           rows.push({ key, clustering, row })
           return true
         })
-        await this.#move(window, rows, order)
+        await this.#refreshRows(window, rows, params)
       })
-      if (!(await order.page(last.token, keys.length))) return false
+      if (!(await params.page(last.token, keys.length))) return false
     }
   }
 
   /** Writes the current entries of these rows to the view replicas, and then retracts the rows' other view keys. */
-  async #move(window: LocationWindow, rows: readonly ReadRow[], order: RefreshOrder): Promise<void> {
-    const { counts } = order
+  async #refreshRows(window: LocationWindow, rows: readonly ReadRow[], params: RefreshParams): Promise<void> {
+    const { counts } = params
     if (window.isOverfull) throw new NotAgreedError("another job has moved too many rows of the view")
     const wanted = rows.flatMap((row) => {
       const located = window.take(row)
       const entries = this.#entriesOf(row, located)
-      const reasons = order.only === "ghosts" ? this.#ghostsOf(row, located) : entries
-      return reasons.some((place) => order.wants?.(place) !== false) ? entries : []
+      const reasons = params.only === "ghosts" ? this.#ghostsOf(row, located) : entries
+      return reasons.some((place) => params.wants?.(place) !== false) ? entries : []
     })
     const shown = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
     for (const other of this.#shared.windows) {
@@ -204,10 +205,10 @@ export class RefreshRound {
     }
     const { walk } = this.#options
     const unsureBefore = counts.unsure
-    await walk.impose(shown, counts)
+    await walk.forceEntries(shown, counts)
     // Do not retract a row's old keys until its new entry is in place. The next round returns to this page.
     if (counts.unsure > unsureBefore) return
-    await walk.impose(
+    await walk.forceEntries(
       wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)),
       counts,
     )
@@ -232,9 +233,9 @@ export class RefreshRound {
   }
 
   /** Runs `work` while no other job on this view is processing a page. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#shared.lastTurn.then(work)
-    this.#shared.lastTurn = turn.catch(() => undefined)
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#shared.queueTail.then(work)
+    this.#shared.queueTail = turn.catch(() => undefined)
     return turn
   }
 }

@@ -14,12 +14,12 @@ import { toBigInt } from "../../../data/timestamp.ts"
 import { isWitnessed } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { type Checked, type EntryPlace, viewKeyOf } from "./entry-scrub.ts"
+import { type CheckResult, type EntryKey, viewKeyOf } from "./entry-scrub.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 
 export function findingText(
-  place: EntryPlace,
-  { entry, wanted }: Checked,
+  place: EntryKey,
+  { entry, wanted }: CheckResult,
   mismatch: Mismatch,
   replica: string,
 ): string {

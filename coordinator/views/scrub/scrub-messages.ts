@@ -31,10 +31,10 @@ import type { NodeId } from "../../../runtime/network.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
 
-export const QUESTION = {
+export const SCRUB_REQUEST = {
   sync: 1,
   compare: 2,
-  owes: 4,
+  hasPending: 4,
   report: 5,
   findings: 6,
   written: 7,
@@ -44,28 +44,28 @@ export const QUESTION = {
   fence: 11,
   hurry: 12,
 } as const
-export type Question = (typeof QUESTION)[keyof typeof QUESTION]
+export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 
-export interface ScrubAnswer {
+export interface ScrubResponse {
   readonly epoch: number
   readonly payload: Buffer
 }
 
-interface Asked {
-  readonly resolve: (answer: ScrubAnswer | null) => void
+interface PendingRequest {
+  readonly resolve: (answer: ScrubResponse | null) => void
   readonly timer: Timer
 }
 
 /** Computes the response to a request from another node or from this one. The handler may keep `payload`. */
-export type AnswerQuestion = (payload: Buffer) => Promise<Buffer>
+export type RequestHandler = (payload: Buffer) => Promise<Buffer>
 
 export class ScrubMessages {
   readonly #router: MessageRouter
   readonly #clock: Clock
   readonly #epoch: () => number
   readonly #failed: (error: unknown) => void
-  readonly #answers = new Map<number, AnswerQuestion>()
-  readonly #asked = new Map<number, Asked>()
+  readonly #handlers = new Map<number, RequestHandler>()
+  readonly #asked = new Map<number, PendingRequest>()
   #lastRequest: number
 
   /**
@@ -84,21 +84,21 @@ export class ScrubMessages {
     this.#epoch = epoch
     this.#lastRequest = first
     this.#failed = failed
-    router.handle(VERB.scrub, (message) => this.#question(message))
-    router.handle(VERB.scrubAnswer, (message) => this.#answered(message))
+    router.handle(VERB.scrub, (message) => this.#handleRequest(message))
+    router.handle(VERB.scrubAnswer, (message) => this.#handleResponse(message))
   }
 
   /** Registers the handler for one kind of request. */
-  answer(kind: Question, how: AnswerQuestion): void {
-    this.#answers.set(kind, how)
+  answer(kind: ScrubRequestKind, handler: RequestHandler): void {
+    this.#handlers.set(kind, handler)
   }
 
   /** Sends a request to `node`, which may be this node. Resolves with null on a timeout. */
-  ask(node: NodeId, kind: Question, payload: Buffer, timeoutMs: number): Promise<ScrubAnswer | null> {
-    if (node === this.#router.self) return this.#own(kind, payload)
+  ask(node: NodeId, kind: ScrubRequestKind, payload: Buffer, timeoutMs: number): Promise<ScrubResponse | null> {
+    if (node === this.#router.self) return this.#askSelf(kind, payload)
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0 || 1)
     return new Promise((resolve) => {
-      const end = (answer: ScrubAnswer | null): void => {
+      const end = (answer: ScrubResponse | null): void => {
         this.#asked.delete(requestId)
         resolve(answer)
       }
@@ -110,13 +110,13 @@ export class ScrubMessages {
     })
   }
 
-  async #own(kind: Question, payload: Buffer): Promise<ScrubAnswer | null> {
-    const answer = await (this.#answers.get(kind) as AnswerQuestion)(payload)
+  async #askSelf(kind: ScrubRequestKind, payload: Buffer): Promise<ScrubResponse | null> {
+    const answer = await (this.#handlers.get(kind) as RequestHandler)(payload)
     return { epoch: this.#epoch(), payload: answer }
   }
 
-  #question({ from, requestId, bytes, at }: Message): void {
-    const answer = this.#answers.get(bytes[at] ?? 0)
+  #handleRequest({ from, requestId, bytes, at }: Message): void {
+    const answer = this.#handlers.get(bytes[at] ?? 0)
     // Ignore an unknown kind of request, which comes from a newer release.
     if (answer === undefined) return
     answer(Buffer.from(bytes.subarray(at + 1))).then((payload) => {
@@ -126,7 +126,7 @@ export class ScrubMessages {
     }, this.#failed)
   }
 
-  #answered({ requestId, epoch, bytes, at }: Message): void {
+  #handleResponse({ requestId, epoch, bytes, at }: Message): void {
     const asked = this.#asked.get(requestId)
     if (asked === undefined) return
     this.#clock.cancel(asked.timer)

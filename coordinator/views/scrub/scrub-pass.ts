@@ -4,30 +4,30 @@
 // The pass visits token ranges in an order that the metadata determines, so that its position can be saved and resumed.
 // No pass runs while ranges are moving between nodes or a view is being built, because differences are expected then.
 import type { TableSchema } from "../../../data/schema.ts"
-import { compareTokens, restOf, unwrap } from "../../../data/token.ts"
+import { compareTokens, rangeFromToken, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
-import type { ScrubCounts, ScrubWalk, WalkOrder } from "./scrub-walk.ts"
+import type { ScrubCounts, ScrubWalk, WalkParams } from "./scrub-walk.ts"
 
 /**
  * The position of a pass: the index of the walk (one per view, then the base table) and the token reached. Serialized
  * as JSON; property names are part of the format.
  */
-export interface PassPlace {
+export interface PassPosition {
   readonly walk: number
   readonly token: Token
 }
 
-export interface PassOrder extends Pick<WalkOrder, "giveWay"> {
-  readonly mends: boolean
+export interface PassParams extends Pick<WalkParams, "yieldToClients"> {
+  readonly shouldRepair: boolean
   readonly counts: ScrubCounts
   /** The position to resume from, or null to start at the beginning. */
-  readonly from: PassPlace | null
+  readonly from: PassPosition | null
   /** Restricts the pass to base rows in these token buckets. The default is all buckets. */
   readonly within?: Buckets
   /** Called after each page. It may wait, and resolves with whether to continue. */
-  page(place: PassPlace, rows: number): Promise<boolean>
+  page(place: PassPosition, rows: number): Promise<boolean>
 }
 
 /** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
@@ -46,15 +46,15 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
  * Runs one pass. Resolves with false if `page` stopped it, and rejects with a RequestError if a replica does not
  * respond. REQUIRES: `scrubObstacle` returns null.
  */
-export async function scrubShare(
+export async function runScrubPass(
   self: number,
   snapshot: Snapshot,
   base: TableSchema,
   views: readonly TableSchema[],
   walk: ScrubWalk,
-  order: PassOrder,
+  params: PassParams,
 ): Promise<boolean> {
-  const { mends, counts, from, giveWay, within = ALL_BUCKETS } = order
+  const { shouldRepair, counts, from, yieldToClients, within = ALL_BUCKETS } = params
   const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) =>
     partsWithin(range, within),
   )
@@ -68,15 +68,15 @@ export async function scrubShare(
   for (const [number, { ranges, run }] of walks.entries()) {
     if (from !== null && number < from.walk) continue
     for (const range of ranges) {
-      const left = from !== null && number === from.walk ? restOf(range, from.token) : range
+      const left = from !== null && number === from.walk ? rangeFromToken(range, from.token) : range
       if (left === null) continue
       if (
         !(await run(left, {
-          mends,
+          shouldRepair,
           counts,
           within,
-          giveWay,
-          page: (token, rows) => order.page({ walk: number, token }, rows),
+          yieldToClients,
+          page: (token, rows) => params.page({ walk: number, token }, rows),
         }))
       )
         return false

@@ -28,14 +28,14 @@ export type Verdict = "right" | "behind" | "ahead"
  * `purgeable`, in seconds, may have been purged anywhere. REQUIRES: both are merged entries for the same view key.
  */
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
-  const seen = seenPart(view, entry, purgeable)
-  const wantedPart = seenPart(view, wanted, purgeable)
+  const seen = comparablePart(view, entry, purgeable)
+  const wantedPart = comparablePart(view, wanted, purgeable)
   if (seen === null && wantedPart === null)
     return entry !== null && hides(view, entry, wanted, purgeable) ? "ahead" : "right"
   if (seen !== null && wantedPart !== null && isSame(seen, wantedPart)) return "right"
   if (wanted === null) return "ahead"
   const merged = entry === null ? wanted : mergeEntries(view, [entry, wanted])
-  const mergedPart = seenPart(view, merged, purgeable)
+  const mergedPart = comparablePart(view, merged, purgeable)
   // The merge may leave a retraction that is itself newer than the base row.
   if (mergedPart === null) return wantedPart === null && !hides(view, merged, wanted, purgeable) ? "behind" : "ahead"
   return wantedPart !== null && isSame(mergedPart, wantedPart) ? "behind" : "ahead"
@@ -43,7 +43,10 @@ export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | n
 
 /** Classifies an entry whose verdict is not "right". */
 export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Mismatch {
-  const [has, wants] = [seenPart(view, entry, purgeable) !== null, seenPart(view, wanted, purgeable) !== null]
+  const [has, wants] = [
+    comparablePart(view, entry, purgeable) !== null,
+    comparablePart(view, wanted, purgeable) !== null,
+  ]
   return has ? (wants ? "stale" : "ghost") : wants ? "missing" : "hiding"
 }
 
@@ -51,7 +54,7 @@ export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | n
  * Returns the entry without its purgeable data. Returns null for a retraction, or if the entry can never be visible
  * again.
  */
-function seenPart(view: TableSchema, entry: Row | null, purgeable: number): Row | null {
+function comparablePart(view: TableSchema, entry: Row | null, purgeable: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
   const { contextColumns, witness, newKeys } = viewShape(view)
   const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeable
@@ -96,15 +99,15 @@ function bytesOf(row: Row): Buffer {
  * Whether the retraction has a deletion or context cell that is newer than the base row's, and that a purge in the base
  * table cannot explain.
  */
-function hides(view: TableSchema, mask: Row, wanted: Row | null, purgeable: number): boolean {
+function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeable: number): boolean {
   const { contextColumns } = viewShape(view)
   const known = wanted?.deletion ?? null
   if (
-    !isOld(mask.deletion, purgeable) &&
-    !removes(known, mask.deletion?.timestampHigh ?? 0, mask.deletion?.timestampLow ?? 0)
+    !isOld(retraction.deletion, purgeable) &&
+    !removes(known, retraction.deletion?.timestampHigh ?? 0, retraction.deletion?.timestampLow ?? 0)
   )
     return true
-  return mask.cells.some((cell) => {
+  return retraction.cells.some((cell) => {
     if (!contextColumns.includes(cell.column) || removes(known, cell.timestampHigh, cell.timestampLow)) return false
     const wantedCell = wanted?.cells.find(({ column }) => column === cell.column)
     if (wantedCell !== undefined)

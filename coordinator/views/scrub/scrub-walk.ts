@@ -26,24 +26,24 @@ import type { ReadPosition } from "../../reads/read-position.ts"
 import { ScanPage } from "../../reads/scan-page.ts"
 import type { AgreedRows } from "./agreed-row.ts"
 import { mutationOf, viewPartitionKey } from "../entries/entry-mutation.ts"
-import { type Checked, type EntryPlace, type EntryScrub, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import { type CheckResult, type EntryKey, type EntryScrub, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import { RowViewSink } from "../entries/row-walk.ts"
 import { findingText, mismatchIn } from "./scrub-finding.ts"
-import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
-const AT_ONCE = 8
+const DEFAULT_CONCURRENCY = 8
 /**
  * The pauses before an entry that differs and was not repaired is checked again. They give view updates that are in
  * flight time to arrive.
  */
-const LOOKS_MS = [100, 500, 2000]
-const OWES_TIMEOUT_MS = 1000
+const RECHECK_DELAYS_MS = [100, 500, 2000]
+const HAS_PENDING_TIMEOUT_MS = 1000
 /**
  * The flags of SCRUB_REQUEST.compare. With `given`, the view replica takes the sent entries as authoritative and does
  * not read their base rows.
  */
-const COMPARE = { mends: 1, onlyAbsent: 2, given: 4 } as const
+const COMPARE = { shouldRepair: 1, onlyAbsent: 2, given: 4 } as const
 const COMPARE_TIMEOUT_MS = 30_000
 export const MAX_FINDINGS = 10_000
 /** Findings quote whole rows, so their total size is limited too. Characters are counted as bytes. */
@@ -77,9 +77,12 @@ export function noCounts(): ScrubCounts {
   }
 }
 
-export function addCounts(to: ScrubCounts, { checked, mended, held, unsure, mismatches, findings }: ScrubCounts): void {
+export function addCounts(
+  to: ScrubCounts,
+  { checked, mended: repaired, held, unsure, mismatches, findings }: ScrubCounts,
+): void {
   to.checked += checked
-  to.mended += mended
+  to.mended += repaired
   to.held += held
   to.unsure += unsure
   for (const kind of Object.keys(mismatches) as Mismatch[]) to.mismatches[kind] += mismatches[kind]
@@ -104,14 +107,14 @@ export interface ScrubWalkOptions {
   sleep(ms: number): Promise<void>
 }
 
-export interface WalkOrder {
+export interface WalkParams {
   /** Whether to repair differences. If false, they are only reported. */
-  readonly mends: boolean
+  readonly shouldRepair: boolean
   readonly counts: ScrubCounts
   /** Entries whose base rows are outside these token buckets are skipped. */
   readonly within: Buckets
   /** A filter. Entries for which it returns false are skipped. */
-  readonly wants?: (place: EntryPlace) => boolean
+  readonly wants?: (place: EntryKey) => boolean
   /**
    * With `ghosts`, the walk looks only for ghost rows. With `absent`, view replicas skip the entries that they have,
    * because their own walk from the view covers those.
@@ -120,12 +123,12 @@ export interface WalkOrder {
   /** The number of base rows read concurrently. */
   readonly concurrency?: number | undefined
   /** Awaited before each entry of the view is compared, so that the caller can yield to the event loop. */
-  readonly giveWay?: (() => Promise<void>) | undefined
+  readonly yieldToClients?: (() => Promise<void>) | undefined
   /** Called after each page with the token reached. It may wait, and resolves with whether to continue. */
   page(reached: Token, rows: number): Promise<boolean>
 }
 
-export interface FoundEntry extends EntryPlace {
+export interface FoundEntry extends EntryKey {
   readonly entry: Row
 }
 
@@ -141,7 +144,7 @@ export class ScrubWalk {
 
   constructor(options: ScrubWalkOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.compare, async (payload) =>
+    options.messages.answer(SCRUB_REQUEST.compare, async (payload) =>
       Buffer.from(JSON.stringify(await this.#compare(payload))),
     )
   }
@@ -154,18 +157,18 @@ export class ScrubWalk {
   /**
    * Checks the local view entries in the range against their base rows. Resolves with false if `page` stopped the walk.
    */
-  async fromView(view: TableSchema, range: TokenRange, order: WalkOrder): Promise<boolean> {
+  async fromView(view: TableSchema, range: TokenRange, params: WalkParams): Promise<boolean> {
     const found = new EntryPage(view)
     const cursor = this.#options.store().cursor(view.id, range, null)
     try {
       for (;;) {
         found.entries = []
-        const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, order.concurrency ?? 0), found)
+        const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, params.concurrency ?? 0), found)
         await this.#settle(
-          await filterAtOnce(found.entries, order.concurrency, (entry) => this.#isSuspect(entry, order)),
-          order,
+          await filterConcurrently(found.entries, params.concurrency, (entry) => this.#isSuspect(entry, params)),
+          params,
         )
-        if (!(await order.page(found.token ?? range.end, found.entries.length))) return false
+        if (!(await params.page(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
       }
     } finally {
@@ -173,19 +176,19 @@ export class ScrubWalk {
     }
   }
 
-  async #isSuspect(found: FoundEntry, order: WalkOrder): Promise<boolean> {
+  async #isSuspect(found: FoundEntry, params: WalkParams): Promise<boolean> {
     const { entries, rows } = this.#options
     const { view, entry } = found
     const base = entries.baseOf(view)
     const { key, clustering } = baseKeyOf(base, found)
-    if ((order.within & bucketOf(tokenOf(key).high)) === 0n || order.wants?.(found) === false) return false
-    order.counts.checked++
-    await order.giveWay?.()
+    if ((params.within & bucketOf(tokenOf(key).high)) === 0n || params.wants?.(found) === false) return false
+    params.counts.checked++
+    await params.yieldToClients?.()
     const row = await rows.merged(base, key, clustering)
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
     const purgeable = entries.purgeableBefore(base)
     if (judgeEntry(view, entry, wanted, purgeable) === "right") return false
-    return order.only !== "ghosts" || mismatchOf(view, entry, wanted, purgeable) === "ghost"
+    return params.only !== "ghosts" || mismatchOf(view, entry, wanted, purgeable) === "ghost"
   }
 
   /**
@@ -193,22 +196,22 @@ export class ScrubWalk {
    */
   async #settle(
     suspects: readonly FoundEntry[],
-    order: Pick<WalkOrder, "mends" | "counts" | "concurrency">,
+    params: Pick<WalkParams, "shouldRepair" | "counts" | "concurrency">,
     isGiven = false,
   ): Promise<void> {
     const { entries, sleep } = this.#options
-    const earlier = new Map<EntryPlace, string>()
-    const followed = new Map<EntryPlace, () => Promise<boolean>>()
-    const keepsUp = (place: EntryPlace): Promise<boolean> => {
-      const look = followed.get(place) ?? entries.follow(place)
-      followed.set(place, look)
-      return look()
+    const earlier = new Map<EntryKey, string>()
+    const followed = new Map<EntryKey, () => Promise<boolean>>()
+    const keepsUp = (place: EntryKey): Promise<boolean> => {
+      const attempt = followed.get(place) ?? entries.follow(place)
+      followed.set(place, attempt)
+      return attempt()
     }
     let isDelivered = false
     for (let [look, open] = [0, suspects]; open.length > 0; look++) {
-      const pauseMs = LOOKS_MS[look]
-      open = await filterAtOnce(open, order.concurrency, async (place) => {
-        const checked = await entries.check(place, order.mends, isGiven ? place.entry : null)
+      const pauseMs = RECHECK_DELAYS_MS[look]
+      open = await filterConcurrently(open, params.concurrency, async (place) => {
+        const checked = await entries.check(place, params.shouldRepair, isGiven ? place.entry : null)
         const { outcome } = checked
         if (outcome === "right") return false
         if (outcome === "unsure" && isImmediate(place.view) && (await keepsUp(place))) return false
@@ -219,17 +222,17 @@ export class ScrubWalk {
         // flight will resolve it.
         const isCertain =
           outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
-        if (isCertain) this.#count(place, outcome, finding, order.counts)
-        else if (pauseMs === undefined) order.counts.unsure++
+        if (isCertain) this.#count(place, outcome, finding, params.counts)
+        else if (pauseMs === undefined) params.counts.unsure++
         return !isCertain
       })
       if (open.length === 0 || pauseMs === undefined) return
-      isDelivered = !order.mends && (await this.#isAllDelivered())
+      isDelivered = !params.shouldRepair && (await this.#isAllDelivered())
       if (!isDelivered || look > 0) await sleep(pauseMs)
     }
   }
 
-  #findingOf(place: EntryPlace, checked: Checked): string {
+  #findingOf(place: EntryKey, checked: CheckResult): string {
     const { entries, self, current } = this.#options
     const mismatch = mismatchOf(
       place.view,
@@ -240,7 +243,7 @@ export class ScrubWalk {
     return findingText(place, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
   }
 
-  #count({ view }: EntryPlace, outcome: Checked["outcome"], finding: string, counts: ScrubCounts): void {
+  #count({ view }: EntryKey, outcome: CheckResult["outcome"], finding: string, counts: ScrubCounts): void {
     const mismatch = mismatchIn(finding)
     if (outcome === "mended") counts.mended++
     else if (outcome === "held") counts.held++
@@ -254,7 +257,9 @@ export class ScrubWalk {
   async #isAllDelivered(): Promise<boolean> {
     const { messages, current } = this.#options
     const answers = await Promise.all(
-      [...current().nodes.keys()].map((node) => messages.ask(node, QUESTION.owes, Buffer.alloc(0), OWES_TIMEOUT_MS)),
+      [...current().nodes.keys()].map((node) =>
+        messages.ask(node, SCRUB_REQUEST.hasPending, Buffer.alloc(0), HAS_PENDING_TIMEOUT_MS),
+      ),
     )
     return answers.every((answer) => answer?.payload[0] === 0)
   }
@@ -267,13 +272,13 @@ export class ScrubWalk {
     base: TableSchema,
     views: readonly TableSchema[],
     range: TokenRange,
-    order: WalkOrder,
+    params: WalkParams,
   ): Promise<boolean> {
     for (let from: ReadPosition | null = null; ;) {
       const page: BasePage = await this.readPage(base, range, from)
       from = page.end
-      await this.#askOwners(base, views, page.rows, order)
-      if (!(await order.page(from?.token ?? range.end, page.rows.length))) return false
+      await this.#askOwners(base, views, page.rows, params)
+      if (!(await params.page(from?.token ?? range.end, page.rows.length))) return false
       if (from === null) return true
     }
   }
@@ -295,9 +300,9 @@ export class ScrubWalk {
     base: TableSchema,
     views: readonly TableSchema[],
     rows: readonly RowView[],
-    order: WalkOrder,
+    params: WalkParams,
   ): Promise<void> {
-    const { mends, counts, wants, only } = order
+    const { shouldRepair, counts, wants, only } = params
     const wanted: FoundEntry[] = []
     for (const row of rows) {
       for (const view of views) {
@@ -307,15 +312,19 @@ export class ScrubWalk {
         }
       }
     }
-    await this.#send(wanted, (mends ? COMPARE.mends : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0), counts)
+    await this.#send(
+      wanted,
+      (shouldRepair ? COMPARE.shouldRepair : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0),
+      counts,
+    )
   }
 
   /**
    * Makes all view replicas store these entries durably. Entries that a replica could not apply are counted as unsure
    * or held.
    */
-  impose(wanted: readonly FoundEntry[], counts: ScrubCounts): Promise<void> {
-    return this.#send(wanted, COMPARE.mends | COMPARE.given, counts)
+  forceEntries(wanted: readonly FoundEntry[], counts: ScrubCounts): Promise<void> {
+    return this.#send(wanted, COMPARE.shouldRepair | COMPARE.given, counts)
   }
 
   async #send(wanted: readonly FoundEntry[], flagBits: number, counts: ScrubCounts): Promise<void> {
@@ -335,7 +344,7 @@ export class ScrubWalk {
       [...byOwner].map(async ([owner, entries]) => {
         for (const part of inMessages(entries, this.#options.sizes.scrubPageBytes)) {
           const payload = Buffer.concat([flags, ...part])
-          const answer = await this.#options.messages.ask(owner, QUESTION.compare, payload, COMPARE_TIMEOUT_MS)
+          const answer = await this.#options.messages.ask(owner, SCRUB_REQUEST.compare, payload, COMPARE_TIMEOUT_MS)
           if (answer === null) counts.unsure += part.length
           else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
         }
@@ -359,13 +368,17 @@ export class ScrubWalk {
     }
     const { entries, store } = this.#options
     const flags = payload.readUInt8(0)
-    const suspects = await filterAtOnce(wanted, AT_ONCE, async (found) => {
+    const suspects = await filterConcurrently(wanted, DEFAULT_CONCURRENCY, async (found) => {
       const entry = await entries.readEntry(found)
       if (entry !== null && (flags & COMPARE.onlyAbsent) !== 0) return false
       counts.checked++
       return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) !== "right"
     })
-    await this.#settle(suspects, { mends: (flags & COMPARE.mends) !== 0, counts }, (flags & COMPARE.given) !== 0)
+    await this.#settle(
+      suspects,
+      { shouldRepair: (flags & COMPARE.shouldRepair) !== 0, counts },
+      (flags & COMPARE.given) !== 0,
+    )
     // Make the repairs durable before responding, because the requester will not return to these rows.
     if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
     return counts
@@ -416,9 +429,9 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
  * Filters the items with an asynchronous predicate, running up to `concurrency` calls at a time. The result is in order
  * of completion. After a call rejects, no more are started.
  */
-export async function filterAtOnce<T>(
+export async function filterConcurrently<T>(
   items: readonly T[],
-  atOnce: number | undefined,
+  concurrency: number | undefined,
   passes: (item: T) => Promise<boolean>,
 ): Promise<T[]> {
   const waiting = [...items]
@@ -427,7 +440,7 @@ export async function filterAtOnce<T>(
     for (let item = waiting.shift(); item !== undefined; item = waiting.shift())
       if (await passes(item)) passed.push(item)
   }
-  await Promise.all(Array.from({ length: Math.min(atOnce ?? AT_ONCE, items.length) }, worker)).finally(
+  await Promise.all(Array.from({ length: Math.min(concurrency ?? DEFAULT_CONCURRENCY, items.length) }, worker)).finally(
     () => (waiting.length = 0),
   )
   return passed

@@ -17,33 +17,33 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
 import { type Clock, type Timer, turnEnd } from "../../../runtime/clock.ts"
-import type { Pace } from "../../requests/backlog-pace.ts"
+import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { MessageRouter } from "../../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
-import type { VoidedTables } from "../../cluster/voided-tables.ts"
-import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
+import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
+import { AgreedRows, type CoordinatedRead } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryLocator } from "./entry-locator.ts"
-import { type EntryPlace, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
+import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
 import { RowRefresh } from "./row-refresh.ts"
-import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
-import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
+import { SCRUB_REQUEST, ScrubMessages } from "./scrub-messages.ts"
+import { type PassPosition, scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
-import { JobPace, type JobProgress } from "../state/job-pace.ts"
+import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import { isUnchanged } from "../state/view-state.ts"
 import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 
-const LOOK_MS = 10_000
+const POLL_MS = 10_000
 /**
  * The delay before the first pass. A node that has just started is busy, and so are the nodes that were waiting for it.
  */
-const FIRST_LOOK_MS = 60_000
+const FIRST_POLL_MS = 60_000
 export const SCRUB_ROWS_PER_SECOND = 50
 /** The rate limit charges each page at least this many rows, because even an empty page costs a range read. */
-const LEAST_ROWS_PER_PAGE = 50
+const MIN_ROWS_PER_PAGE = 50
 const SAVE_MS = 60_000
 
 /**
@@ -52,7 +52,7 @@ const SAVE_MS = 60_000
  */
 export interface ScrubRecord {
   /** The position of the current pass, or null if none is in progress. */
-  readonly place: PassPlace | null
+  readonly place: PassPosition | null
   /** When the last full pass ended, or 0 if there has been none. */
   readonly endedAtMicros: number
   /** The mismatches that the last full pass found. */
@@ -72,10 +72,10 @@ export interface ScrubberOptions {
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
-  readonly voided: VoidedTables
+  readonly truncationBarrier: TruncationBarrier
   readonly clock: Clock
   readonly store: () => LocalStore
-  readonly read: ReadAnywhere
+  readonly read: CoordinatedRead
   readonly file: ScrubFile
   readonly views: {
     readonly dirty: DirtyRanges
@@ -83,9 +83,9 @@ export interface ScrubberOptions {
     refuseBuiltUntil(node: number, micros: number): void
   }
   /** Returns whether this node has any pending view updates. */
-  readonly owes: () => boolean
+  readonly hasPendingUpdates: () => boolean
   /** The rate limiter for scrubs of dirty ranges. */
-  readonly pace: Pace
+  readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
@@ -104,8 +104,8 @@ export class Scrubber {
   /** By base table, the value of `#changes` when its last full pass began. */
   readonly #seen = new Map<TableId, number>()
   /** The throttles of the passes in progress, by base table. */
-  readonly #paces = new Map<TableId, JobPace>()
-  #returns = 0
+  readonly #throttles = new Map<TableId, JobThrottle>()
+  #nodeUpCount = 0
   #savedMs = -Infinity
   #timer: Timer | null = null
   #isStopped = false
@@ -113,7 +113,7 @@ export class Scrubber {
   /** Registers request handlers, so it must run before the router starts. */
   constructor(options: ScrubberOptions) {
     this.#options = options
-    const { self, metadata, clock, router, store, voided, sizes = DEFAULT_SIZES } = options
+    const { self, metadata, clock, router, store, truncationBarrier, sizes = DEFAULT_SIZES } = options
     const messages = new ScrubMessages(
       router,
       clock,
@@ -123,8 +123,8 @@ export class Scrubber {
     )
     this.messages = messages
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
-    const foundAhead = (place: EntryPlace): void => this.#markDirty(place)
-    this.entries = new EntryScrub({ store, rows, metadata, voided, clock, foundAhead })
+    const foundAhead = (place: EntryKey): void => this.#markDirty(place)
+    this.entries = new EntryScrub({ store, rows, metadata, truncationBarrier, clock, foundAhead })
     this.walk = new ScrubWalk({
       self,
       store,
@@ -152,8 +152,8 @@ export class Scrubber {
       isStopped: () => this.#isStopped,
     })
     this.#records = new Map(Object.entries(options.file.read()))
-    messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
-    messages.answer(QUESTION.sync, () => {
+    messages.answer(SCRUB_REQUEST.hasPending, async () => Buffer.from([options.hasPendingUpdates() ? 1 : 0]))
+    messages.answer(SCRUB_REQUEST.sync, () => {
       // A sync request means that a scrub suspects an entry. If its row keeps changing, only a write that sends the
       // whole entry, not a partial one, can repair it.
       store().scrub?.deriveInFull()
@@ -163,7 +163,7 @@ export class Scrubber {
   }
 
   start(): void {
-    if (this.#options.store().scrub !== undefined) this.#lookIn(FIRST_LOOK_MS)
+    if (this.#options.store().scrub !== undefined) this.#schedulePoll(FIRST_POLL_MS)
   }
   stop(): void {
     this.#isStopped = true
@@ -172,7 +172,7 @@ export class Scrubber {
 
   /** Notes that a node has come back. It may have lost data, so every table gets another pass. */
   nodeUp(): void {
-    this.#returns++
+    this.#nodeUpCount++
   }
 
   /**
@@ -184,19 +184,21 @@ export class Scrubber {
 
   /** Returns the progress of the passes in progress, by job id. */
   progress(): Record<string, JobProgress> {
-    const known = [...this.#paces].filter(([base]) => this.#options.metadata.current().schema.tableById(base) !== null)
-    return Object.fromEntries(known.map(([base, pace]) => [jobId("scrub", base), pace.progress]))
+    const known = [...this.#throttles].filter(
+      ([base]) => this.#options.metadata.current().schema.tableById(base) !== null,
+    )
+    return Object.fromEntries(known.map(([base, throttle]) => [jobId("scrub", base), throttle.progress]))
   }
 
-  #lookIn(ms: number): void {
+  #schedulePoll(ms: number): void {
     this.#timer = this.#options.clock.after(ms, () => {
-      void this.#look().then(() => {
-        if (!this.#isStopped) this.#lookIn(LOOK_MS)
+      void this.#poll().then(() => {
+        if (!this.#isStopped) this.#schedulePoll(POLL_MS)
       })
     })
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { keyspaces } = this.#options.metadata.current().schema
     const bases = [...keyspaces.values()]
       .flatMap(({ tables }) => [...tables.values()])
@@ -219,38 +221,39 @@ export class Scrubber {
     const base = snapshot.schema.tableById(id)
     if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
     const changes = this.#changes(base)
-    const pace = this.#paces.get(id) ?? new JobPace(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
-    if (this.#seen.get(id) === changes || pace.isPaused) return
-    this.#paces.set(id, pace)
+    const throttle =
+      this.#throttles.get(id) ?? new JobThrottle(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
+    if (this.#seen.get(id) === changes || throttle.isPaused) return
+    this.#throttles.set(id, throttle)
     const counts = noCounts()
     const { place: from } = this.#record(base)
     // A paused pass returns instead of waiting, so that it does not block the scrubs of other tables.
-    const goesOn = (): boolean =>
-      !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
-    const page = async (place: PassPlace, rows: number): Promise<boolean> => {
+    const shouldContinue = (): boolean =>
+      !this.#isStopped && !throttle.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
+    const page = async (place: PassPosition, rows: number): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
-      pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
-      await pace.rest(Math.max(rows, LEAST_ROWS_PER_PAGE), goesOn)
+      throttle.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
+      await throttle.wait(Math.max(rows, MIN_ROWS_PER_PAGE), shouldContinue)
       // A pass can take hours, so replace held entries along the way instead of at its end.
-      if (goesOn()) await this.entries.replaceHeld()
-      return goesOn()
+      if (shouldContinue()) await this.entries.replaceHeld()
+      return shouldContinue()
     }
     // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
-    const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
+    const yieldToClients = (): Promise<void> => turnEnd(this.#options.clock)
     if (
-      !(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, {
-        mends: true,
+      !(await runScrubPass(self, snapshot, base, base.immediateViews, this.walk, {
+        shouldRepair: true,
         counts,
         from,
-        giveWay,
+        yieldToClients,
         page,
       }))
     )
       return
     // A pass that was resumed, or could not compare every entry, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
-    this.#paces.delete(id)
-    this.#tell(base, counts)
+    this.#throttles.delete(id)
+    this.#logRepairs(base, counts)
     await this.#note(
       base,
       { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches },
@@ -262,7 +265,7 @@ export class Scrubber {
    * Marks the entry's base token bucket as dirty. A held entry is forgotten on a restart or when a message reaches it,
    * but the dirty mark survives both.
    */
-  #markDirty(place: EntryPlace): void {
+  #markDirty(place: EntryKey): void {
     const bucket = bucketOf(tokenOf(baseKeyOf(this.entries.baseOf(place.view), place).key).high)
     this.#options.views.dirty.suspect(place.view.id, bucket).catch((error: unknown) => this.#failed(error))
   }
@@ -270,7 +273,7 @@ export class Scrubber {
   /** Returns a counter that increases when the table or its views are written, or when a node comes back. */
   #changes(base: TableSchema): number {
     const { scrub } = this.#options.store()
-    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#returns)
+    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#nodeUpCount)
   }
 
   #record(base: TableSchema): ScrubRecord {
@@ -288,14 +291,14 @@ export class Scrubber {
     await file.write(Object.fromEntries(this.#records)).catch((error: unknown) => this.#failed(error))
   }
 
-  #tell(base: TableSchema, { mended, held, mismatches }: ScrubCounts): void {
-    if (mended + held === 0) return
+  #logRepairs(base: TableSchema, { mended: repaired, held, mismatches }: ScrubCounts): void {
+    if (repaired + held === 0) return
     const found = Object.entries(mismatches)
       .filter(([, count]) => count > 0)
       .map(([kind, count]) => `${count} ${kind}`)
       .join(", ")
     this.#options.log(
-      `Views of ${base.keyspace}.${base.name} differed from the base table: ${found}; ${mended} repaired, ${held} to be replaced`,
+      `Views of ${base.keyspace}.${base.name} differed from the base table: ${found}; ${repaired} repaired, ${held} to be replaced`,
     )
   }
 

@@ -1,0 +1,138 @@
+// Sits between client connections and the executor, and ensures that no request runs against a schema that is older
+// than one the client may already have seen on another node.
+//
+// 1. While this node's metadata may be stale (cluster-metadata.ts), requests wait until it has caught up or has found
+//    that it cannot. Batches and unprepared writes without conditions do not wait.
+// 2. A request that is rejected as invalid may be valid under a newer schema, for example if another node has just
+//    created the table. The node catches up, and retries the request if the schema has changed.
+import { InvalidRequestError } from "../../cql/errors.ts"
+import { copyBoundValues } from "../../cql/copy-bound-values.ts"
+import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
+import { clientErrorOf } from "../../cql/unexpected.ts"
+import { isPromise } from "../../runtime/pure.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { ownOptions } from "./prior-reads.ts"
+
+export interface Executor extends RequestHandler {
+  /** Called before the requests from one socket read are handled. Returns the monotonic time in milliseconds. */
+  readBegins(): number
+  readEnds(): void
+}
+
+/** A deferred request, with its options and values copied out of the socket buffer. */
+type HeldRequest = (handler: RequestHandler, reply: Reply) => void
+
+export class SchemaBarrier implements RequestHandler {
+  readonly #executor: Executor
+  readonly #metadata: ClusterMetadata
+  readonly #onClientActivity: () => void
+  #mayBeStale = false
+
+  /** `onClientActivity` is called whenever data arrives from a client. */
+  constructor(executor: Executor, metadata: ClusterMetadata, onClientActivity: () => void) {
+    this.#onClientActivity = onClientActivity
+    this.#executor = executor
+    this.#metadata = metadata
+  }
+
+  /**
+   * Checks the lease against the clock at every socket read. A timer would not do: a process that was paused reads its
+   * sockets before its timers run.
+   */
+  readBegins(): void {
+    this.#onClientActivity()
+    this.#mayBeStale = this.#metadata.mayBeStale(this.#executor.readBegins())
+  }
+  readEnds(): void {
+    this.#executor.readEnds()
+  }
+
+  query(text: string, options: QueryOptions, reply: Reply): void {
+    if (this.#mayBeStale && !isPlainWrite(text)) return this.#wait(heldQuery(text, options), reply, null)
+    try {
+      this.#executor.query(text, options, reply)
+    } catch (error) {
+      this.#wait(heldQuery(text, options), reply, retryableError(error, reply))
+    }
+  }
+  prepare(text: string, keyspace: string | null, reply: Reply): void {
+    if (this.#mayBeStale) return this.#wait(heldPrepare(text, keyspace), reply, null)
+    try {
+      this.#executor.prepare(text, keyspace, reply)
+    } catch (error) {
+      this.#wait(heldPrepare(text, keyspace), reply, retryableError(error, reply))
+    }
+  }
+  execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
+    if (this.#mayBeStale) return this.#wait(heldExecute(id, resultMetadataId, options), reply, null)
+    try {
+      this.#executor.execute(id, resultMetadataId, options, reply)
+    } catch (error) {
+      this.#wait(heldExecute(id, resultMetadataId, options), reply, retryableError(error, reply))
+    }
+  }
+  batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
+    try {
+      this.#executor.batch(type, entries, options, reply)
+    } catch (error) {
+      this.#wait(heldBatch(type, entries, options), reply, retryableError(error, reply))
+    }
+  }
+
+  /**
+   * Catches up with the latest metadata, then runs the request. `refusal` is the error of a first attempt, if there was
+   * one; the client receives it unless the schema has changed.
+   */
+  #wait(held: HeldRequest, reply: Reply, refusal: InvalidRequestError | null): void {
+    const { schema } = this.#metadata.current()
+    const reached = this.#metadata.catchUpToLatest()
+    if (!isPromise(reached)) {
+      if (refusal !== null) throw refusal
+      held(this.#executor, reply)
+      return
+    }
+    const resume = (): void => {
+      if (refusal !== null && this.#metadata.current().schema === schema) throw refusal
+      reply.warnings = null
+      held(this.#executor, reply)
+    }
+    reached.then(resume).catch((error: unknown) => reply.error(clientErrorOf(error)))
+  }
+}
+
+/**
+ * Whether the text is a write without conditions. Its response reveals nothing about the schema, and replicas check the
+ * write against their own. A write with IF may return a row, so it does not qualify.
+ */
+function isPlainWrite(text: string): boolean {
+  return /^\s*(insert|update|delete|begin)\b/i.test(text) && !/\bif\b/i.test(text)
+}
+
+/** Returns the error if a retry under a newer schema could succeed, and rethrows it otherwise. */
+function retryableError(error: unknown, reply: Reply): InvalidRequestError {
+  // A traced request is not retried, because its trace session has already recorded the rejection.
+  if (!(error instanceof InvalidRequestError) || reply.traced) throw error
+  return error
+}
+
+// These are separate functions because a closure inside the methods above would cost an allocation on every request.
+function heldQuery(text: string, options: QueryOptions): HeldRequest {
+  const own = ownOptions(options)
+  return (handler, reply) => handler.query(text, own, reply)
+}
+function heldPrepare(text: string, keyspace: string | null): HeldRequest {
+  return (handler, reply) => handler.prepare(text, keyspace, reply)
+}
+function heldExecute(id: string, resultMetadataId: string | null, options: QueryOptions): HeldRequest {
+  const own = ownOptions(options)
+  return (handler, reply) => handler.execute(id, resultMetadataId, own, reply)
+}
+function heldBatch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions): HeldRequest {
+  const own = ownOptions(options)
+  const ownEntries = entries.map((entry) => ({
+    query: entry.query,
+    preparedId: entry.preparedId,
+    values: copyBoundValues(entry.values),
+  }))
+  return (handler, reply) => handler.batch(type, ownEntries, own, reply)
+}

@@ -1,0 +1,212 @@
+// A replica's cache of partial aggregates for the groups of GROUP BY views that have been read
+// (docs/reference/aggregates.md). The cache is in memory and has a size limit.
+//
+// Each write to a view entry updates the cached spans synchronously, so the cache is never stale. If a change cannot be
+// applied incrementally, the spans that it may have affected are dropped, and the next read recomputes them.
+import { prefixOf } from "../../../cql/select/select-groups.ts"
+import type { RowSink } from "../../../data/local-store.ts"
+import type { ReadCommand } from "../../../data/read-command.ts"
+import { itemSize } from "../../../data/row-format.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { type EntryChange, type AggregateSizes, GROUP_LEVEL, groupDepth } from "../../../data/view-groups.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
+import { FAILURE, Refusal } from "../../requests/failure.ts"
+import { sendSpans, entryRangeOf } from "./aggregate-messages.ts"
+import { EntryAggregator } from "./partial-aggregate.ts"
+import { SpanWalk } from "./span-walk.ts"
+import { DEFAULT_AGGREGATE_SIZES, GroupSpans, rankOf } from "./spans.ts"
+
+/**
+ * A write of a larger entry causes its spans' memory use to be estimated again. Smaller entries cannot change it by
+ * much.
+ */
+const LARGE_ENTRY_BYTES = 256
+
+interface CachedView {
+  readonly aggregator: EntryAggregator
+  readonly depth: number
+  readonly groups: Map<string, CachedGroup>
+  /** The newest schema of the view that is known to have the same columns as the aggregator's. */
+  checked: TableSchema
+}
+
+interface CachedGroup {
+  readonly view: CachedView
+  readonly name: string
+  readonly spans: GroupSpans
+  /** This group's contribution to `AggregateCache.bytes`. */
+  bytes: number
+}
+
+export class AggregateCache {
+  /** The estimated memory use of the cache. */
+  bytes = 0
+  /** The number of entries that were read from storage to serve requests, since the node started. */
+  entriesCounted = 0
+  readonly #deps: CoordinatorDeps
+  readonly #sizes: AggregateSizes
+  readonly #views = new Map<TableId, CachedView>()
+  /** All cached groups in LRU order, the least recently read first. */
+  readonly #groups = new Set<CachedGroup>()
+
+  constructor(deps: CoordinatorDeps) {
+    this.#deps = deps
+    this.#sizes = deps.aggregateSizes ?? DEFAULT_AGGREGATE_SIZES
+  }
+
+  /**
+   * Serves a request for the spans of `level` (see aggregate-messages.ts). Throws the store's errors, or Refusal if the
+   * store cannot scan entries.
+   */
+  read(command: ReadCommand, level: number, sink: RowSink): void {
+    const {
+      store: { entries },
+      router,
+    } = this.#deps
+    if (entries === undefined) throw new Refusal(FAILURE.unknown)
+    const view = this.#viewOf(command.table)
+    const range = entryRangeOf(command)
+    const name = nameOf(view, range.key, range.prefix)
+    const group = view.groups.get(name) ?? { view, name, spans: new GroupSpans(view.aggregator.view), bytes: 0 }
+    // Take the group out of the cache during the walk, so that a walk that throws leaves no half-updated spans behind.
+    const wasCached = this.#forget(group)
+    group.spans.nowSeconds = command.nowSeconds
+    const walk = new SpanWalk(entries, view.aggregator, group.spans, range, this.#sizes)
+    sendSpans(walk.spans(level), sink)
+    this.entriesCounted += walk.counted
+    router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${walk.counted} entries`)
+    // A small group is not worth caching: aggregating a few entries costs no more than sending the response.
+    if (!wasCached && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return
+    view.groups.set(name, group)
+    this.#groups.add(group)
+    this.#updateSize(group)
+    this.#makeRoom()
+  }
+
+  #viewOf(table: TableSchema): CachedView {
+    const known = this.#views.get(table.id)
+    if (known !== undefined && (known.checked === table || columnsText(known.checked) === columnsText(table))) {
+      known.checked = table
+      return known
+    }
+    this.#forgetView(table.id)
+    const aggregator = EntryAggregator.of(table, this.#deps.metadata.current().schema)
+    const view: CachedView = { aggregator, depth: groupDepth(table), groups: new Map(), checked: table }
+    this.#deps.store.entries?.observe(table.id, {
+      changing: (key, clustering) => this.#changing(view, key, clustering),
+      purged: () => this.#dropExpired(view),
+      lost: () => this.#forgetView(table.id),
+    })
+    this.#views.set(table.id, view)
+    return view
+  }
+
+  #changing(view: CachedView, key: Buffer, clustering: Buffer): EntryChange | null {
+    const group = view.groups.size === 0 ? undefined : view.groups.get(nameOf(view, key, clustering))
+    if (group === undefined) return null
+    return {
+      changed: (before, after) => {
+        this.#applyChange(group, key, clustering, before, after)
+        this.#updateSize(group)
+        this.#makeRoom()
+      },
+      unknown: () => {
+        group.spans.change(clustering, () => false, false)
+        this.#updateSize(group)
+      },
+    }
+  }
+
+  #applyChange(
+    { view: { aggregator }, spans }: CachedGroup,
+    key: Buffer,
+    clustering: Buffer,
+    before: Buffer | null,
+    after: Buffer | null,
+  ): void {
+    const removed = before === null ? null : aggregator.single(0, key, before, spans.nowSeconds)
+    const added = after === null ? null : aggregator.single(1, key, after, spans.nowSeconds)
+    // A new entry may be a span boundary, which splits the spans on the levels below its rank. Those spans are dropped
+    // and recomputed when a read needs them.
+    const rank =
+      before === null ? rankOf(aggregator.view.keyForms.clustering?.(clustering) ?? clustering, this.#sizes) : 0
+    if (removed === null && added === null && rank === 0) return
+    spans.change(
+      clustering,
+      (aggregate, level) => {
+        if (level < rank || !aggregate.holdsAt(spans.nowSeconds)) return false
+        // Add before subtracting. Otherwise a maximum that stays the same or rises would be removed, and the span
+        // dropped.
+        if (added !== null) aggregate.merge(added, 1)
+        return removed === null || aggregate.merge(removed, -1)
+      },
+      after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES,
+    )
+  }
+
+  /**
+   * Drops the spans that include cells which have expired since. Compaction may have purged those cells, and a later
+   * write could then not subtract them.
+   */
+  #dropExpired(view: CachedView): void {
+    const nowSeconds = this.#deps.clock.nowMicros() / 1e6
+    for (const group of view.groups.values()) {
+      group.spans.drop(({ untilSeconds }) => untilSeconds <= nowSeconds)
+      this.#updateSize(group)
+    }
+  }
+
+  /**
+   * Evicts spans when the cache is over its limit. Low levels go first: they take most of the memory, and are needed
+   * only when replicas differ or a higher span was dropped.
+   */
+  #makeRoom(): void {
+    const { maxBytes } = this.#sizes
+    if (this.bytes <= maxBytes) return
+    for (let lowest = 0; lowest <= GROUP_LEVEL; lowest++) {
+      for (const group of this.#groups) {
+        // Evict to well below the limit, so that eviction runs rarely.
+        if (this.bytes <= 0.75 * maxBytes) return
+        group.spans.drop((_aggregate, level) => level === lowest)
+        this.#updateSize(group)
+      }
+    }
+  }
+
+  /** Updates the estimate of the group's memory use, and removes the group if it has no spans left. */
+  #updateSize(group: CachedGroup): void {
+    const bytes = 500 + group.name.length + group.spans.bytes
+    this.bytes += bytes - group.bytes
+    group.bytes = bytes
+    if (group.spans.bytes === 0) this.#forget(group)
+  }
+
+  /** Removes the group from the cache. Returns false if it was not cached. */
+  #forget(group: CachedGroup): boolean {
+    this.bytes -= group.bytes
+    group.bytes = 0
+    group.view.groups.delete(group.name)
+    return this.#groups.delete(group)
+  }
+
+  #forgetView(id: TableId): void {
+    for (const group of this.#views.get(id)?.groups.values() ?? []) this.#forget(group)
+    this.#views.delete(id)
+  }
+}
+
+/** Returns the cache key of the group that an entry belongs to. */
+function nameOf({ aggregator, depth }: CachedView, key: Buffer, clustering: Buffer): string {
+  if (depth === 0) return key.toString("latin1")
+  const prefix = prefixOf(clustering, 0, depth)
+  return (aggregator.view.keyForms.clustering?.(prefix) ?? prefix).toString("latin1") + key.toString("latin1")
+}
+
+/**
+ * Returns a text that changes when the table's columns do. Every schema change creates new TableSchema objects for all
+ * tables, so the cache compares this text to survive unrelated changes.
+ */
+function columnsText({ descriptor }: TableSchema): string {
+  return JSON.stringify([descriptor.columns, descriptor.droppedColumns])
+}

@@ -1,0 +1,215 @@
+// Partial aggregates for views with GROUP BY. A partial aggregate summarizes a set of view entries: it holds the state
+// of each aggregate function (sum, max, ...) over the visible entries, and a fingerprint of those entries.
+//
+// The fingerprint lets a coordinator compare replicas without reading their entries. This relies on law L8: two
+// invisible entries never merge into a visible one, and entries with the same live part merge to that part. So if
+// replicas have equal fingerprints, the partial aggregate of any of them equals that of their merged entries.
+import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
+import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
+import { RowReader } from "../../../cql/select/select-row-reader.ts"
+import { bindTerms } from "../../../cql/select/selection.ts"
+import { type GroupAggregates, viewAggregates } from "../../../cql/select/view-aggregates.ts"
+import { NO_VALUES } from "../../../cql/terms/bind-variables.ts"
+import { expressionCql } from "../../../cql/select/expression-tree.ts"
+import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
+import { CELL_KIND, type Row } from "../../../data/row.ts"
+import { FLAG, decodeRow, encodeRow, itemFlags, itemSize } from "../../../data/row-format.ts"
+import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { livePartOfEntry } from "../../../data/view-entry.ts"
+import { ViewVisibility } from "../../../data/view-visibility.ts"
+import { type Buffer, md5Text } from "../../../runtime/pure.ts"
+
+const LANES = 4
+export const FINGERPRINT_BYTES = 4 * LANES
+
+export class PartialAggregate implements GroupAggregates {
+  /** The number of visible entries. */
+  rows = 0
+  /**
+   * The number of visible entries for which evaluating an aggregate's argument failed. Unless it is 0, `states` is
+   * incomplete.
+   */
+  failures = 0
+  readonly states: readonly Accumulator[]
+  /** The sum of the MD5 hashes of the visible entries' live parts, in four lanes of 32 bits. */
+  readonly fingerprint = [0, 0, 0, 0]
+  /**
+   * The aggregate is valid for reads at times in [fromSeconds, untilSeconds), because no cell expires within that
+   * interval. These two fields are not sent to other nodes.
+   */
+  fromSeconds = 0
+  untilSeconds = Infinity
+
+  constructor(states: readonly Accumulator[]) {
+    this.states = states
+  }
+
+  holdsAt(nowSeconds: number): boolean {
+    return this.fromSeconds <= nowSeconds && nowSeconds < this.untilSeconds
+  }
+
+  /** The estimated memory use. */
+  get bytes(): number {
+    let bytes = 250
+    for (const state of this.states) bytes += 80 + (state.extraBytes ?? 0)
+    return bytes
+  }
+
+  /**
+   * Adds the entries of `other` (sign 1) or subtracts them (sign -1). Returns false if the subtraction removed a
+   * minimum or maximum. The caller must then discard this aggregate.
+   */
+  merge(other: PartialAggregate, sign: Sign): boolean {
+    this.fromSeconds = Math.max(this.fromSeconds, other.fromSeconds)
+    this.untilSeconds = Math.min(this.untilSeconds, other.untilSeconds)
+    if (other.rows === 0) return true
+    this.rows += sign * other.rows
+    this.failures += sign * other.failures
+    for (let lane = 0; lane < LANES; lane++) this.addToLane(lane, sign * (other.fingerprint[lane] as number))
+    for (let index = 0; index < this.states.length; index++) {
+      if (!(this.states[index] as Accumulator).merge(other.states[index] as Accumulator, sign)) return false
+    }
+    return true
+  }
+
+  reset(): void {
+    if (this.rows > 0) for (const state of this.states) state.reset()
+    this.fingerprint.fill(0)
+    this.rows = this.failures = this.fromSeconds = 0
+    this.untilSeconds = Infinity
+  }
+
+  addToLane(lane: number, value: number): void {
+    this.fingerprint[lane] = ((this.fingerprint[lane] as number) + value) | 0
+  }
+
+  write(out: ByteWriter): void {
+    for (const lane of this.fingerprint) out.int32(lane)
+    writeCount(this.rows, out)
+    writeCount(this.failures, out)
+    for (const state of this.states) state.write(out)
+  }
+}
+
+const aggregators = new WeakMap<TableSchema, EntryAggregator>()
+
+/**
+ * Computes partial aggregates from the stored entries of one view, by evaluating the view's aggregate calls on them.
+ */
+export class EntryAggregator {
+  readonly view: TableSchema
+  readonly #calls: readonly AggregateCall[]
+  readonly #reader: RowReader
+  readonly #scope: Scope
+  readonly #visibility: ViewVisibility
+  readonly #singles: PartialAggregate[] = []
+  /**
+   * For each call, the index of the first call with the same argument, so that `sum(n)` and `max(n)` evaluate `n` once.
+   */
+  readonly #sameAs: readonly number[]
+  readonly #arguments: (Uint8Array | null)[][]
+  readonly #livePart = new ByteWriter()
+
+  /** Returns the cached aggregator of the view. REQUIRES: the view has aggregates. */
+  static of(view: TableSchema, schema: Schema): EntryAggregator {
+    const aggregator = aggregators.get(view) ?? new EntryAggregator(view, schema)
+    aggregators.set(view, aggregator)
+    return aggregator
+  }
+
+  private constructor(view: TableSchema, schema: Schema) {
+    const selection = viewAggregates(view, schema)
+    this.view = view
+    this.#calls = selection.aggregates
+    const texts = this.#calls.map(({ node }) =>
+      node.kind === "function" ? node.arguments.map(expressionCql).join() : "",
+    )
+    this.#sameAs = texts.map((text, index) =>
+      this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index,
+    )
+    this.#arguments = texts.map(() => [null])
+    this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
+    this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
+    this.#visibility = new ViewVisibility(view)
+  }
+
+  /** Returns the partial aggregate of no entries. */
+  empty(): PartialAggregate {
+    return new PartialAggregate(this.#calls.map((call) => call.function.newState() as Accumulator))
+  }
+
+  /**
+   * Returns the partial aggregate of one entry. The object is reused by the next call with the same `slot`. Returns
+   * null if the entry contributes nothing at any read time, as is the case for a retraction.
+   */
+  single(slot: 0 | 1, key: Buffer, entry: Buffer, nowSeconds: number): PartialAggregate | null {
+    const aggregate = (this.#singles[slot] ??= this.empty())
+    aggregate.reset()
+    this.add(aggregate, key, entry, 0, nowSeconds)
+    return aggregate.rows === 0 && aggregate.fromSeconds === 0 ? null : aggregate
+  }
+
+  /** Decodes the output of `PartialAggregate.write`. Throws CorruptionError. */
+  read(bytes: Buffer): PartialAggregate {
+    const reader = new ByteReader(bytes)
+    const aggregate = this.empty()
+    for (let lane = 0; lane < LANES; lane++) aggregate.addToLane(lane, reader.int32("fingerprint"))
+    aggregate.rows = readCount(reader)
+    aggregate.failures = readCount(reader)
+    for (const state of aggregate.states) state.read(reader)
+    if (reader.remaining > 0) reader.fail("the end of the partial aggregate")
+    return aggregate
+  }
+
+  /** Adds the merged entry at `bytes[at, …)` of partition `key` to `into`, as a read at `nowSeconds` would see it. */
+  add(into: PartialAggregate, key: Buffer, bytes: Buffer, at: number, nowSeconds: number): void {
+    const entry = (itemFlags(bytes, at) & FLAG.simple) === 0 ? decodeRow(new ByteReader(bytes, at)) : null
+    if (entry !== null) noteExpiries(into, entry, nowSeconds)
+    if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return
+    into.rows++
+    const hash = md5Text(
+      entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds),
+    )
+    for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
+    try {
+      this.#reader.partition(key)
+      this.#reader.row(bytes, at, nowSeconds)
+      for (let index = 0; index < this.#calls.length; index++) {
+        const first = this.#sameAs[index] as number
+        const values = this.#arguments[first] as (Uint8Array | null)[]
+        if (first === index) values[0] = this.#calls[index]?.arguments[0]?.evaluate(this.#scope) ?? null
+        into.states[index]?.add(values)
+      }
+    } catch {
+      // An argument failed, for example with a division by zero. That must not fail the write that got here, so it is
+      // only counted. Reads then fall back to scanning the group's rows.
+      into.failures++
+    }
+  }
+
+  /** Encodes the entry for hashing. Dead cells are left out, because each replica purges them at a different time. */
+  #encodeLivePart(entry: Row, nowSeconds: number): Buffer {
+    this.#livePart.reset()
+    encodeRow(livePartOfEntry(this.view, entry, nowSeconds), this.#livePart)
+    return this.#livePart.view()
+  }
+}
+
+function wordOf(text: string, at: number): number {
+  return (
+    (text.charCodeAt(at) << 24) |
+    (text.charCodeAt(at + 1) << 16) |
+    (text.charCodeAt(at + 2) << 8) |
+    text.charCodeAt(at + 3)
+  )
+}
+
+/** Narrows the interval in which the aggregate is valid, so that none of the row's expiry times lies within it. */
+function noteExpiries(aggregate: PartialAggregate, { marker, cells }: Row, nowSeconds: number): void {
+  const note = (second: number): void => {
+    if (second > nowSeconds) aggregate.untilSeconds = Math.min(aggregate.untilSeconds, second)
+    else aggregate.fromSeconds = Math.max(aggregate.fromSeconds, second)
+  }
+  if (marker !== null) note(marker.expiresAt)
+  for (const cell of cells) if (cell.kind === CELL_KIND.expiring) note(cell.expiresAt)
+}

@@ -1,0 +1,166 @@
+// Repairs this node's dirty ranges: the base token buckets in which a view may differ from its table
+// (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range movement is in
+// progress.
+//
+// 1. For buckets whose obligations were dropped, every row is sent again to its current view key. These are ordinary
+//    view messages, so their maximum age and the purge delay apply (rules F1 and F3 in docs/internals/views.md).
+// 2. All nodes scrub the dirty buckets (scrub/dirty-scrubs.ts). Only this step finds ghost rows at keys that a row has
+//    left, so only this step clears the marks.
+//
+// A failed attempt is retried with exponential backoff, so that a row that never stops changing does not keep the
+// cluster scrubbing. For the same reason, late writes (scrub/known-gaps.ts) trigger a repair at most once a minute.
+// WAIT FOR VIEW skips both delays.
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
+import type { Clock, Timer } from "../../../runtime/clock.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
+import { scrubObstacle } from "../scrub/scrub-pass.ts"
+import type { ViewManager } from "../view-manager.ts"
+import { allViews, baseTableOf } from "../state/view-state.ts"
+
+const POLL_MS = 5000
+const MAX_PAUSE_MS = 3_600_000
+const LATE_PAUSE_MS = 60_000
+/**
+ * The pause after a repair, as a multiple of the repair's duration. A steady stream of late writes thus keeps the
+ * cluster scrubbing for at most a tenth of the time.
+ */
+const LATE_PAUSE_PER_WORK = 9
+
+export interface DirtyRangeRepairOptions {
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly views: Pick<ViewManager, "dirty" | "gaps" | "resend">
+  readonly scrubs: DirtyScrubs
+  readonly log: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+export class DirtyRangeRepair {
+  readonly #options: DirtyRangeRepairOptions
+  readonly #running = new Map<TableId, Promise<boolean>>()
+  readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
+  /** By view, the earliest time at which late writes alone may trigger the next repair. */
+  readonly #lateDueMs = new Map<TableId, number>()
+  #timer: Timer | null = null
+  #unsubscribe: (() => void) | null = null
+
+  constructor(options: DirtyRangeRepairOptions) {
+    this.#options = options
+    options.scrubs.onHurry((view) => {
+      if (!this.#running.has(view)) void this.repair(view)
+    })
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#noteOwners())
+    this.#noteOwners()
+    this.#poll()
+  }
+  stop(): void {
+    this.#unsubscribe?.()
+    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+    this.#timer = null
+  }
+
+  /**
+   * Repairs the view's dirty ranges, after any repair of it that is already running. Resolves with true once everything
+   * that was marked at the time of the call is clean, and with false if that is not possible at the moment.
+   */
+  repair(view: TableId): Promise<boolean> {
+    const work = Promise.resolve(this.#running.get(view))
+      .then(() => this.#work(view))
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => this.#running.get(view) === work && this.#running.delete(view))
+    this.#running.set(view, work)
+    return work
+  }
+
+  #noteOwners(): void {
+    const { metadata, views } = this.#options
+    const snapshot = metadata.current()
+    const since = new Map<TableId, number>()
+    for (const { name, tables } of snapshot.schema.keyspaces.values()) {
+      for (const { immediateViews } of tables.values())
+        for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
+    }
+    // A failure to write the file is harmless: the next start finds the older ownership epoch in it and marks the view
+    // again.
+    views.dirty.updateOwners(since).catch((error: unknown) => this.#failed(error))
+  }
+
+  #poll(): void {
+    const { clock, metadata } = this.#options
+    this.#timer = clock.after(POLL_MS, () => this.#poll())
+    for (const { id: view } of allViews(metadata.current()).filter((each) => this.#hasWork(each))) {
+      const pause = this.#pauses.get(view)
+      if (this.#ready(view) === null) this.#pauses.delete(view)
+      else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
+        void this.repair(view).then((isClean) => {
+          const ms = Math.min(MAX_PAUSE_MS, 2 * (pause?.ms ?? POLL_MS / 2))
+          if (isClean) this.#pauses.delete(view)
+          else this.#pauses.set(view, { ms, untilMs: clock.monotonicMs() + ms })
+        })
+      }
+    }
+  }
+
+  #hasWork(view: TableSchema): boolean {
+    const {
+      clock,
+      views: { dirty, gaps },
+    } = this.#options
+    if (dirty.of(view.id).dirty !== 0n) return true
+    const isDue = gaps.hasLostFiles(view.id) || clock.monotonicMs() >= (this.#lateDueMs.get(view.id) ?? 0)
+    return isDue && gaps.of(view) !== 0n
+  }
+
+  /** Returns the view if it can be repaired at the moment, and null otherwise. */
+  #ready(id: TableId): TableSchema | null {
+    const { metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(id)
+    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null)
+      return null
+    return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
+  }
+
+  async #work(id: TableId): Promise<boolean> {
+    const { metadata, clock, views, scrubs, log } = this.#options
+    const known = metadata.current().schema.tableById(id)
+    if (views.dirty.of(id).dirty === 0n && (known === null || views.gaps.of(known) === 0n)) return true
+    const view = this.#ready(id)
+    const base = view === null ? null : baseTableOf(metadata.current(), view)
+    if (view === null || base === null) return false
+    const startMs = clock.monotonicMs()
+    const ownersSince = (): number => metadata.current().placement(view.keyspace, 0, 0).since
+    const since = ownersSince()
+    // A whole range movement can happen between two checks, and a node that left with it would never respond. So also
+    // stop when the ownership epoch changes.
+    const shouldContinue = (): boolean => this.#ready(id) !== null && ownersSince() === since
+    const claim = await views.gaps.claim(base, id)
+    if (claim.untold !== 0n) {
+      log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)
+      if (!(await views.resend(view, claim.untold, shouldContinue))) return false
+      await claim.resent()
+    }
+    if (!(await scrubs.scrub(id, claim.dirty, ownersOf(metadata.current(), view.keyspace), shouldContinue)))
+      return false
+    await claim.scrubbed()
+    const endMs = clock.monotonicMs()
+    this.#lateDueMs.set(id, endMs + Math.max(LATE_PAUSE_MS, LATE_PAUSE_PER_WORK * (endMs - startMs)))
+    log(`The dirty ranges of ${view.keyspace}.${view.name} are scrubbed`)
+    return true
+  }
+
+  #failed(error: unknown): false {
+    const kind = kindOfError(error)
+    if (kind === "sharedState") throw error
+    if (kind === "request") this.#options.reportBug(error, "dirty ranges of a view")
+    return false
+  }
+}

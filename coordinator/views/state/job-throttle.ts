@@ -1,0 +1,89 @@
+// Applies the rate limit and the pause flag that the metadata holds for a view job to this node's task, and estimates
+// the task's remaining time.
+import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+
+/**
+ * How often a paused job checks whether it was resumed. A throttled job checks for a new rate at least every fourth
+ * interval.
+ */
+const POLL_MS = 250
+/** The time estimate uses the last one or two windows of this length, so that it follows changes in speed. */
+const WINDOW_MS = 30_000
+
+/** The progress of one node's task. Serialized as JSON in node reports; property names are part of the format. */
+export interface JobProgress {
+  /** The completed fraction from 0 to 1, measured in tokens. */
+  readonly fraction: number
+  /** The estimated remaining time, or null if it is too early to estimate. */
+  readonly remainingSeconds: number | null
+}
+
+interface Sample {
+  readonly fraction: number
+  readonly atMs: number
+}
+
+export class JobThrottle {
+  readonly #id: string
+  readonly #metadata: ClusterMetadata
+  readonly #clock: Clock
+  readonly #defaultRate: number
+  #fraction = 0
+  #samples: Sample[] = []
+  #lastWaitEndMs: number
+
+  /** `defaultRate` is in rows per second, and applies unless the metadata sets a rate. A rate of 0 means no limit. */
+  constructor(
+    id: string,
+    { metadata, clock }: { readonly metadata: ClusterMetadata; readonly clock: Clock },
+    defaultRate = 0,
+  ) {
+    this.#id = id
+    this.#metadata = metadata
+    this.#clock = clock
+    this.#defaultRate = defaultRate
+    this.#lastWaitEndMs = clock.monotonicMs()
+  }
+
+  get isPaused(): boolean {
+    return this.#metadata.current().viewJobs.controls[this.#id]?.isPaused === true
+  }
+
+  get progress(): JobProgress {
+    const fraction = this.#fraction
+    const [first] = this.#samples
+    if (first === undefined || fraction <= first.fraction) return { fraction, remainingSeconds: null }
+    const seconds = (this.#clock.monotonicMs() - first.atMs) / 1000
+    return { fraction, remainingSeconds: Math.ceil((seconds * (1 - fraction)) / (fraction - first.fraction)) }
+  }
+
+  /** Records that the task has completed this fraction of its work. */
+  reached(fraction: number): void {
+    const atMs = this.#clock.monotonicMs()
+    if (fraction < this.#fraction) this.#samples = []
+    this.#fraction = fraction
+    if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) >= WINDOW_MS)
+      this.#samples = [...this.#samples.slice(-1), { fraction, atMs }]
+  }
+
+  /**
+   * Waits long enough to keep `rows` more rows within the rate limit, and for as long as the job is paused. Resolves
+   * with the value of `shouldContinue`, and stops waiting when that becomes false.
+   */
+  async wait(rows: number, shouldContinue: () => boolean): Promise<boolean> {
+    const clock = this.#clock
+    // Always yield to the event loop. Rows in memory are scanned synchronously, so a job could otherwise starve
+    // clients.
+    await turnEnd(clock)
+    while (shouldContinue()) {
+      const rate = this.#metadata.current().viewJobs.controls[this.#id]?.rowsPerSecond ?? this.#defaultRate
+      const leftMs = rate === 0 ? 0 : this.#lastWaitEndMs + (1000 * rows) / rate - clock.monotonicMs()
+      if (this.isPaused) this.#samples = []
+      else if (leftMs < 1) break
+      await clock.sleep(this.isPaused ? POLL_MS : Math.min(leftMs, 4 * POLL_MS))
+    }
+    this.#lastWaitEndMs = clock.monotonicMs()
+    return shouldContinue()
+  }
+}

@@ -1,0 +1,66 @@
+// The fast path for writes whose only replica is this node. They are applied and completed in one synchronous step,
+// without a WriteRecord. Nothing is allocated if the store does not have to wait.
+import { type Consistency, WriteFailureError, WriteTimeoutError, type WriteType } from "../../cql/errors.ts"
+import { requestErrorOf } from "../../cql/unexpected.ts"
+import type { Epoch } from "../../data/schema.ts"
+import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
+import type { ClusterView } from "../cluster/cluster-view.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { FAILURE } from "../requests/failure.ts"
+import type { RequestTable } from "../requests/request-table.ts"
+import { type LocalWrites, MADE_NOW } from "./local-writes.ts"
+
+export class SingleReplicaWrites {
+  readonly #deps: CoordinatorDeps
+  readonly #local: LocalWrites
+  readonly #view: ClusterView
+  readonly #requests: RequestTable
+
+  constructor(deps: CoordinatorDeps, local: LocalWrites, view: ClusterView, requests: RequestTable) {
+    this.#deps = deps
+    this.#local = local
+    this.#view = view
+    this.#requests = requests
+  }
+
+  /** Applies a mutation locally. See Coordinator.write for `readAt`. */
+  write(mutation: Buffer, readAt: Epoch, consistency: Consistency, writeType: WriteType, completion: Completion): void {
+    let applied: MaybePromise<boolean>
+    try {
+      applied = this.#local.applyAt(consistency, mutation, readAt === 0 ? MADE_NOW : readAt, "client")
+    } catch (error) {
+      this.#fail(error, consistency, writeType, completion)
+      return
+    }
+    // A write that a TRUNCATE invalidated is ordered before that TRUNCATE, so it also counts as successful.
+    if (!isPromise(applied)) completion.done(null)
+    else this.#completeLater(applied, consistency, writeType, completion)
+  }
+
+  #completeLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
+    // The store limits a wait for memtable space, but not a wait for a sync, so guard against a hung disk.
+    const completion = this.#deps.syncsBeforeAck === true ? this.#withDeadline(client, consistency, writeType) : client
+    applied.then(
+      () => completion.done(null),
+      (error: unknown) => this.#fail(error, consistency, writeType, completion),
+    )
+  }
+
+  #withDeadline(completion: Completion, consistency: Consistency, writeType: WriteType): Completion {
+    const request = { requestId: 0, expire: () => completion.done(new WriteTimeoutError(consistency, 0, 1, writeType)) }
+    this.#requests.add(request, this.#deps.timeouts.writeMs)
+    return {
+      done: (error) => {
+        if (request.requestId === 0) return
+        this.#requests.remove(request)
+        completion.done(error)
+      },
+    }
+  }
+
+  #fail(error: unknown, consistency: Consistency, writeType: WriteType, completion: Completion): void {
+    const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
+    completion.done(requestErrorOf(error) ?? new WriteFailureError(consistency, 0, 1, [failure], writeType))
+  }
+}

@@ -1,0 +1,165 @@
+// Tests parsing the arguments of `belvedere fault`, and the fault settings that each node gets from them.
+import { expect, test } from "vitest"
+import { ClusterFaults, type FaultyNode } from "./cluster-faults.ts"
+import { FAULT_USAGE, parseFault } from "./fault-parser.ts"
+import { readNodeFaults } from "./node-faults.ts"
+
+const NAMES = ["node1", "node2", "node3"]
+const parse = (args: string): unknown => parseFault(args.split(" "), NAMES)
+
+test("every usage that the help shows is understood", () => {
+  for (const [usage] of FAULT_USAGE) {
+    const args = usage.replace(/[[\]]/g, "")
+    expect(parse(args), args).toBeTypeOf("object")
+    expect(parse(args.replace(/ \[.*\]/, "")), usage).toBeTypeOf("object")
+  }
+})
+
+test("durations, percentages and options", () => {
+  expect(parse("delay 1.5s+-20ms node1-node3")).toEqual({
+    kind: "delay",
+    delayMs: 1500,
+    jitterMs: 20,
+    link: ["node1", "node3"],
+  })
+  expect(parse("drop 0.5%")).toEqual({ kind: "drop", fraction: 0.005, link: null })
+  expect(parse("clock node2 -2m")).toEqual({ kind: "clock", node: "node2", offsetMs: -120_000 })
+  expect(parse("clock advance 2d")).toEqual({ kind: "advance", ms: 172_800_000 })
+  expect(parse("partition --one-way node2 node1,node3")).toEqual({
+    kind: "partition",
+    groups: [["node2"], ["node1", "node3"]],
+    isOneWay: true,
+  })
+  expect(parse("partition node2")).toEqual({
+    kind: "partition",
+    groups: [["node2"], ["node1", "node3"]],
+    isOneWay: false,
+  })
+  expect(parse("disk-slow node1 1s --operation sync --path=commitlog")).toEqual({
+    kind: "disk",
+    node: "node1",
+    faults: [{ kind: "sync", code: null, delayMs: 1000, path: "commitlog" }],
+  })
+  expect(parse("reply --error writetimeout --consistency local_quorum --node node3")).toEqual({
+    kind: "reply",
+    node: "node3",
+    rule: {
+      table: null,
+      statement: null,
+      consistency: "local_quorum",
+      error: "WriteTimeout",
+      delayMs: 0,
+      isOnce: false,
+    },
+  })
+})
+
+test.each([
+  ["", "unknown fault"],
+  ["burn node1", 'unknown fault "burn"; the faults are partition, delay'],
+  ["partition", "expected nodes"],
+  ["partition node4", "there is no node4; the nodes are node1, node2, node3"],
+  ["partition node1 node1,node2", "on one side only"],
+  ["partition node1,node2,node3", "no node is left"],
+  ["delay fast", "expected a time"],
+  ["delay 1s±1s±1s", "one ±"],
+  ["delay 1s node1", "expected two nodes"],
+  ["delay 1s node1-node1", "expected two nodes"],
+  ["drop 101%", "expected a percentage"],
+  ["drop 5", "expected a percentage"],
+  ["clock node1 3s", "expected + or -"],
+  ["clock advance 999999999d", "expected a time"],
+  ["disk-full node1 --operation sync", "operations of this fault: write"],
+  ["disk-full node1 now", "unexpected arguments: now"],
+  ["reply --table ks.t", "specify the reply"],
+  ["reply --error Nonsense", "unknown error Nonsense; the errors are WriteTimeout"],
+  ["reply --error Overloaded --table t", "with its keyspace"],
+  ["reply --error Overloaded --consistency MOST", "unknown consistency level MOST"],
+  ["reply --error", "--error needs a value"],
+  ["partition node1 --twoway", "there is no --twoway"],
+  ["constructor", "unknown fault"],
+  ["reply --error Overloaded --statement --once", "--statement needs a value"],
+])("refused: %s", (args, why) => {
+  expect(() => parse(args)).toThrow(why)
+})
+
+function clusterOf(names: readonly string[]): { readonly nodes: FaultyNode[]; readonly faults: ClusterFaults } {
+  const nodes = names.map((name, index) => ({
+    name,
+    address: `10.0.0.${index + 1}`,
+    listenPort: 7000,
+    adminPort: 7199,
+    takesFaults: false,
+    isPaused: false,
+    resume: () => undefined,
+  }))
+  return { nodes, faults: new ClusterFaults(nodes) }
+}
+
+test("each node gets its own side of a link fault", async () => {
+  const {
+    nodes: [one, two, three],
+    faults,
+  } = clusterOf(NAMES)
+  expect(faults.of(one!)).toBeNull()
+  await faults.add(["partition", "node1", "node2", "--one-way"])
+  expect(faults.of(one!)?.links).toEqual({
+    "10.0.0.2:7000": expect.objectContaining({ losesSent: true, losesReceived: false }),
+  })
+  expect(faults.of(two!)?.links).toEqual({
+    "10.0.0.1:7000": expect.objectContaining({ losesSent: false, losesReceived: true }),
+  })
+  expect(faults.of(three!)?.links).toEqual({})
+  await faults.heal()
+  await faults.add(["delay", "10ms", "node1-node2"])
+  await faults.add(["delay", "5ms±1ms"])
+  await faults.add(["drop", "50%"])
+  await faults.add(["drop", "50%", "node1-node3"])
+  expect(faults.of(one!)?.links).toMatchObject({
+    "10.0.0.2:7000": { delayMs: 15, jitterMs: 1, dropShare: 0.5 },
+    "10.0.0.3:7000": { delayMs: 5, dropShare: 0.75 },
+  })
+  // A node must parse the settings that it is sent without loss.
+  expect(readNodeFaults(JSON.stringify(faults.of(one!)))).toEqual(faults.of(one!))
+})
+
+test("healing restores the wall clock, but timers stay advanced", async () => {
+  const {
+    nodes: [one, two],
+    faults,
+  } = clusterOf(NAMES)
+  const { number } = await faults.add(["clock", "advance", "1h"])
+  await faults.add(["clock", "advance", "1m"])
+  await faults.add(["clock", "node2", "+3s"])
+  expect(faults.of(one!)?.clock).toEqual({ wallMs: 0, advancedMs: 3_660_000 })
+  expect(faults.of(two!)?.clock).toEqual({ wallMs: 3000, advancedMs: 3_660_000 })
+  await faults.heal([number])
+  expect(faults.of(one!)?.clock).toEqual({ wallMs: -3_600_000, advancedMs: 3_660_000 })
+  await faults.heal()
+  expect(faults.of(two!)?.clock).toEqual({ wallMs: -3_660_000, advancedMs: 3_660_000 })
+})
+
+test("a --once reply goes to the first node that claims it", async () => {
+  const {
+    nodes: [one, two],
+    faults,
+  } = clusterOf(NAMES)
+  const { number } = await faults.add(["reply", "--error", "Overloaded", "--once"])
+  await faults.add(["reply", "--error", "Overloaded", "--node", "node2"])
+  expect([one, two].map((node) => faults.of(node!)?.replies.length)).toEqual([1, 2])
+  expect([faults.claim(number), faults.claim(number)]).toEqual([true, false])
+  expect([one, two].map((node) => faults.of(node!)?.replies.length)).toEqual([0, 1])
+})
+
+test.each([
+  ["[]", "an object"],
+  ["{", "JSON"],
+  [`{"links":{"x":{}}}`, "address:port"],
+  [`{"links":{"x:1":{"delayMs":"1"}}}`, "delayMs: expected a number"],
+  [`{"link":{}}`, "unknown fault: link"],
+  [`{"disk":[{"kind":"erase"}]}`, "kind of a disk fault"],
+  [`{"replies":[{"error":"x"}]}`, "known errors"],
+  [`{"clock":{"advancedMs":-1}}`, "advancedMs: expected a number"],
+])("a node refuses %s", (text, why) => {
+  expect(() => readNodeFaults(text)).toThrow(why)
+})

@@ -1,0 +1,219 @@
+// Parses fault commands: the arguments of `belvedere fault`. Tests and the buttons of the admin page use the same
+// syntax.
+//
+//     partition node1 node2,node3     one argument per group; a single group is cut off from all other nodes
+//     delay 50ms±20ms node1-node2     delays messages on one link, or on every link; "+-" means "±"
+//
+// FAULT_USAGE lists all commands. Nodes are named as in the local cluster, where node1 has the first address.
+import type { DiskFault, DiskFaultKind } from "../../runtime/real/faulty-disk.ts"
+import { MAX_MS } from "./node-faults.ts"
+import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
+
+/** The link between two nodes, or null for all links. */
+type Link = readonly [string, string] | null
+
+export type Fault =
+  | { readonly kind: "partition"; readonly groups: readonly (readonly string[])[]; readonly isOneWay: boolean }
+  | { readonly kind: "delay"; readonly link: Link; readonly delayMs: number; readonly jitterMs: number }
+  | { readonly kind: "drop"; readonly link: Link; readonly fraction: number }
+  | { readonly kind: "clock"; readonly node: string; readonly offsetMs: number }
+  | { readonly kind: "advance"; readonly ms: number }
+  | { readonly kind: "disk"; readonly node: string; readonly faults: readonly DiskFault[] }
+  | { readonly kind: "reply"; readonly node: string | null; readonly rule: Omit<ReplyRule, "id"> }
+
+/** Help text: an example of each fault command, and what it does. */
+export const FAULT_USAGE: readonly (readonly [string, string])[] = [
+  ["partition node1 node2,node3", "cut every link between the groups; one group alone is cut off from all others"],
+  ["partition node1 node2 --one-way", "drop only the messages from the first group to the others"],
+  ["delay 50ms±20ms [node1-node2]", "delay messages, on one link or on all (±: also +-)"],
+  ["drop 5% [node1-node2]", "drop a percentage of messages"],
+  ["clock node2 +3s", "skew a node's clock"],
+  ["clock advance 1h", "let time pass for all nodes: TTLs, hints, tombstones and timeouts follow"],
+  ["disk-full node2", "fail writes (--path TEXT: only to such files)"],
+  ["disk-error node2", "fail writes, syncs and reads (--operation sync: only those)"],
+  ["disk-slow node2 [100ms]", "delay syncs and reads"],
+  [
+    "reply --table ks.t --error WriteTimeout --once",
+    "fail statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
+  ],
+]
+
+export class FaultWordsError extends Error {}
+
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const DISK_SLOW_MS = 100
+
+/** Parses one fault command. Throws FaultWordsError if the arguments are invalid or name an unknown node. */
+export function parseFault(args: readonly string[], nodes: readonly string[]): Fault {
+  const given = new FaultArgs(args, nodes)
+  const verb = given.next("a fault")
+  const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
+  if (parse === undefined)
+    throw new FaultWordsError(`unknown fault "${verb}"; the faults are ${Object.keys(PARSERS).join(", ")}`)
+  const fault = parse(given)
+  given.end()
+  return fault
+}
+
+const PARSERS: Readonly<Record<string, (given: FaultArgs) => Fault>> = {
+  partition(given) {
+    const isOneWay = given.flag("one-way")
+    const groups: (readonly string[])[] = [given.group()]
+    while (given.hasMore) groups.push(given.group())
+    const all = groups.flat()
+    if (new Set(all).size < all.length) throw new FaultWordsError("a node can be on one side only")
+    if (groups.length === 1) groups.push(given.nodes.filter((node) => !all.includes(node)))
+    if (groups.some((group) => group.length === 0)) throw new FaultWordsError("no node is left on the other side")
+    return { kind: "partition", groups, isOneWay }
+  },
+  delay(given) {
+    const [delay, jitter, ...rest] = given.next("a time such as 50ms or 50ms±20ms").split(/±|\+-/)
+    if (rest.length > 0) throw new FaultWordsError("a time may have only one ±")
+    return {
+      kind: "delay",
+      delayMs: parseDuration(delay as string),
+      jitterMs: jitter === undefined ? 0 : parseDuration(jitter),
+      link: given.link(),
+    }
+  },
+  drop(given) {
+    const word = given.next("a percentage such as 5%")
+    const percent = /^\d+(\.\d+)?%$/.test(word) ? Number(word.slice(0, -1)) : NaN
+    if (!(percent > 0 && percent <= 100))
+      throw new FaultWordsError(`expected a percentage from 0% to 100%, not "${word}"`)
+    return { kind: "drop", fraction: percent / 100, link: given.link() }
+  },
+  clock(given) {
+    if (given.peek === "advance") {
+      given.next("advance")
+      return { kind: "advance", ms: parseDuration(given.next("how long, such as 1h")) }
+    }
+    const node = given.node()
+    const word = given.next("by how much, such as +3s or -3s")
+    if (!/^[+-]/.test(word)) throw new FaultWordsError(`expected + or - before the time, not "${word}"`)
+    return { kind: "clock", node, offsetMs: parseDuration(word.slice(1)) * (word.startsWith("-") ? -1 : 1) }
+  },
+  "disk-full": (given) => disk(given, ["write"], "ENOSPC", 0),
+  "disk-error": (given) => disk(given, ["write", "sync", "read"], "EIO", 0),
+  "disk-slow": (given) => disk(given, ["sync", "read"], null, DISK_SLOW_MS),
+  reply(given) {
+    const [table, statement, level, error, delay, node] = [
+      "table",
+      "statement",
+      "consistency",
+      "error",
+      "delay",
+      "node",
+    ].map((name) => given.option(name))
+    if (error === undefined && delay === undefined)
+      throw new FaultWordsError("specify the reply: --error WriteTimeout, or --delay 200ms")
+    if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
+      throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
+    if (level !== undefined && consistencyOf(level) === null)
+      throw new FaultWordsError(`unknown consistency level ${level}`)
+    const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())
+    if (error !== undefined && known === undefined)
+      throw new FaultWordsError(`unknown error ${error}; the errors are ${REPLY_ERRORS.join(", ")}`)
+    return {
+      kind: "reply",
+      node: node === undefined ? null : given.known(node),
+      rule: {
+        table: table ?? null,
+        statement: statement ?? null,
+        consistency: level ?? null,
+        error: known ?? null,
+        delayMs: delay === undefined ? 0 : parseDuration(delay),
+        isOnce: given.flag("once"),
+      },
+    }
+  },
+}
+
+function disk(given: FaultArgs, kinds: readonly DiskFaultKind[], code: string | null, usualMs: number): Fault {
+  const [operation, path = ""] = [given.option("operation"), given.option("path")]
+  const meant = operation === undefined ? kinds : kinds.filter((kind) => kind === operation)
+  if (meant.length === 0) throw new FaultWordsError(`operations of this fault: ${kinds.join(", ")}`)
+  const node = given.node()
+  const delayMs = usualMs > 0 && given.hasMore ? parseDuration(given.next("a time")) : usualMs
+  return { kind: "disk", node, faults: meant.map((kind) => ({ kind, code, delayMs, path })) }
+}
+
+/** Splits a line into arguments at whitespace. Double quotes keep spaces inside an argument. */
+export function splitArgs(text: string): string[] {
+  return (text.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1"))
+}
+
+/** Converts a duration such as "1.5s" to milliseconds. */
+export function parseDuration(word: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(word)
+  const ms = match === null ? NaN : Number(match[1]) * (UNITS_MS[match[2] as string] as number)
+  if (!(ms <= MAX_MS)) throw new FaultWordsError(`expected a time such as 50ms, 3s, 10m, 1h or 2d, not "${word}"`)
+  return ms
+}
+
+/**
+ * A cursor over a command's arguments. Callers extract the `--options` first, wherever they appear, and then read the
+ * positional arguments in order.
+ */
+class FaultArgs {
+  readonly nodes: readonly string[]
+  readonly #args: string[]
+
+  constructor(args: readonly string[], nodes: readonly string[]) {
+    this.#args = [...args]
+    this.nodes = nodes
+  }
+
+  get hasMore(): boolean {
+    return this.#args.length > 0
+  }
+  get peek(): string | undefined {
+    return this.#args[0]
+  }
+
+  next(expected: string): string {
+    const word = this.#args.shift()
+    if (word === undefined) throw new FaultWordsError(`expected ${expected}`)
+    return word
+  }
+  end(): void {
+    if (this.hasMore) throw new FaultWordsError(`unexpected arguments: ${this.#args.join(" ")}`)
+  }
+
+  flag(name: string): boolean {
+    const at = this.#args.indexOf(`--${name}`)
+    if (at !== -1) this.#args.splice(at, 1)
+    return at !== -1
+  }
+  option(name: string): string | undefined {
+    const at = this.#args.findIndex((word) => word === `--${name}` || word.startsWith(`--${name}=`))
+    if (at === -1) return undefined
+    const [word] = this.#args.splice(at, 1) as [string]
+    if (word !== `--${name}`) return word.slice(name.length + 3)
+    const [value] = this.#args.splice(at, 1)
+    if (value === undefined || value.startsWith("--")) throw new FaultWordsError(`--${name} needs a value`)
+    return value
+  }
+
+  known(name: string): string {
+    if (!this.nodes.includes(name))
+      throw new FaultWordsError(`there is no ${name}; the nodes are ${this.nodes.join(", ")}`)
+    return name
+  }
+  node(): string {
+    return this.known(this.next("a node"))
+  }
+  group(): readonly string[] {
+    return this.next("nodes, as in node2,node3")
+      .split(",")
+      .map((name) => this.known(name))
+  }
+  link(): Link {
+    if (!this.hasMore) return null
+    const word = this.next("a link")
+    const [one, other, ...rest] = word.split("-")
+    if (other === undefined || rest.length > 0 || one === other)
+      throw new FaultWordsError(`expected two nodes as in node1-node2, not "${word}"`)
+    return [this.known(one as string), this.known(other)]
+  }
+}

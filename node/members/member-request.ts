@@ -1,0 +1,87 @@
+// The membership check: an exchange of hellos (hello.ts) by address, for nodes that have no link. A stale node may
+// never get a link, because members do not dial a removed node, and they refuse links from a process with a lower start
+// count than an earlier one, as an old copy has.
+//
+//   request   [ "member?", host id, hello ]
+//   response  [ "member", metadata epoch, whether the requester is a member, the highest known age of its disk,
+//               whether it was absent for too long, whether all other token owners are up, hello ]
+//
+// Older releases send no hello and rely on the other fields.
+import type { JoinNetwork } from "../../runtime/network.ts"
+import { type ControlMessage, encodeControl } from "../metadata/control-message.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { Admission } from "./admission.ts"
+import { askByAddress } from "./ask-by-address.ts"
+import type { DiskAge } from "./disk-age.ts"
+import type { Heartbeats } from "./heartbeats.ts"
+import { type Hello, type Staleness, helloWithVerdict, parseHello } from "./hello.ts"
+import type { PeerAges } from "./peer-ages.ts"
+import type { PeerJudge } from "./peer-judge.ts"
+
+/** The parts that a member needs for both sending and answering a membership check. */
+export interface MemberCheckParts {
+  readonly metadata: MetadataService
+  readonly heartbeats: Pick<Heartbeats, "isAlive">
+  readonly peerAges: PeerAges
+  readonly peerJudge: PeerJudge
+  ownHello(): Hello
+}
+
+export interface MemberCheckRequester extends MemberCheckParts {
+  readonly network: JoinNetwork
+  readonly admission: Admission
+  readonly diskAge: DiskAge
+  readonly config: { readonly listenPort: number }
+}
+
+/** Sends a membership check to one node, and passes its verdict to Admission. Never rejects. */
+export async function askWhetherMember(requester: MemberCheckRequester, target: string): Promise<void> {
+  const { network, admission, peerJudge, diskAge, config } = requester
+  const own = requester.ownHello()
+  const question = encodeControl(["member?", own.hostId, JSON.stringify(own)])
+  const answer = await askByAddress(network, target, config.listenPort, question)
+  if (typeof answer === "string" || answer[0] !== "member") return
+  const hello = parseHello(answer[6])
+  if (hello?.hostId === own.hostId) return
+  if (hello !== null) return admission.onHello(hello, hello.verdict === undefined ? null : peerJudge.judge(hello))
+  const why = verdictOfOlderRelease(answer, own, diskAge)
+  if (why === null) return
+  admission.addReport({ why, by: target, run: diskAge.run.id, areOthersUp: answer[5] === true })
+}
+
+/** Derives a verdict from the response of an older release, which contains no hello. */
+function verdictOfOlderRelease(
+  [, epoch, isMember, age = 0, isLate]: ControlMessage,
+  own: Hello,
+  diskAge: DiskAge,
+): Staleness | null {
+  if (isMember === false) return Number(epoch) > own.history.epoch ? "left" : null
+  if (own.isKept) return null
+  if (Number(age) > diskAge.own) return "old"
+  // An older release also counts the time in which it was itself cut off, so ignore it if this node has been in
+  // service.
+  return isLate === true && own.servedSeconds === 0 ? "away" : null
+}
+
+/** Builds the response to a membership check from the node with the given host id. */
+export function memberResponse(parts: MemberCheckParts, hostId: unknown, helloText?: unknown): ControlMessage {
+  const { metadata, heartbeats, peerAges, peerJudge } = parts
+  const asked = parseHello(helloText)
+  const hello =
+    asked === null ? null : JSON.stringify(helloWithVerdict(asked, parts.ownHello(), peerJudge.judge(asked)))
+  const { epoch, nodes } = metadata.state()
+  const member = nodes.find((node) => node.hostId === hostId)
+  if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
+  const areOthersUp = nodes.every(
+    (node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node),
+  )
+  return [
+    "member",
+    epoch,
+    true,
+    peerAges.heardOf(member.node)?.age ?? 0,
+    peerJudge.isAway(member.node),
+    areOthersUp,
+    hello,
+  ]
+}
