@@ -1,6 +1,6 @@
 // Applies writes to this node's own store. An update is skipped if its table was truncated or dropped after the
-// mutation was created, whoever sent it and however late it arrives. The mutation's updates of other tables are still
-// applied.
+// mutation was created, whichever node sent it and however late it arrives. The mutation's updates of other tables are
+// still applied.
 //
 // A replica rejects a write, hint or read repair for a range that it has handed over. Otherwise the row would outlast
 // the cleanup, miss later deletions, and reappear if the node owned the range again.
