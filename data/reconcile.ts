@@ -13,12 +13,7 @@
 // paths; the read path sorts list elements for clients. Merging neither modifies its arguments nor copies bytes.
 //
 // View entries have their own merge (view-entry.ts), and so do range tombstones (range-tombstones.ts).
-import {
-  compareDeletions,
-  coveringDeletion as coveringRangeTombstone,
-  disjointRangeTombstones,
-  strongerDeletion,
-} from "./range-tombstones.ts"
+import { compareDeletions, coveringDeletion as coveringRangeTombstone, strongerDeletion } from "./range-tombstones.ts"
 import {
   CELL_KIND,
   type Cell,
@@ -282,11 +277,6 @@ export function isLive(row: Row, nowSeconds: number): boolean {
     if (isLiveCell(cell, nowSeconds)) return true
   }
   return false
-}
-
-/** Returns the tombstones as disjoint ranges in clustering order, each with the strongest deletion that covers it. */
-export function mergeRangeTombstones(table: TableSchema, tombstones: readonly RangeTombstone[]): RangeTombstone[] {
-  return disjointRangeTombstones(tombstones, null, table.compareClustering)
 }
 
 /**

@@ -97,7 +97,7 @@ async function startDiverged(seed: number): Promise<Clusters> {
     nodes: NODES.length,
     simulation: JOBS,
     storeOptions: seed % 3 === 0 ? { rowsPerChunk: 3 } : {},
-    configure: () => ({ maxHeldAnswerBytes, tokensPerNode: 1 }),
+    configure: () => ({ tuning: { maxHeldAnswerBytes }, tokensPerNode: 1 }),
   })
   const oracle = await SimulatedCluster.start({ seed, nodes: 1, simulation: JOBS })
   const random = cluster.simulation.random.child("pages")

@@ -29,7 +29,7 @@ async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTE
     nodes,
     simulation: { ...JOBS, maxQueueBytes },
     warned: () => undefined,
-    configure: () => ({ maxHeldAnswerBytes: maxQueueBytes / 2, tokensPerNode: 1, hasViewExtensions: true }),
+    configure: () => ({ tuning: { maxHeldAnswerBytes: maxQueueBytes / 2 }, tokensPerNode: 1, hasViewExtensions: true }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)

@@ -113,7 +113,7 @@ export class GroupHistory {
     }
     const cluster = await environment.start({
       simulation: { bodies: { flush, compact } },
-      configure: () => ({ hasViewExtensions: true, aggregateSizes }),
+      configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
       // A recount must see the whole view at one point in time.
       storeOptions: { rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },
     })

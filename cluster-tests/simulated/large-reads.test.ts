@@ -21,7 +21,7 @@ async function start(
     seed,
     nodes,
     schema: { keyspaces: [], nextTableId: 1000 },
-    configure: () => ({ maxHeldAnswerBytes }),
+    configure: () => ({ tuning: { maxHeldAnswerBytes } }),
   })
   const run = (text: string): Promise<unknown> =>
     cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))

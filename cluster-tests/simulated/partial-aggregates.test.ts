@@ -27,7 +27,7 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
     seed: 1,
     nodes,
     simulation: { bodies: { flush, compact, ingest } },
-    configure: (node) => ({ hasViewExtensions: true, aggregateSizes: { ...SIZES, ...sizes(node) } }),
+    configure: (node) => ({ hasViewExtensions: true, tuning: { aggregateSizes: { ...SIZES, ...sizes(node) } } }),
   })
   const run = (text: string, options: ClientOptions = {}, node = 1) =>
     cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.all, ...options }))

@@ -196,7 +196,7 @@ test("a coordinator holds bounded bytes for an unresponsive replica; further wri
     seed: 4,
     nodes: 3,
     schema: testSchema(3),
-    configure: () => ({ maxUnansweredBytes: 8 * 21_000 }),
+    configure: () => ({ tuning: { maxUnansweredBytes: 8 * 21_000 } }),
   })
   const { hub } = cluster.simulation
   hub.setConditions(SLOW, 1, { ...HEALTHY_LINK, dropRate: 1 })
@@ -230,7 +230,7 @@ test("partly applied work is not rejected: a conditional update, a batch and a c
     seed: 6,
     nodes: 3,
     schema: { keyspaces: [], nextTableId: 1000 },
-    configure: () => ({ maxUnansweredBytes: 3000 }),
+    configure: () => ({ tuning: { maxUnansweredBytes: 3000 } }),
   })
   const { hub } = cluster.simulation
   const run = (text: string, consistency: Consistency = CONSISTENCY.all): Promise<unknown> =>

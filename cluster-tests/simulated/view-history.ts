@@ -141,7 +141,7 @@ export class ViewHistory {
   static async start(environment: Environment, options: HistoryOptions): Promise<ViewHistory> {
     const views = namedViews(options.shapes, options.keyType)
     const schema = schemaOf(views.slice(0, views.length - options.lateShapes), environment.replication, options.keyType)
-    const configure = () => (environment.seed % 2 === 0 ? { maxObligationsInMemory: 4 } : {})
+    const configure = () => (environment.seed % 2 === 0 ? { tuning: { maxObligationsInMemory: 4 } } : {})
     const cluster = await environment.start({
       schema,
       simulation: { bodies: BODIES },

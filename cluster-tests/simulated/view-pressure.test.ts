@@ -53,7 +53,7 @@ test("a write fails when a synchronous view misses the consistency level, and th
 
 test("writes to a table with a slow view are throttled, then rejected, on every node; other tables are not, and nothing is dropped", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, maxPendingViewUpdates: 60 }
-  const session = await ViewSession.start(0, { configure: () => ({ storage, maxObligationsInMemory: 20 }) })
+  const session = await ViewSession.start(0, { configure: () => ({ storage, tuning: { maxObligationsInMemory: 20 } }) })
   const { clock } = session.cluster.simulation
   await session.createView()
   await session.run("CREATE TABLE k.plain (p int PRIMARY KEY)")

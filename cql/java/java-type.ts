@@ -42,10 +42,8 @@ export const primitive = (name: PrimitiveName): JavaType => {
 export const classType = (name: string, args: readonly JavaType[] = []): ClassType => ({ kind: "class", name, args })
 
 export const INT = primitive("int")
-export const LONG = primitive("long")
 export const CHAR = primitive("char")
 export const BOOLEAN = primitive("boolean")
-export const DOUBLE = primitive("double")
 export const OBJECT = classType("java.lang.Object")
 export const STRING = classType("java.lang.String")
 export const NULL: JavaType = { kind: "null" }

@@ -83,8 +83,6 @@ export interface NodeConfig {
   readonly autoSnapshot: boolean
   /** Whether replicas are repaired automatically, at a low rate. Defaults to true. */
   readonly autoRepair?: boolean
-  /** For tests: repairs every table at this interval, regardless of its gc_grace_seconds. */
-  readonly repairEverySeconds?: number
   /**
    * The limits for user-defined functions. Null disables them (user_defined_functions_enabled: false). Defaults to
    * DEFAULT_SCRIPT_LIMITS.
@@ -102,6 +100,15 @@ export interface NodeConfig {
   readonly hasColumnMasks?: boolean
   /** Whether views may use features that Cassandra lacks (materialized_view_extensions_enabled). Defaults to true. */
   readonly hasViewExtensions?: boolean
+  /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
+  readonly sizes?: InternalSizes
+  readonly tuning?: Tuning
+}
+
+/** Overrides that only tests and simulations set, to reach limits and background work with little data. */
+export interface Tuning {
+  /** Repairs every table at this interval, regardless of its gc_grace_seconds. */
+  readonly repairEverySeconds?: number
   /** Overrides the limit on pending view updates in memory. The rest are held only in the commit log. */
   readonly maxObligationsInMemory?: number
   /** Overrides the limit on unacknowledged write bytes per replica. Beyond it, the coordinator stores hints instead. */
@@ -110,8 +117,6 @@ export interface NodeConfig {
   readonly maxHeldAnswerBytes?: number
   /** Overrides the sizes of the partial aggregates that are cached for aggregate views. */
   readonly aggregateSizes?: AggregateSizes
-  /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
-  readonly sizes?: InternalSizes
 }
 
 const MEBIBYTE = 1024 * 1024

@@ -44,6 +44,6 @@ export function wireRepairs(options: WireRepairsOptions): RepairingParts {
   const repairSchedule =
     config.autoRepair === false
       ? null
-      : new RepairSchedule({ ...options, repairs, everySeconds: config.repairEverySeconds })
+      : new RepairSchedule({ ...options, repairs, everySeconds: config.tuning?.repairEverySeconds })
   return { repairs, repairCommands, repairSchedule }
 }

@@ -151,10 +151,14 @@ function wireCoordinator(
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
     writesSettled: () => local.writesSettled(),
     sizes,
-    aggregateSizes: config.aggregateSizes,
+    aggregateSizes: config.tuning?.aggregateSizes,
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
-    ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
-    ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
+    ...(config.tuning?.maxUnansweredBytes === undefined
+      ? {}
+      : { maxUnansweredBytes: config.tuning.maxUnansweredBytes }),
+    ...(config.tuning?.maxHeldAnswerBytes === undefined
+      ? {}
+      : { maxHeldAnswerBytes: config.tuning.maxHeldAnswerBytes }),
   })
 }
 

@@ -169,7 +169,7 @@ function wireViewManager(
     log: (line) => log.info(line),
     reportBug: bugs.report,
     sizes: base.sizes,
-    ...(config.maxObligationsInMemory === undefined ? {} : { maxOpen: config.maxObligationsInMemory }),
+    ...(config.tuning?.maxObligationsInMemory === undefined ? {} : { maxOpen: config.tuning.maxObligationsInMemory }),
   })
 }
 

@@ -187,10 +187,14 @@ export class Environment {
       },
       configure: (node) => {
         const place = Math.floor((node - 1) / knobs.dataCenters)
+        const config = options.configure?.(node)
         return {
-          ...options.configure?.(node),
-          ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }),
-          maxUnansweredBytes: knobs.unansweredBytes,
+          ...config,
+          tuning: {
+            ...config?.tuning,
+            ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }),
+            maxUnansweredBytes: knobs.unansweredBytes,
+          },
           dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`,
           rack: `rack${(place % knobs.racks) + 1}`,
         }
