@@ -1,11 +1,11 @@
 import { defineConfig } from "vitest/config"
 
-// `npm test`. Tests that need containers, a browser or other languages' tools, and the main job at its whole size,
-// have configurations of their own.
+// The configuration of `npm test` and `npm run test:bulk`. Tests that need containers, a browser or other languages'
+// tools, and the main job at full size, have their own configurations.
 export default defineConfig({
   test: {
     include: ["**/*.test.ts"],
-    // test:long sets the variable.
+    // `npm run test:long` sets RELEASE_TESTS.
     exclude: [
       ...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []),
       "node_modules/**",
@@ -18,13 +18,15 @@ export default defineConfig({
       "cluster-tests/processes/main-job.test.ts",
     ],
     pool: "forks",
-    maxWorkers: 2,
-    // Files share the compiled code of their worker, which nearly halves the time of simulated clusters: a test leaves
-    // no global changed.
+    // One more than two cores, because tests of real processes spend much of their time waiting.
+    maxWorkers: 3,
+    tags: [{ name: "bulk", description: "Further seeds, large counts and long fault runs, which `npm test` omits." }],
+    // Files share their worker's compiled code, which nearly halves the time of simulated clusters. Tests must
+    // therefore restore every global that they change.
     isolate: false,
-    // Node.js loads the files itself, as it does for users: imported names are not looked up at each use.
+    // Node.js loads the files itself, as in production. The module runner would look up imported names at each use.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    // For tests that hang. The longest that do not take 20 s on a slow machine, and several times that on a busy one.
+    // Only to end tests that hang. The longest tests take 20 s on a slow machine, and several times that on a busy one.
     testTimeout: 240_000,
     hookTimeout: 240_000,
   },

@@ -332,29 +332,33 @@ const SWEEPS = Number(process.env["REFUSAL_SWEEPS"] ?? 0)
 const FIRST = Number(process.env["REFUSAL_SWEEP"] ?? 1)
 const TIMES = 4
 
-test("a failed disk operation loses no data, resurrects none, and stops at most the commit log", async () => {
-  const places = new Map<string, number[]>()
-  const { count } = await run({ operation: 0, code: "EIO", ending: "kill" }, ({ kind, path }, number) => {
-    const place = `${kind} ${path.replaceAll(/\d+/g, "N")}`
-    places.set(place, [...(places.get(place) ?? []), number])
-  })
-  expect(count).toBeGreaterThan(400)
-  expect([...new Set([...places.keys()].map((place) => place.split(" ")[0]))].toSorted()).toEqual(
-    WANTED_KINDS.toSorted(),
-  )
-  const refuse = (operation: number, code: number): Promise<unknown> =>
-    run({
-      operation,
-      code: CODES[code % CODES.length] as string,
-      ending: ENDINGS[(operation + code) % ENDINGS.length] as (typeof ENDINGS)[number],
+test(
+  "a failed disk operation loses no data, resurrects none, and stops at most the commit log",
+  { tags: ["bulk"], timeout: 300_000 },
+  async () => {
+    const places = new Map<string, number[]>()
+    const { count } = await run({ operation: 0, code: "EIO", ending: "kill" }, ({ kind, path }, number) => {
+      const place = `${kind} ${path.replaceAll(/\d+/g, "N")}`
+      places.set(place, [...(places.get(place) ?? []), number])
     })
-  if (SWEEPS === 0) {
-    for (const [index, numbers] of [...places.values()].entries()) {
-      const step = Math.ceil(numbers.length / TIMES)
-      for (let at = 0; at < numbers.length; at += step) await refuse(numbers[at] as number, index + at)
+    expect(count).toBeGreaterThan(400)
+    expect([...new Set([...places.keys()].map((place) => place.split(" ")[0]))].toSorted()).toEqual(
+      WANTED_KINDS.toSorted(),
+    )
+    const refuse = (operation: number, code: number): Promise<unknown> =>
+      run({
+        operation,
+        code: CODES[code % CODES.length] as string,
+        ending: ENDINGS[(operation + code) % ENDINGS.length] as (typeof ENDINGS)[number],
+      })
+    if (SWEEPS === 0) {
+      for (const [index, numbers] of [...places.values()].entries()) {
+        const step = Math.ceil(numbers.length / TIMES)
+        for (let at = 0; at < numbers.length; at += step) await refuse(numbers[at] as number, index + at)
+      }
     }
-  }
-  // Each sweep fails every operation once, and varies the error and the ending.
-  for (let sweep = FIRST; sweep < FIRST + SWEEPS; sweep++)
-    for (let operation = 1; operation <= count; operation++) await refuse(operation, sweep)
-}, 300_000)
+    // Each sweep fails every operation once, and varies the error and the ending.
+    for (let sweep = FIRST; sweep < FIRST + SWEEPS; sweep++)
+      for (let operation = 1; operation <= count; operation++) await refuse(operation, sweep)
+  },
+)

@@ -212,7 +212,7 @@ ours("COPY TO and COPY FROM carry every value both ways", async () => {
   expect(readFileSync(exported, "utf8").trimEnd().split("\r\n").toSorted()).toEqual(lines.toSorted())
 })
 
-ours("COPY FROM and COPY TO of 100,000 rows", async () => {
+ours("COPY FROM and COPY TO of 100,000 rows", { tags: ["bulk"] }, async () => {
   const lines = Array.from({ length: 100_000 }, (_, id) => `${id},row ${id},${id % 1000}`)
   const [given, exported] = ["many.csv", "many-exported.csv"].map((name) => join(directory, name)) as [string, string]
   writeFileSync(given, lines.join("\n") + "\n")

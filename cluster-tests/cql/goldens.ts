@@ -21,7 +21,7 @@ export function testGoldens(nodes: number): void {
     for (const file of goldenFiles()) {
       if (file.cluster !== null && file.cluster.nodes !== nodes) continue
       const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
-      test(`${file.name}${variant}`, async () => {
+      test(`${file.name}${variant}`, { tags: flushAfterWrites && nodes > 1 ? ["bulk"] : [] }, async () => {
         const { cluster, hasViewExtensions } = file
         const backEnd = await SimulatedBackEnd.start({
           seed: 1,

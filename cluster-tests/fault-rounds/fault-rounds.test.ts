@@ -41,6 +41,7 @@ const NODE_ARGUMENTS = [
 
 test(
   "the workloads' guarantees hold under faults",
+  { tags: ["bulk"], timeout: 120_000 + (ROUNDS ?? 0) * 180_000 },
   async () => {
     const random = new SimulatedRandom(SEED)
     const nodes = Number(process.env["FAULT_NODES"] ?? (ROUNDS === null ? 3 : 3 + random.below(3)))
@@ -67,5 +68,4 @@ test(
     rounds.end()
     await cluster.stop()
   },
-  120_000 + (ROUNDS ?? 0) * 180_000,
 )

@@ -53,6 +53,7 @@ for (const [nodes, statements] of [
 ] as const) {
   test(
     `${statements} valid statements, nodes: ${nodes}`,
+    { tags: ["bulk"], timeout: MIN_TIMEOUT_MS + 20 * statements },
     async () => {
       const { counts, failures } = await runCampaign({ seed: SEED, statements, nodes })
       if (process.env["GENERATOR_REPORT"] === "1") console.log(String(counts).replaceAll(/^/gm, "reported: "))
@@ -62,7 +63,6 @@ for (const [nodes, statements] of [
       if (statements < ENOUGH_FOR_REWRITES) return
       expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(MIN_REWRITTEN_FRACTION * statements)
     },
-    MIN_TIMEOUT_MS + 20 * statements,
   )
 }
 

@@ -20,5 +20,5 @@ export default defineConfig({
         defineCacheKeyGenerator(({ id }) => (isStruck(id) ? false : undefined)),
     },
   ],
-  test: { pool: "forks", maxWorkers: 1, bail: 1, testTimeout: 300_000, hookTimeout: 300_000 },
+  test: { tags: [{ name: "bulk" }], pool: "forks", maxWorkers: 1, bail: 1, testTimeout: 300_000, hookTimeout: 300_000 },
 })

@@ -78,59 +78,63 @@ async function expectPlaced(contactPoint: string, nodes: number): Promise<void> 
   }
 }
 
-test(`from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`, async () => {
-  const directory = temporaryDirectory()
-  const first = addressAfter(FIRST_ADDRESS, 140)
-  const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
-  const client = new Client({
-    contactPoints: [`${first}:9042`],
-    localDataCenter: "datacenter1",
-    queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 },
-  })
-  const cluster = async (...args: readonly string[]): Promise<void> => {
-    const startedMs = performance.now()
-    expect(await belvedere("cluster", ...args, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
-    if (IS_WHOLE) console.log(`${args.join(" ")}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
-  }
-  let load: Load | undefined
-  try {
-    await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
-    await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
-    if (IS_WHOLE) await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t PRIMARY KEY (v, id)")
-    for (let id = 0; id < ROWS; id += 50)
-      await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
-    await client.execute(
-      "CREATE TABLE ks.still (k text PRIMARY KEY) WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}",
-    )
-    await Promise.all(
-      STILL_KEYS.map((key) =>
-        client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all }),
-      ),
-    )
-    load = new Load(client)
-    for (let node = 4; node <= MAX_NODES; node++) await cluster("add")
-    if (IS_WHOLE) await expectPlaced(first, MAX_NODES)
-    for (let node = 2; node <= MAX_NODES - 2; node++) await cluster("remove", `node${node}`)
-    await load.end()
-    expect(load.errors).toEqual([])
-    if (IS_WHOLE) {
-      await cluster("replace", "node1")
-      const rows = async (table: string): Promise<string[]> =>
-        (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows
-          .map((row) => row.values().join())
-          .sort()
-      await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
-      await expectPlaced(first, 3)
+test(
+  `from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`,
+  { tags: ["bulk"], timeout: 600_000 },
+  async () => {
+    const directory = temporaryDirectory()
+    const first = addressAfter(FIRST_ADDRESS, 140)
+    const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
+    const client = new Client({
+      contactPoints: [`${first}:9042`],
+      localDataCenter: "datacenter1",
+      queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 },
+    })
+    const cluster = async (...args: readonly string[]): Promise<void> => {
+      const startedMs = performance.now()
+      expect(await belvedere("cluster", ...args, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
+      if (IS_WHOLE) console.log(`${args.join(" ")}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
     }
-    const { rowLength } = await client.execute("SELECT id FROM ks.t", [], { consistency: types.consistencies.all })
-    expect(rowLength).toBe(load.written)
-    const { out } = await belvedere("cluster", "status", "--data", directory.path)
-    expect(out.match(/running/g)).toHaveLength(3)
-  } finally {
-    await load?.end()
-    await client.shutdown()
-    launched.process.kill("SIGTERM")
-    await launched.exit
-    directory.remove()
-  }
-}, 600_000)
+    let load: Load | undefined
+    try {
+      await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+      await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
+      if (IS_WHOLE) await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t PRIMARY KEY (v, id)")
+      for (let id = 0; id < ROWS; id += 50)
+        await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
+      await client.execute(
+        "CREATE TABLE ks.still (k text PRIMARY KEY) WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}",
+      )
+      await Promise.all(
+        STILL_KEYS.map((key) =>
+          client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all }),
+        ),
+      )
+      load = new Load(client)
+      for (let node = 4; node <= MAX_NODES; node++) await cluster("add")
+      if (IS_WHOLE) await expectPlaced(first, MAX_NODES)
+      for (let node = 2; node <= MAX_NODES - 2; node++) await cluster("remove", `node${node}`)
+      await load.end()
+      expect(load.errors).toEqual([])
+      if (IS_WHOLE) {
+        await cluster("replace", "node1")
+        const rows = async (table: string): Promise<string[]> =>
+          (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows
+            .map((row) => row.values().join())
+            .sort()
+        await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
+        await expectPlaced(first, 3)
+      }
+      const { rowLength } = await client.execute("SELECT id FROM ks.t", [], { consistency: types.consistencies.all })
+      expect(rowLength).toBe(load.written)
+      const { out } = await belvedere("cluster", "status", "--data", directory.path)
+      expect(out.match(/running/g)).toHaveLength(3)
+    } finally {
+      await load?.end()
+      await client.shutdown()
+      launched.process.kill("SIGTERM")
+      await launched.exit
+      directory.remove()
+    }
+  },
+)

@@ -27,7 +27,8 @@ export function forSeeds(
   const seeds = only === undefined ? Array.from({ length: count }, (_, index) => index + first) : [Number(only)]
   let leftSeconds = Number(process.env["SIMULATION_SECONDS"] ?? Infinity)
   for (const seed of seeds) {
-    test(`${name}, seed ${seed}`, async ({ skip }) => {
+    // `npm test` runs the first seed, and `npm run test:bulk` the others.
+    test(`${name}, seed ${seed}`, { tags: seed === seeds[0] ? [] : ["bulk"] }, async ({ skip }) => {
       if (leftSeconds <= 0) skip()
       const before = process.cpuUsage()
       const environment = new Environment(seed, fixed)
