@@ -96,6 +96,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
   }
 }
 
+/** Compiles SELECT ... WITH CHECK, which reads a view and compares the rows that it finds with the base table. */
 function compileChecked(statement: SelectStatement, context: CompileContext): Plan {
   const { view } = findTable(statement.table, context)
   const base =
@@ -107,6 +108,7 @@ function compileChecked(statement: SelectStatement, context: CompileContext): Pl
   return plan
 }
 
+/** Wraps a write that has an IF clause as a lightweight transaction. Other writes are returned unchanged. */
 function conditional(plan: ModificationPlan): Plan {
   return (plan.definition.conditions ?? null) === null ? plan : new ConditionalPlan([plan], false)
 }

@@ -1,5 +1,5 @@
-// The errors that a client can receive, as defined by the native protocol (native_protocol_v5.spec, section 9). There
-// is one class for each body layout, and the messages are Cassandra's.
+// The errors that a client can receive, as defined by the native protocol ("Error codes" in Cassandra's
+// native_protocol_v5.spec). There is one class for each body layout, and the messages are Cassandra's.
 
 export const ERROR_CODE = {
   server: 0x0000,

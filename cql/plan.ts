@@ -24,8 +24,8 @@ export interface Prepared extends PreparedDescription {
   /** The schema version that the statement was compiled against. It is recompiled when `Schema.version` differs. */
   readonly schemaVersion: string
   /**
-   * True if the literal 'now' was evaluated at compile time. The same text must then be recompiled when it is sent
-   * again.
+   * True if the timestamp literal 'now' was evaluated at compile time. The plan must then not be cached for later QUERY
+   * requests with the same text, which would get the old time.
    */
   readonly usesCompileTime: boolean
   /** The user-defined functions and aggregates that the statement calls. */
@@ -152,7 +152,7 @@ export interface ReadPlan {
   readonly rewriting?: Rewriting | undefined
   /** For SELECT ... WITH CHECK, the base table that the view's rows are compared with. */
   readonly checkedAgainst?: TableSchema | undefined
-  /** The fast path, or null if the statement does not qualify for it. */
+  /** The fast path for simple single-partition reads, or null if the statement does not qualify for it. */
   readonly direct: DirectSelect | null
   /** Warnings to send with an error response. A successful Select includes them in its result. */
   readonly warnings: readonly string[]
@@ -229,8 +229,8 @@ export interface SchemaOutcome {
   readonly event: SchemaEvent | null
   readonly warnings: readonly string[]
   /**
-   * If `next` requires FEATURE_LEVEL.viewRules on every node, the name of the feature responsible, for the error
-   * message.
+   * Set if `next` uses a view feature that older releases do not understand (FEATURE_LEVEL.viewRules), so that every
+   * node must have been upgraded first. It is the feature's name, for the error message.
    */
   readonly needsUpgradeFor?: string
 }
@@ -243,7 +243,7 @@ export interface ClusterShape {
 export interface SchemaPlan {
   readonly kind: "schema"
   /**
-   * Returns the permissions required to run the statement on this schema, which `transform` also gets. Throws
+   * Returns the permissions required to run the statement. Pass the same schema as to `transform`. Throws
    * RequestErrors.
    */
   needs(schema: Schema, descriptor: SchemaDescriptor): readonly SchemaNeed[]
@@ -273,6 +273,10 @@ export interface TruncatePlan {
   readonly table: TableSchema
 }
 
+/**
+ * A statement that runs a view job, a cluster-wide repair, prune or refresh of a materialized view, or that waits for a
+ * view.
+ */
 export interface ViewJobPlan {
   readonly kind: "viewJob"
   readonly action: ViewJobStatement["action"]
@@ -281,6 +285,7 @@ export interface ViewJobPlan {
   readonly timeoutMs: number
   readonly settings: {
     readonly isDryRun: boolean
+    /** True if a REFRESH statement has the COMPLETE option. */
     readonly isComplete: boolean
     readonly concurrency?: number
     readonly rowsPerSecond?: number

@@ -18,7 +18,7 @@ export interface BoundValues {
   readonly names: readonly string[] | null
   /**
    * The results of non-deterministic function calls in this execution, keyed by call, so that each is evaluated once.
-   * Absent or null until the first such call. See `drawnOnce`.
+   * Absent or null until the first such call. See `evaluateOnce` in terms/bind-variables.ts.
    */
   drawn?: Map<object, Buffer | null> | null
 }
@@ -49,7 +49,7 @@ export interface QueryOptions {
  * result columns have changed. See coordinator/statements/prepared-statements.ts.
  */
 export interface KnownDefinition {
-  /** The number of the latest change that the client knows about. */
+  /** The number of the latest such change that the client knows about. */
   readonly change: number
   /**
    * The number of the latest change for which the client got an UNPREPARED error, and the time of the first such error.
@@ -69,8 +69,8 @@ export interface ClientState {
   /** The role's permissions as of the client's last request. See coordinator/statements/access.ts. */
   knownRole?: KnownRole | null
   /**
-   * The metadata epoch at which the password was checked. A role of the same name that is created later counts as a
-   * different role.
+   * The epoch (position in the log of metadata changes) at which the password was checked. A role of the same name that
+   * is created later counts as a different role.
    */
   loginEpoch?: number | null
   readonly driverName: string

@@ -16,8 +16,9 @@ export class UnexpectedError extends RequestError {
 }
 
 /**
- * Returns the error to send to the client, or null for an operational error of this node, which callers report as a
- * replica failure. Rethrows errors that are fatal to the process.
+ * Returns the error to send to the client, or null for an operational error of this node, such as a failing disk, which
+ * callers report as a replica failure. A bug confined to the request becomes an UnexpectedError. A bug that may have
+ * corrupted shared state is rethrown, because it must end the process (runtime/bugs.ts).
  */
 export function requestErrorOf(error: unknown): RequestError | null {
   if (error instanceof RequestError) return error

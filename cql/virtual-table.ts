@@ -1,5 +1,5 @@
-// Virtual tables, which have no storage: system.local, system_schema.* and system_views.*. The coordinator reads them
-// locally, whatever the consistency level. `node/` implements them.
+// Virtual tables, which have no storage, such as system.local, system_schema.* and system_views.*. The coordinator
+// reads them locally, whatever the consistency level. `node/` implements them.
 import type { MaybePromise } from "../runtime/pure.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"

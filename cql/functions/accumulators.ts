@@ -1,6 +1,6 @@
 // Accumulators: the running states of the aggregates COUNT, SUM, AVG, MIN and MAX. No value is rounded or wrapped until
 // the result is computed. The result therefore does not depend on row order, and the states of disjoint sets of rows
-// can be added and subtracted, which aggregate views rely on.
+// can be added and subtracted, which materialized views with aggregates rely on.
 import { type ByteReader, type ByteWriter, unpooledCopy, readInt32 } from "../../data/bytes.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
@@ -22,7 +22,10 @@ type Values = readonly (Uint8Array | null)[]
 /** The direction of a merge: 1 adds rows, and -1 removes rows that were added earlier. */
 export type Sign = 1 | -1
 
-/** An aggregate state that can also be merged and serialized, so that nodes can exchange partial aggregates. */
+/**
+ * An aggregate state that can also be merged and serialized, so that nodes can exchange partial aggregates (states that
+ * cover only some of a group's rows).
+ */
 export interface Accumulator extends AggregateState {
   /**
    * Adds or removes the rows of another state of the same function. Returns false if the result can no longer be

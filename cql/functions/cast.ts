@@ -63,8 +63,9 @@ function numeric(from: NumericName, to: NumericName): Convert {
 }
 
 /**
- * Converts a non-integer number to an integer. As in Java, a float or double that is out of range is clamped to the
- * nearest bound. A cast to varint goes through a 64-bit integer.
+ * Converts a float, double or decimal to an integer, which the caller then wraps to the target type. As in Java, NaN
+ * becomes 0, and a float or double is clamped: to 64 bits for bigint and varint, and to 32 bits for the other types. A
+ * decimal wraps to 64 bits instead.
  */
 function saturated(from: NumericName, to: NumericName, value: Buffer): bigint {
   if (from === "decimal") return BigInt.asIntN(64, decimalToInteger(decodeAsDecimal(from, value)))

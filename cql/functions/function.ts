@@ -23,7 +23,10 @@ export interface ScalarFunction {
   readonly returnType: CqlType
   /** The type that result metadata reports for a column computed by this function. Defaults to `returnType`. */
   readonly shownType?: CqlType | undefined
-  /** Whether equal arguments always give equal results. False for functions such as now() and uuid(). */
+  /**
+   * False for functions such as now() and uuid(), whose result may differ between calls with equal arguments.
+   * User-defined functions are assumed to be deterministic.
+   */
   readonly deterministic: boolean
   /**
    * Calls the function. The arguments and the result are serialized values or null. Throws InvalidRequestError. The
@@ -71,7 +74,10 @@ export interface FunctionArgument {
   test(type: CqlType): "exact" | "weak" | "none"
   /** The argument as error messages print it. */
   readonly text: string
-  /** The argument's own type, if it has one. Columns, casts and function calls do. */
+  /**
+   * The argument's own type, as a column, cast, function call or constant has. Null if only the parameter can determine
+   * it, as for a bind marker.
+   */
   readonly type: CqlType | null
 }
 
@@ -79,7 +85,10 @@ export interface FunctionArgument {
 export interface FunctionSite {
   /** The table of the statement. token() takes its argument types from the table's partition key. */
   readonly table: TableSchema | null
-  /** The type of the column or parameter that receives the result. Null in the selection clause. */
+  /**
+   * The type of the column or parameter that receives the result. Null if there is none, as in the selection clause, or
+   * if it is not yet known.
+   */
   readonly receiver: CqlType | null
   /**
    * Looks up user-defined functions by name. An unqualified name is looked up in the keyspace of the statement. If

@@ -1,6 +1,6 @@
 // The registry of native functions, and overload resolution. A call is resolved by name and then by argument types, as
-// in Cassandra's FunctionResolver. Native functions are tried first. An unqualified name also matches the user-defined
-// functions in the statement's keyspace.
+// in Cassandra's FunctionResolver. Cassandra's native functions are tried before user-defined ones, but those in
+// ADDITIONS are not. An unqualified name also matches the user-defined functions in the statement's keyspace.
 import { pushAll } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"

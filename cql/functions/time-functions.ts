@@ -4,8 +4,8 @@
 // A timeuuid holds a 60-bit count of 100-nanosecond steps since 1582-10-15, stored in the order low 32, middle 16, high
 // 12 bits. A timestamp is milliseconds since 1970. A date is days since 1970, plus 2^31.
 //
-// A step count does not fit in a double. The code that list writes use keeps it as milliseconds plus a sub-millisecond
-// remainder. The other code uses BigInts, which arbitrary timestamps need anyway.
+// A step count does not fit in a double. `writeTimeUuidTime`, which runs for every new list element, takes it as
+// milliseconds plus a sub-millisecond remainder. The other code uses BigInts, which arbitrary timestamps need anyway.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { DurationValue } from "../../data/types/operations.ts"

@@ -1,4 +1,4 @@
-// similarity_cosine, similarity_euclidean and similarity_dot_product of two float vectors. A result of 1 means most
+// similarity_cosine, similarity_euclidean and similarity_dot_product of two float vectors. A higher result means more
 // similar.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"

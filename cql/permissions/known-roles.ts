@@ -1,5 +1,5 @@
-// A cache of roles for permission checks, each with the permissions that it inherits from the roles granted to it. The
-// cache is rebuilt whenever any role or grant changes.
+// A cache of roles for permission checks, each with the permissions that it inherits from the roles granted to it. A
+// cache belongs to one immutable version of the roles. When a role or grant changes, the caller must create a new one.
 import type { Permission, RoleDescriptor, RolesDescriptor } from "../../data/roles.ts"
 import { rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -29,6 +29,7 @@ export class KnownRoles {
 export class KnownRole {
   /** The version of the roles that this object was computed from. It is valid only while that version is current. */
   readonly roles: RolesDescriptor
+  /** The role itself, without anything that it inherits. */
   readonly own: RoleDescriptor
   /** True if this role, or any role granted to it, is a superuser. */
   readonly isSuper: boolean

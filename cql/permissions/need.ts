@@ -18,8 +18,9 @@ export interface Needs {
   /** The resource names of the functions on which the statement requires EXECUTE. */
   readonly functions: readonly string[]
   /**
-   * For a SELECT or conditional update on a table with masked columns, the masked columns that its WHERE or IF clause
-   * refers to. Null if nothing is masked.
+   * For a SELECT or conditional update, the masked columns whose values the response could reveal, because WHERE, IF, a
+   * GROUP BY function or ANN OF tests them. Null for other statements, and if neither the table nor its base tables
+   * have masked columns.
    */
   readonly masked: readonly string[] | null
   /**
@@ -29,6 +30,7 @@ export interface Needs {
   metBy: KnownRole | null
 }
 
+/** A requirement of a schema statement: either a permission on a resource, or being a superuser. */
 export type SchemaNeed =
   | { readonly permission: Permission; readonly resource: string }
   | { readonly superuserFor: string }

@@ -69,7 +69,7 @@ function isPresent(value: TermValue): value is Buffer {
 }
 
 /**
- * Returns true only if every row that satisfies all of `given` also satisfies all of `wanted`. The check is
+ * Returns true only if every row that satisfies all of `premises` also satisfies all of `wanted`. The check is
  * conservative: it does not know that `> 1` implies `>= 2` for integers.
  */
 export function impliesAll(given: readonly Comparison[], wanted: readonly Comparison[]): boolean {

@@ -34,7 +34,8 @@ export interface QueryOnView {
 
 /**
  * Translates the query, or returns null if the view lacks required rows or columns, or the query does not restrict the
- * view's partition key. The translated statement may still fail to compile.
+ * view's whole partition key by = or IN (unless that key is a constant). The translated statement may still fail to
+ * compile.
  */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
@@ -87,7 +88,9 @@ export function isAggregating({ selectors, groupBy }: Query): boolean {
  * that the view requires to be non-null, and key lookups in the view match the same values as the query does.
  */
 function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boolean {
+  // The view omits rows in which a non-frozen collection or UDT is null, and no comparison rules those out.
   if (viewShape(view).nonEmpty.length > 0) return false
+  // `context` lists the base columns that the view adds to its key or filters on. It omits rows where one is null.
   const { context, keyColumns } = view.view as ViewDescriptor
   const compared = where.filter(isComparison).map(({ column }) => base.columnByName.get(column) as ColumnSchema)
   const isCompared = (id: ColumnId): boolean => compared.some((column) => column.id === id)

@@ -56,6 +56,7 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
       : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan)) throw own
   const query = normalizeQuery(statement, table, context)
+  // A view without aggregates is worth using only if the base table cannot serve the query without ALLOW FILTERING.
   const needsHelp = !(
     tryCompile({ ...statement, allowFiltering: false }, scratchContext(context)) instanceof SelectPlan
   )

@@ -5,8 +5,8 @@
 import type { FunctionContext } from "../functions/context.ts"
 
 /**
- * Settings for a query with expensive rows. `functions` provides the clock and the execution budget of user-defined
- * functions, and `first` is the initial batch size.
+ * Settings for a query with expensive rows. `functions` provides the clock and the execution budget (time limit) of
+ * user-defined functions, and `first` is the initial batch size.
  */
 export interface SlowRows {
   readonly functions: FunctionContext

@@ -1,5 +1,5 @@
-// Computations: the expressions behind a view's computed columns. This file validates them, converts them to and from
-// the form stored in the schema, and evaluates them.
+// Computations: the expressions behind a view's computed columns, such as `lower(email)`. This file validates them,
+// converts them to and from the form stored in the schema, and evaluates them.
 //
 // A computation depends only on its source values. It is compiled without access to a schema, a clock or randomness, so
 // that it produces the same bytes on every node at any time.

@@ -1,8 +1,9 @@
-// Reads a joined view. The SELECT runs as if the joined rows were stored. Each of its read commands is served here by
-// reading the two sides and joining their rows in a nested loop.
+// Reads a materialized view that joins two tables. The view stores its left and right sides as two tables with the same
+// partition key. The SELECT runs as if the joined rows were stored. Each of its read commands is served here by reading
+// the two sides and joining their rows in a nested loop.
 //
-// The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one may have
-// only the order and another only the customer. At most one page of each side is in memory.
+// The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one replica
+// may have only the left row and another only the right row. Each side is read in pages, which bounds the memory used.
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -116,7 +117,8 @@ class NestedLoop {
     let { after } = this.#command
     if (after !== null && after.clustering !== null) {
       const [ofLeft, rest] = splitClustering(left, after.clustering)
-      // The clustering may end with an extra component, the partition key as written (data/key-forms.ts). Drop it.
+      // The clustering may end with an extra component, which holds the partition key's original bytes if the stored
+      // key was normalized (data/key-forms.ts). Drop it.
       const [ofRight] = splitClustering(this.#tables.right, rest)
       if (ofRight.length > 0) yield* this.#resume({ token: after.token, key: Buffer.from(after.key) }, ofLeft, ofRight)
       after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
@@ -164,6 +166,7 @@ class NestedLoop {
       for (const { row } of rows) this.#emit(partition, left, row)
       if (isAll && rows.length === 0) {
         if (join.isOuter) this.#emit(partition, left, null)
+        // In an inner join, a partition without right rows yields nothing, so skip its other left rows.
         else this.#wantedOfPartition = 0
       }
       if (known !== null || (rows.length < limit && !isCut) || table.clustering.length === 0) {

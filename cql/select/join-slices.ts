@@ -1,5 +1,5 @@
-// Translates slices of a joined view into slices of its two sides. The view's clustering is the left row's clustering
-// followed by the right row's.
+// Translates clustering slices of a view that joins two tables into slices of its left and right sides, which are
+// stored separately. The view's clustering is the left row's clustering followed by the right row's.
 import { componentEnd } from "../../data/comparator.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"

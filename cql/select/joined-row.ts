@@ -1,5 +1,5 @@
-// Builds a row of a joined view from one row of each side. Their cells are preserved, so TTLs, write times and
-// collections behave as in a table.
+// Builds a row of a view that joins two tables, from one stored row of each side. Their cells are preserved, so TTLs,
+// write times and collections behave as in a table.
 import { writtenPartitionKey } from "../../data/key-forms.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
@@ -15,7 +15,7 @@ export interface JoinTables {
   readonly right: TableSchema
 }
 
-/** Returns the tables of a joined view, or null if `left` is not a joined view. */
+/** Returns the tables of a joined view, or null if `left` is not one. The view's own table stores the left side. */
 export function joinTables(left: TableSchema, schema: Schema): JoinTables | null {
   const join = left.view?.join
   return join === undefined ? null : { join, left, right: schema.tableById(join.right) as TableSchema }
@@ -30,6 +30,7 @@ const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expires
 export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row | null): Row {
   const { columns, origins } = tables.join
   const cells: Cell[] = []
+  // `shown` is a column's id in the joined row, and `stored` its id in the table of its side.
   for (const { shown, side, stored } of origins) {
     const row = side === "left" ? left : right
     if (row === null || columns[shown]?.kind !== "regular") continue
@@ -55,8 +56,8 @@ export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row
 }
 
 /**
- * Concatenates the two clusterings. If the left one ends with the partition key as written (data/key-forms.ts), that
- * component moves to the very end.
+ * Concatenates the two clusterings. If the partition key is stored normalized (data/key-forms.ts), the left clustering
+ * may end with an extra component that holds the key's original bytes. That component moves to the very end.
  */
 function joinedClustering(tables: JoinTables, left: Uint8Array, right: Uint8Array | null): Uint8Array {
   if (right === null) return left

@@ -17,14 +17,19 @@ export class RowProjector {
   readonly reader: RowReader
   readonly #table: TableSchema
   readonly #columns: readonly ColumnSchema[]
-  /** False if rows carry their partition key as written (data/key-forms.ts), which only the RowReader handles. */
+  /**
+   * False if the partition key is stored normalized and rows may carry its original bytes (data/key-forms.ts), which
+   * only the RowReader handles.
+   */
   readonly #hasShapes: boolean
   #shape: RowShape | null = null
   readonly #shapes: RowShape[] = []
   /** The index of the next shape to evict. */
   #oldest = 0
 
-  /** `columns` are in result order. REQUIRES: none is hidden, and none appears twice. */
+  /**
+   * `columns` are in result order. REQUIRES: none is a hidden column (a view's bookkeeping), and none appears twice.
+   */
   constructor(table: TableSchema, columns: readonly ColumnSchema[]) {
     this.reader = new RowReader(table, columns, false)
     this.#table = table

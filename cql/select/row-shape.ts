@@ -1,6 +1,6 @@
-// A precomputed copy plan that turns SIMPLE rows (data/row-format.ts) with one particular set of columns into result
-// rows. The plan is a list of pieces. Values that are adjacent in both the stored row and the result form one piece, so
-// a query that selects columns in stored order copies all values at once.
+// A precomputed copy plan that turns SIMPLE rows (plain cells with one timestamp, see data/row-format.ts) with one
+// particular set of columns into result rows. The plan is a list of pieces. Values that are adjacent in both the stored
+// row and the result form one piece, so a query that selects columns in stored order copies all values at once.
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32, readUint16 } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
@@ -24,7 +24,7 @@ const PIECE_INTS = 3
 export class RowShape {
   /** True if rows of this shape have every selected regular column. */
   readonly isWhole: boolean
-  /** The column count and column ids that identify rows of this shape. */
+  /** The column count and column ids, as they are encoded in a row of this shape. */
   readonly #header: Buffer
   readonly #pieces: Int32Array
   /**

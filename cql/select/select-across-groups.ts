@@ -38,7 +38,10 @@ export interface GroupCollector {
   finish(out: ByteWriter): number
 }
 
-/** Compiles a total or a ranking. `shown` is the view's schema as clients see it. Throws InvalidRequestError. */
+/**
+ * Compiles a total or a ranking. `clientSchema` is the view as clients see it, with one row for each group. Throws
+ * InvalidRequestError.
+ */
 export function compileAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): AcrossGroups {
   // Column masks have already been applied to the groups, so they must not be applied again.
   const selection = compileSelection(shown, asked, { ...context, table: shown, hidesMasked: false })

@@ -35,7 +35,10 @@ export interface SelectDefinition {
   /** Set if `table` is a joined view, whose rows are not stored but joined from these tables. */
   readonly join: JoinTables | null
   readonly where: WhereClause
-  /** Set if the partition key is restricted only by `=`, so that one partition is read. */
+  /**
+   * A fast serializer for the key of the one partition to read. Set if the partition key is restricted only by `=` and
+   * is not stored normalized (data/key-forms.ts).
+   */
   readonly equalKey: EqualValues | null
   /** Set if the clustering columns are restricted only by `=`, so that one slice is read. */
   readonly equalClustering: EqualValues | null
@@ -54,8 +57,8 @@ export interface SelectDefinition {
   /** The conditions on groups, or null if all groups are returned. */
   readonly groupFilter: GroupFilter | null
   /**
-   * For a view with GROUP BY, the index of each selected aggregate among the partial aggregates that replicas cache.
-   * Null if the aggregates must be computed from rows.
+   * For a view with GROUP BY, the index of each selected aggregate among those whose states the replicas cache
+   * (view-aggregates.ts). Null if the aggregates must be computed from rows.
    */
   readonly aggregateIndexes: readonly number[] | null
   /**

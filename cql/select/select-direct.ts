@@ -1,6 +1,6 @@
 // The fast path for a single-partition SELECT of plain columns. Rows go from storage straight into the client's
-// response frame (data/direct-read.ts). One object is reused for all requests, one at a time, so nothing is allocated
-// per request.
+// response frame (data/direct-read.ts). One object is reused for all requests, one at a time, so a typical request
+// allocates nothing.
 //
 // The result is identical to SelectRun's. SelectRun takes over if `of`, `bind` or the store declines, for example for
 // multiple partition keys, filters, aggregates, DISTINCT or a paging state from another partition.
@@ -44,6 +44,9 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly #variables: BindVariables
   readonly #equalKey: EqualValues
   readonly #projector: RowProjector
+  /**
+   * Set for a view, which also stores rows that readers must not see, such as those whose base row has changed its key.
+   */
   readonly #visibility: ViewVisibility | null
   readonly #keys = new SizedBuffers()
   readonly #clusterings = new SizedBuffers()
@@ -156,6 +159,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     return ++this.count < this.#maxRows
   }
 
+  /** Returns true if older versions of the row cannot change the result, so that the store can skip older SSTables. */
   isSufficientAlone(bytes: Buffer, at: number): boolean {
     return this.#visibility === null && this.#projector.isWhole(bytes, at)
   }

@@ -6,7 +6,10 @@ import type { AggregateFunction, AggregateState } from "../functions/function.ts
 import type { Selectable } from "../language/ast-terms.ts"
 import type { ValueParts } from "../../data/types/value-parts.ts"
 
-/** The current row's values, by slot. This is either a RowReader or the saved copy of a group's first row. */
+/**
+ * The current row's values, by slot (the index assigned to a fetched column). This is a RowReader or a saved copy, such
+ * as a group's first row.
+ */
 export interface RowValues {
   /** Returns the value, which is valid only as long as the row is. */
   value(slot: number): Buffer | null
@@ -24,7 +27,7 @@ export interface UnpackedValue {
 
 export interface Scope {
   row: RowValues
-  /** The bound values of the selectors' terms. */
+  /** The values of the selectors' terms (literals and bind markers) for this request. */
   terms: readonly (Buffer | null)[]
   /** The running state of each aggregate in the selection. */
   aggregates: readonly AggregateState[]

@@ -1,8 +1,9 @@
 // Evaluates aggregates and GROUP BY. Rows are added to the current group, which is written when a row of another group
 // arrives or the input ends. Without GROUP BY all rows form one group, which is written even if it is empty.
 //
-// Columns that are not aggregated take their values from a copy of the group's first row. In a view with GROUP BY this
-// is the first row in clustering order, so that a group's key has the same bytes in both read directions.
+// Columns that are not aggregated take their values from a copy of the group's first row. In a view with GROUP BY whose
+// equal keys can differ in bytes (1.5 and 1.50), this is the first row in clustering order even in a reversed read, so
+// that a group shows the same key in both directions.
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, asBuffer } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
@@ -249,6 +250,7 @@ export class Groups {
       state.reset()
       state.merge(states[kept] as Accumulator, 1)
     })
+    // A group whose rows have all been deleted is discarded.
     if (rows > 0) return
     this.#open = false
     this.takenOfPartition--

@@ -107,7 +107,7 @@ function rank(restriction: Searchable): number {
 
 /**
  * Chooses the index to search, or returns null to read without one. If the query names its partitions
- * (`isOnePartition`), only single-term lookups on regular or clustering columns are worthwhile.
+ * (`namesPartitions`), only lookups of a single value on regular or clustering columns are worthwhile.
  */
 export function chooseIndex(
   table: TableSchema,
@@ -138,7 +138,8 @@ export function analyzed(table: TableSchema, restriction: Searchable): IndexSche
 function search(index: IndexSchema, restriction: Searchable, values: BoundValues): IndexSearch | undefined {
   if (restriction.kind === "like") return likeSearch(restriction, values)
   if (restriction.kind === "slice") return { index, slices: rangeSlices(index, restriction, values), term: null }
-  // The term is copied below, because bound values are valid only as long as the request's buffer.
+  // The term (the value to look up) is copied below, because bound values are valid only as long as the request's
+  // buffer.
   const wanted = termOf(restriction, values)
   if (!index.isStorageAttached && wanted.length > MAX_LEGACY_TERM)
     throw new InvalidRequestError("Index expression values may not be larger than 64K")
@@ -171,7 +172,8 @@ function rangeSlices(
 ): ClusteringSlice[] {
   const from = lower === null ? null : (lower.tuple(values, true)[0] as Buffer)
   const to = upper === null ? null : (upper.tuple(values, true)[0] as Buffer)
-  // The index does not store long values, only that they exist, so every range must include their entries.
+  // The index does not store long values themselves. It lists their rows under LONG_TERMS, so every range must include
+  // those as candidates.
   const long: ClusteringSlice = { start: LONG_TERMS, startInclusive: true, end: LONG_TERMS, endInclusive: true }
   if (from !== null && to !== null && compareValues(index.termType)(from, 0, from.length, to, 0, to.length) > 0)
     return [long]

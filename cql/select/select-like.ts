@@ -1,7 +1,7 @@
 // LIKE restrictions: parses the pattern, finds the SASI index that serves it, and matches values against it.
 //
 // 1. `%` is a wildcard only at the start or end of the pattern. The text in between is analyzed like the indexed
-//    values.
+//    values, which turns it into terms (such as lower-cased words).
 // 2. A value matches if each of the pattern's terms matches one of the value's terms. A pattern without terms (only
 //    punctuation or stop words) matches nothing.
 // 3. The longest term is looked up in the index, and the others are checked by filtering.

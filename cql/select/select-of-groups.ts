@@ -4,7 +4,9 @@
 //   asked      SELECT n FROM view WHERE city = 'Rome'
 //   means      SELECT count(*) AS n FROM [rows of the view] WHERE city = 'Rome' GROUP BY city
 //
-// Conditions on computed values are evaluated when a group is complete.
+// Such a view stores one row for each base row, and its groups are computed when it is read. Conditions on computed
+// values, such as `n > 1`, are therefore evaluated when a group is complete. `clientSchema` is the view as clients see
+// it, with one row for each group.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"

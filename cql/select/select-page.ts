@@ -73,7 +73,7 @@ export class Page {
     return this.#groups === null && !this.#sorts && this.#count >= this.#max
   }
 
-  /** True if every row read becomes a result row, so that limits can be pushed down to the replicas. */
+  /** True if rows are neither filtered nor grouped, so that limits can be pushed down to the replicas. */
   get takesEveryRow(): boolean {
     return this.#groups === null && this.#filterReader === null
   }

@@ -1,12 +1,14 @@
-// Decides when a SELECT on a view with GROUP BY requests a group's aggregates, which the replicas cache as partial
-// aggregates, instead of reading the group's rows.
+// Decides when a SELECT on a view with GROUP BY requests a group's aggregates instead of reading the group's rows. Such
+// a view stores one row for each base row, and its replicas cache partial aggregates: the aggregates' states over parts
+// of a group.
 //
-// A query that names its groups requests their aggregates immediately. Any other query has to discover the groups: it
-// reads a few rows, requests the aggregates of the group in which they end, and resumes after that group. While groups
-// turn out to be small, it reads more rows at a time, which saves round trips.
+// A query that names one group in each of its partitions requests the aggregates immediately. Any other query has to
+// discover the groups: it reads a few rows, requests the aggregates of the group in which they end, and resumes after
+// that group. While groups turn out to be small, it reads more rows at a time, which saves round trips.
 //
-// A group shows its key as written in its first row in clustering order. A reversed read would skip that row, so if
-// equal keys can differ in bytes (1.5 and 1.50), it fetches the row before it requests the aggregates.
+// If equal keys can differ in bytes (1.5 and 1.50), a group shows the key of its first row in clustering order, so
+// every query starts by reading rows. A reversed read would skip that first row, so it fetches the row before it
+// requests the aggregates.
 import { componentCount } from "../../data/comparator.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart, rowBytes } from "../../data/row-format.ts"

@@ -101,7 +101,10 @@ export function requiredValue(term: CompiledTerm, columnName: string, values: Bo
   return value
 }
 
-/** Returns the named column. Throws Cassandra's "Undefined column name" error if it does not exist or is hidden. */
+/**
+ * Returns the named column. Throws Cassandra's "Undefined column name" error if it does not exist or is hidden (a
+ * view's bookkeeping column).
+ */
 export function columnNamed(table: TableSchema, name: string): ColumnSchema {
   const column = table.columnByName.get(name)
   if (column === undefined || column.hidden !== null) throw undefinedColumn(name, table)

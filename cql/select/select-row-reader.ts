@@ -1,9 +1,9 @@
 // Extracts the columns that a SELECT needs from the merged rows of a read.
 //
 // Each requested column has a slot. For each row, the reader records the location of the slot's value (buffer, start,
-// length). For a SIMPLE row (data/row-format.ts) it copies nothing and allocates nothing per cell. Other rows are
-// decoded: cells that are dead at `nowSeconds` become null, and a collection's cells are assembled into its serialized
-// form.
+// length). For a SIMPLE row (plain cells with one timestamp, see data/row-format.ts) it copies nothing and allocates
+// nothing per cell, unless the caller needs the cells themselves. Other rows are decoded: cells that are dead at
+// `nowSeconds` become null, and a collection's cells are assembled into its serialized form.
 //
 // The partition key and the static row are passed in separate calls and stay valid for the rows that follow. The static
 // row is copied.
@@ -38,7 +38,10 @@ export class RowReader implements RowValues {
   /** The slot of each static or regular column, by column id, or -1 if the column is not requested. */
   readonly #slotById: Int32Array
   readonly #keyColumns: number
-  /** The table, if its rows carry their partition key values as written (data/key-forms.ts). Otherwise null. */
+  /**
+   * The table, if a partition key column is requested and the key is stored normalized, so that rows may carry its
+   * original bytes (data/key-forms.ts). Otherwise null.
+   */
   readonly #writesKeys: TableSchema | null
   #key: Uint8Array = NO_BYTES
   readonly #needsCells: boolean
@@ -50,7 +53,8 @@ export class RowReader implements RowValues {
 
   /** `needsCells` must be true if the caller will use `cells`. */
   constructor(table: TableSchema, wanted: readonly ColumnSchema[], needsCells: boolean) {
-    // The source columns of computed columns get extra slots after the requested ones.
+    // A view's computed columns, such as `lower(email)`, are evaluated here. Their source columns get extra slots after
+    // the requested ones.
     const columns = [...wanted]
     const slots = new Map(wanted.map((column, slot) => [column, slot]))
     const slotOf = (column: ColumnSchema): number => {
@@ -128,7 +132,7 @@ export class RowReader implements RowValues {
     }
   }
 
-  /** Loads only the row's clustering values and, if the row carries them, its partition key values as written. */
+  /** Loads only the row's clustering values and, if the row carries them, the original bytes of its partition key. */
   clustering(bytes: Buffer, from: number): void {
     this.unpacked = undefined
     if (this.#writesKeys !== null)

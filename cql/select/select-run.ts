@@ -5,8 +5,8 @@
 //    there is one.
 // 2. `next` returns one command at a time. Its limit is the number of rows that the page still needs, capped so that
 //    filters and aggregates read in batches.
-// 3. Rows arrive through the RowSink interface. Live rows (in a view, visible rows) go to the page, which filters them
-//    (select-page.ts).
+// 3. Rows arrive through the RowSink interface. Live rows (in a view, only those that readers may see) go to the page,
+//    which filters them (select-page.ts).
 // 4. A command that returns fewer rows than its limit has exhausted its target, and the run moves to the next target or
 //    ends.
 // 5. On a view with GROUP BY, a command may request a group's aggregates instead of its rows
@@ -275,6 +275,9 @@ export class SelectRun implements Select, AggregatesSink {
     this.#hasPosition = false
   }
 
+  /**
+   * Receives a group's aggregates. Null means that they are unavailable, so the rest of the page reads rows instead.
+   */
   aggregates(aggregates: GroupAggregates | null): void {
     if (aggregates === null) {
       this.#aggregatePlanner = null

@@ -35,7 +35,8 @@ const MAX_COMBINATIONS = 25_000
 
 /**
  * Returns the serialized partition keys in new buffers, without duplicates. As in Cassandra, they are sorted by value,
- * column by column. `forms` are the key forms of the table's partition key (data/key-forms.ts).
+ * column by column. `forms` normalize a view's partition key, so that equal values such as 1.5 and 1.50 give the same
+ * key (data/key-forms.ts).
  */
 export function boundKeys(
   restrictions: readonly KeyRestriction[],
@@ -147,7 +148,7 @@ function tokenValue(term: CompiledTerm, values: BoundValues): Token {
 
 /**
  * Returns the slices in clustering order, null for whole partitions, or an empty array if no row can match. With
- * `ofRead`, null is allowed as a slice bound; see `sliceOf`.
+ * `isRead`, null is allowed as a slice bound; see `sliceOf`.
  */
 export function boundSlices(
   table: TableSchema,

@@ -198,6 +198,7 @@ function checkFiltering(planning: Planning, restrictsClustering: boolean): boole
     planning
   const isRange = token !== null || !keysAreComplete
   const filtersKeys = partition.length > 0 && !keysAreComplete
+  // The restrictions that the primary key does not serve, so that an index or a filter must.
   const left: Searchable[] = []
   let usesIndex = hasIndex && ((partition.length === 0 && token === null) || filtersKeys)
   if (usesIndex || filtersKeys) pushAll(left, partition)

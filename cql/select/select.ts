@@ -33,7 +33,9 @@ interface CompiledClauses extends Pick<
   SelectDefinition,
   "table" | "join" | "ann" | "where" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
 > {
-  /** Null unless the table is a view with groups. */
+  /**
+   * The query translated to the view's stored rows, if the table is a view with GROUP BY or aggregates. Otherwise null.
+   */
   readonly groups: GroupsSelect | null
   /** The statement as written, or as rewritten for a view with groups. */
   readonly statement: SelectStatement
@@ -151,8 +153,8 @@ function compileClauses(asked: SelectStatement, context: CompileContext): Compil
 }
 
 /**
- * Returns the batching settings if rows are expensive to process, otherwise null. A user-defined function may take 200
- * ms per row, and an analyzer a few microseconds per word.
+ * Returns the batching settings if rows are expensive to process, otherwise null. A user-defined function may run for
+ * 200 ms per row by default, and an analyzer a few microseconds per word.
  */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }

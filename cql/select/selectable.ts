@@ -1,6 +1,7 @@
 // Compiles the selectors of a SELECT into expressions: columns, functions, casts, parts of collections and UDTs,
-// writetime() and ttl(). Columns are assigned slots, and aggregates and terms are assigned indexes in the Scope, in
-// order of appearance.
+// writetime() and ttl(). Each column gets a slot, its index in `fetched`. Aggregates and terms (literals and bind
+// markers, whose values do not depend on the row) get indexes in the Scope that expressions are evaluated in. All are
+// numbered in order of appearance.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
@@ -82,7 +83,10 @@ export class SelectableCompiler {
     return { ...this.#call(found as ScalarFunction, operands, column.name), type: column.type }
   }
 
-  /** Throws InvalidRequestError. */
+  /**
+   * Compiles a selector. A node from a view's definition yields null if its evaluation fails. Throws
+   * InvalidRequestError.
+   */
   compile(node: Selectable): Expression {
     const expression = this.#compile(node)
     return this.#context.viewNodes?.has(node) === true ? nullOnFailure(expression) : expression
@@ -99,7 +103,7 @@ export class SelectableCompiler {
       case "cast": {
         const operand = this.compile(node.operand)
         const type = resolveTypeNode(node.type, this.#context)
-        // A cast to the same type is dropped. For Cassandra, a descending column has a different type.
+        // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
         const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
         if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
         return this.#call(
@@ -353,6 +357,7 @@ export class SelectableCompiler {
 
   #call(found: ScalarFunction, operands: readonly Expression[], name: string): Expression {
     const { functions } = this.#context
+    // Only native functions, which have no `keyspace`, are folded.
     const isPure = found.deterministic && found.keyspace === undefined
     const folded = isPure
       ? this.#folded(found.returnType, name, operands, (values) => found.execute(values, functions))

@@ -18,7 +18,7 @@ export interface Selection {
   readonly columns: readonly ColumnSpecification[]
   /** The selected columns if all are plain and distinct, or null if anything must be computed. */
   readonly plain: readonly ColumnSchema[] | null
-  /** The columns that `expressions` read, by slot. */
+  /** The columns that `expressions` and `operands` read. A column's index here is its slot. */
   readonly fetched: readonly ColumnSchema[]
   /** True if an expression needs cell metadata, as writetime() and ttl() do. */
   readonly needsCells: boolean

@@ -1,5 +1,5 @@
-// The aggregates in a view's definition, in an order that all nodes agree on. Replicas cache partial aggregates for
-// them (coordinator/views/aggregates).
+// The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
+// row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
 import { groupDepth } from "../../data/view-groups.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
@@ -62,7 +62,7 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
 }
 
 /**
- * Compiles the view's selection for its stored entries. All its aggregates are native, so their states are
+ * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
  * Accumulators. REQUIRES: the view has groups.
  */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {

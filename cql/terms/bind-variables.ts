@@ -9,7 +9,10 @@ import type { TableSchema } from "../../data/schema.ts"
 
 export class BindVariables {
   readonly #specifications: ColumnSpecification[] = []
-  /** The receiver of each marker under its own name, even if the marker is named differently. */
+  /**
+   * The receiver of each marker (the column that takes its value). Unlike in `#specifications`, it keeps the column's
+   * name even for a named marker such as `:x`.
+   */
   readonly #targets: ColumnSpecification[] = []
   /** True if a constant in the statement is the time of compilation: the timestamp literal 'now'. */
   usesCompileTime = false

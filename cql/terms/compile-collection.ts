@@ -1,5 +1,5 @@
-// Compiles collection, UDT and tuple literals. Each part is compiled separately, and the parts are assembled when
-// values are bound.
+// Compiles collection, UDT and tuple literals. The receiver is the column that takes the literal's value. Each part is
+// compiled separately, and the parts are assembled when values are bound.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"

@@ -15,8 +15,8 @@ export function undefinedColumn(
 }
 
 /**
- * Looks up the table or view that a statement names. An unqualified name uses the session's keyspace. Throws
- * InvalidRequestError.
+ * Looks up the table or view that a statement names. An unqualified name uses the session's keyspace. Hidden views (a
+ * join's right side, or a rebuild's copy) count as nonexistent. Throws InvalidRequestError.
  */
 export function findTable(name: TableName, context: Pick<CompileContext, "schema" | "keyspace">): TableSchema {
   const keyspace = name.keyspace ?? context.keyspace

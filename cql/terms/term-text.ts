@@ -14,7 +14,10 @@ export function selectedText(term: Term): string {
   return textOf(term, { quote: plainQuotes, fields: asGiven })
 }
 
-/** Formats a term as CQL that parses back to the same term. */
+/**
+ * Formats a term as CQL, escaping the quotes in strings so that it can be parsed again. Field and function names are
+ * not quoted.
+ */
 export function termCql(term: Term): string {
   return textOf(term, { quote: quoteString, fields: asGiven })
 }

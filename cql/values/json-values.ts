@@ -1,5 +1,5 @@
-// Converts JSON to serialized values, for INSERT JSON. Numbers are read from their source text rather than as doubles,
-// so they lose no precision. Every type also accepts a string that contains the value.
+// Converts JSON to serialized values, for INSERT JSON and from_json(). Numbers are read from their source text rather
+// than as doubles, so they lose no precision. Every type also accepts a string that contains the value.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
