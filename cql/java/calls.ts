@@ -1,6 +1,7 @@
-// Resolves a Java method or constructor call to an overload and generates its JavaScript. Resolution follows the three
-// phases of the Java Language Specification 15.12.2: without boxing, with boxing, and with varargs. If several
-// overloads apply, the most specific one wins.
+// Resolves a method or constructor call in a Java UDF to an overload and generates its JavaScript, in which `J` is the
+// runtime library (runtime.ts). Resolution follows the three phases of the Java Language Specification 15.12.2: without
+// boxing, with boxing, and with varargs. If several overloads apply, the most specific one wins. If none is most
+// specific, the first is used instead of reporting an ambiguity.
 import type { Member } from "./class-table.ts"
 import { commonType } from "./class-table.ts"
 import {

@@ -50,6 +50,10 @@ export interface JavaClass {
  */
 const IMPORTED = /^(?:java\.lang\.|java\.util\.)[A-Z]|^java\.nio\.ByteBuffer$|\.(?:UDTValue|TupleValue|UDFContext)$/
 
+/**
+ * Answers subtyping and member lookups for the Java translator. In member templates, `J` is the runtime library
+ * (runtime.ts).
+ */
 export class ClassTable {
   readonly #classes = new Map<string, JavaClass>()
   readonly #bySimpleName = new Map<string, string>()
@@ -248,6 +252,7 @@ export function parseType(text: string, resolve: (name: string) => JavaType | nu
 
 /**
  * Returns a common supertype, for the branches of a conditional expression or for arguments that share a type variable.
+ * Unless one type is a subtype of the other, only a few common supertypes are tried before falling back to Object.
  */
 export function commonType(table: ClassTable, a: JavaType, b: JavaType): JavaType {
   const [left, right] = [boxed(a), boxed(b)]

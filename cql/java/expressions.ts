@@ -1,5 +1,5 @@
-// Translates Java expressions from the syntax tree into typed JavaScript fragments (`Value` in values.ts), innermost
-// first.
+// Translates the expressions of a Java UDF from the syntax tree into typed JavaScript fragments (`Value` in values.ts),
+// innermost first. In the generated code, `J` is the runtime library (runtime.ts).
 //
 // `expected` is the target type, where it is known. Expressions such as new ArrayList<>() and Collections.emptyList()
 // infer their type arguments from it.
@@ -264,7 +264,7 @@ export class Expressions {
 
   /**
    * Translates a compound assignment: reads the target, applies the operator, implicitly casts the result back to the
-   * target's type, and stores it. With `isOld`, the expression yields the previous value, as i++ does.
+   * target's type, and stores it. With `isPostfix`, the expression yields the previous value, as i++ does.
    */
   #compound(
     target: JavaNode,

@@ -1,5 +1,6 @@
-// Declarations of the java.math, java.nio, java.net and Cassandra classes that UDF bodies may use. The header of
-// class-table.ts explains the syntax.
+// Declarations of the java.math, java.nio, java.net and Cassandra classes that UDF bodies may use. After "=" comes the
+// JavaScript that a call translates to: $0 is the receiver, $1... are the arguments, and `J` is the runtime library
+// (runtime.ts). The header of class-table.ts explains the syntax.
 
 /**
  * The typed getters and setters of UDTValue and TupleValue: the method name suffix, the Java type, and the value that a

@@ -1,4 +1,6 @@
-// Declarations of the java.lang classes that UDF bodies may use. The header of class-table.ts explains the syntax.
+// Declarations of the java.lang classes that UDF bodies may use. After "=" comes the JavaScript that a call translates
+// to: $0 is the receiver, $1... are the arguments, and `J` is the runtime library (runtime.ts). The header of
+// class-table.ts explains the syntax.
 import type { PrimitiveName } from "./java-type.ts"
 
 interface Range {
@@ -115,6 +117,7 @@ const perExact = (type: "int" | "long"): string => {
   static ${type} decrementExact(${type}) = J.exact($1 - ${one}, "${type}")
   static ${type} negateExact(${type}) = J.exact(-$1, "${type}")`
 }
+/** Declares Math methods that map directly to the JavaScript functions of the same names. */
 const same = (names: string): string =>
   names
     .split(" ")

@@ -1,4 +1,6 @@
-// Declarations of the java.util classes that UDF bodies may use. The header of class-table.ts explains the syntax.
+// Declarations of the java.util classes that UDF bodies may use. After "=" comes the JavaScript that a call translates
+// to: $0 is the receiver, $1... are the arguments, and `J` is the runtime library (runtime.ts). The header of
+// class-table.ts explains the syntax.
 
 const MAP_KINDS = ["HashMap", "LinkedHashMap"] as const
 const SET_KINDS = [

@@ -1,4 +1,6 @@
-// Translates Java's unary and binary operators on numbers (after numeric promotion), strings, booleans and references.
+// Translates the unary and binary operators of a Java UDF to JavaScript, for numbers (after numeric promotion),
+// strings, booleans and references. In the generated code, `J` is the runtime library (runtime.ts), and `imul` and
+// `fround` are the Math functions.
 import { constantText, constantCode, fold } from "./constants.ts"
 import {
   BOOLEAN,
@@ -122,7 +124,8 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
   const isNullTest = left.type.kind === "null" || right.type.kind === "null"
   if (typeof left.constant === "string" && typeof right.constant === "string")
     return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
-  // In Java, == compares strings by identity. JavaScript strings have no identity, so the comparison is rejected.
+  // In Java, == compares strings by identity. JavaScript strings have no identity, so the comparison is rejected if
+  // both operands could be strings at run time, which includes two of type Object.
   if (!isNullTest && mayBeText(left.type) && mayBeText(right.type))
     throw new JavaError(at, `${operator} between strings is not available in functions: use equals`)
   return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isSome: true }

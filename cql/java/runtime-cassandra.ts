@@ -1,6 +1,7 @@
-// The last part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: the classes that represent CQL
-// types, and the conversions between Java objects and wire values, the form in which values cross the sandbox boundary
-// (../scripts/wire.ts). A shape describes a CQL type as [type name, nested shapes...]; see shapes.ts.
+// The last part of the runtime library for Java UDFs, as JavaScript source for the sandbox: the classes that represent
+// CQL types, and the conversions between Java objects and wire values, the JSON-compatible form in which values cross
+// the sandbox boundary (../scripts/wire.ts). A shape describes a CQL type as [type name, nested shapes...]; see
+// shapes.ts. runtime.ts joins all parts into one scope, and translated code calls the helpers on `J`.
 //
 // A UDT or tuple value stores its fields as wire values. A getter decodes a new object on each call and a setter
 // encodes its argument immediately, so changing a list afterwards does not change the UDT or tuple.

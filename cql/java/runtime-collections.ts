@@ -1,4 +1,5 @@
-// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: lists, sets and maps.
+// Part of the runtime library for Java UDFs, as JavaScript source for the sandbox: lists, sets and maps. runtime.ts
+// joins all parts into one scope, and translated code calls the helpers on `J`.
 //
 // The iteration order of a HashMap is visible in results, so this one reproduces Java's buckets: the same hashes, table
 // sizes and order within a bucket. One difference remains: Java turns a bucket of eight or more entries into a tree,

@@ -1,4 +1,7 @@
-// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: BigInteger and BigDecimal.
+// Part of the runtime library for Java UDFs, as JavaScript source for the sandbox: BigInteger and BigDecimal.
+// runtime.ts joins all parts into one scope, and translated code calls the helpers on `J`.
+//
+// A BigInteger keeps its bigint in `v`. A BigDecimal keeps its unscaled value in `u` and its scale in `s`.
 export const DECIMALS_RUNTIME = String.raw`
 const arithmetic = (message) => fail("java.lang.ArithmeticException", message)
 const size = (value) => value < 0n ? -value : value

@@ -1,6 +1,9 @@
-// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: regular expressions. A Java pattern is
-// translated token by token into a JavaScript one. Constructs without an equivalent (possessive quantifiers, nested
-// character classes, flags anywhere but at the start) are rejected, so that they cannot silently match differently.
+// Part of the runtime library for Java UDFs, as JavaScript source for the sandbox: regular expressions. runtime.ts
+// joins all parts into one scope, and translated code calls the helpers on `J`.
+//
+// A Java pattern is translated token by token into a JavaScript one. Constructs without an equivalent (possessive
+// quantifiers, nested character classes, flags other than a leading i, s or u) throw PatternSyntaxException when the
+// pattern is used, so that they cannot silently match differently.
 export const PATTERNS_RUNTIME = String.raw`
 const BLANKS = " \\t\\n\\x0B\\f\\r"
 const LINE_ENDS = "\\n\\r\\x85\\u2028\\u2029"

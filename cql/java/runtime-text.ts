@@ -1,5 +1,5 @@
-// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: String, StringBuilder, and number
-// parsing and formatting.
+// Part of the runtime library for Java UDFs, as JavaScript source for the sandbox: String, StringBuilder, and number
+// parsing and formatting. runtime.ts joins all parts into one scope, and translated code calls the helpers on `J`.
 export const TEXT_RUNTIME = String.raw`
 const textIndex = (message) => fail("java.lang.StringIndexOutOfBoundsException", message)
 J.charAt = (text, index) => { const code = text.charCodeAt(index); return Number.isNaN(code) ? textIndex("String index out of range: " + index) : code }

@@ -8,6 +8,7 @@
 //   long                               a bigint
 //   Byte, Short, Character, Integer, Long, Float, Double      an object with the value in `v`, so == works as in Java
 //   every other class                  an instance of a runtime class with `javaName`, equals, hashCode, toString
+/** runtime.ts joins this and the other parts into one scope. Translated UDF bodies call the helpers on `J`. */
 export const VALUES_RUNTIME = String.raw`
 class Thrown {
   constructor(javaName, message = null, cause = null) { this.javaName = javaName; this.message = message; this.cause = cause }

@@ -10,13 +10,14 @@ import { JavaError, type JavaNode } from "./syntax.ts"
 export interface Local {
   readonly name: string
   readonly type: JavaType
+  /** The variable's name in the generated JavaScript. */
   readonly code: string
   /** The variable's name in a NullPointerException message, such as "<local4>". Bytecode has no variable names. */
   readonly origin: string | undefined
   readonly isFinal: boolean
   /** The value of a final variable that is initialized with a constant. */
   readonly constant: Constant | undefined
-  /** True for the parameter of a catch clause, which may be rethrown. */
+  /** True for the parameter of a catch clause, which may be rethrown even if its type is a checked exception. */
   readonly isCaught: boolean
 }
 

@@ -1,5 +1,6 @@
 // Maps CQL types to the Java types that a UDF body sees, and to shapes. A shape is a JSON description of a CQL type,
-// [type name, nested shapes...], from which the sandbox (runtime-cassandra.ts) decodes and encodes values.
+// [type name, nested shapes...], from which the sandbox (runtime-cassandra.ts) decodes and encodes values. JavaScript
+// UDFs use different shapes (../scripts/wire.ts).
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { type JavaType, type PrimitiveName, boxName, classType, primitive } from "./java-type.ts"
 
@@ -32,8 +33,8 @@ const CLASSES: Readonly<Partial<Record<NativeTypeName, string>>> = {
 }
 
 /**
- * Returns the Java type for a CQL type. `isPrimitive` means that the value is never null, so Cassandra passes it
- * unboxed.
+ * Returns the Java type for a CQL type. `isPrimitive` means that the function is not called on null input, so Cassandra
+ * passes numbers and booleans unboxed.
  */
 export function javaTypeOf(type: CqlType, isPrimitive: boolean): JavaType {
   const inner = (element: CqlType): JavaType =>

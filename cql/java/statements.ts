@@ -1,9 +1,9 @@
-// Translates Java statements to JavaScript, while checking reachability and definite assignment (Java Language
-// Specification 14.22 and 16).
+// Translates the statements of a Java UDF to JavaScript, while checking reachability and definite assignment (Java
+// Language Specification 14.22 and 16). In the generated code, `J` is the runtime library (runtime.ts).
 //
 // INVARIANT: `#isReached` is true before each translated statement, because Java rejects unreachable code.
-// `scope.assigned` holds the variables that are definitely assigned at that point. The analysis is stricter than Java's
-// in one case: an assignment in the right operand of && never counts.
+// `scope.assigned` holds the variables that are definitely assigned at that point. The analysis is stricter than
+// Java's: an assignment in the right operand of && or || never counts.
 import { pushAll } from "../../data/arrays.ts"
 import { UNCHECKED } from "./library-exceptions.ts"
 import { commonType } from "./class-table.ts"

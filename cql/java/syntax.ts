@@ -111,7 +111,8 @@ function syntaxError(line: number, text: string): JavaError {
 
 /**
  * Inserts spaces between closing angle brackets, because the parser reads the end of Map<K, List<V>> as a shift
- * operator. An unterminated string or comment is matched as one token up to its end, so that no text is scanned twice.
+ * operator. An unterminated string or comment is matched as one token up to its end, so that the regular expression
+ * does not rescan the rest of the body at each quote, which would take quadratic time.
  */
 function withoutJoinedBrackets(body: string): string {
   if (!body.includes(">>")) return body

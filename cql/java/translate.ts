@@ -1,14 +1,15 @@
-// Translates the body of a Java UDF into JavaScript that runs in the sandbox.
+// Translates the body of a Java UDF into JavaScript that runs in the sandbox (../scripts/sandbox.ts).
 //
 // 1. syntax.ts parses the body.
 // 2. statements.ts and expressions.ts walk the tree once and give every expression its Java type. The generated code
 //    depends on the types: + has four meanings, 7 / 2 is 3, and an int wraps after 2147483647. Methods are looked up in
 //    the class table (class-table.ts and library-*.ts).
-// 3. The generated code calls the runtime (runtime.ts), which the sandbox loads with the first Java function.
+// 3. The generated code calls the runtime library `J` (runtime.ts), which the sandbox loads with the first Java
+//    function.
 //
-// An unsupported construct is rejected at translation time with an error that names it, just like invalid Java, so the
-// only run-time failures are exceptions. INVARIANT: constants are the only text of the body that reaches the generated
-// code, and they are escaped as JSON.
+// An unsupported construct is rejected at translation time with an error that names it, just like invalid Java.
+// INVARIANT: constants and labels are the only text of the body that reaches the generated code, and both are escaped,
+// so a body cannot inject JavaScript.
 import type { CqlType } from "../../data/cql-type.ts"
 import { type ClassType, classType } from "./java-type.ts"
 import { Scope } from "./scope.ts"
@@ -47,7 +48,10 @@ export function translateJava(
   return `((imul, fround) => function (${parameters.join(", ")}) { "use strict"; ${variables}\n${code}\n})(Math.imul, Math.fround)`
 }
 
-/** Describes a function's signature as JSON, for the runtime's `make`. */
+/**
+ * Describes a function's signature as JSON, for `make` in runtime-cassandra.ts, which converts arguments and results.
+ * `isEncoded` means that the result must leave the sandbox as JSON text.
+ */
 export function describeFunction(
   { argumentNames, argumentTypes, returnType, calledOnNullInput }: JavaFunction,
   isEncoded: boolean,

@@ -1,5 +1,6 @@
 // A `Value` is a translated Java expression: its Java type and its JavaScript code. This file also implements Java's
-// conversions between types (boxing, unboxing, assignment and casts).
+// conversions between types (boxing, unboxing, assignment and casts). In the generated code, `J` is the runtime library
+// (runtime.ts).
 //
 // INVARIANT: the code of a value can be used as an operand as it is. It is a name, a call, a literal, or in
 // parentheses.
@@ -52,8 +53,8 @@ export const constantValue = (type: JavaType, constant: Constant): Value => ({
 })
 
 /**
- * Returns the value's code, wrapped in a check that throws a NullPointerException with the message `what` if it is
- * null.
+ * Returns the value's code, wrapped in a check that throws a NullPointerException whose message begins with `what`. The
+ * check is omitted if the value is known to be non-null.
  */
 export function nullCheckedCode({ code, origin, isSome }: Value, what: string): string {
   if (isSome === true) return code
@@ -130,7 +131,8 @@ export function isAssignable(value: Value, to: JavaType, isStrict = false): bool
 }
 
 /**
- * Converts a value as Java does for an assignment, a return value or an argument. Throws JavaError on a type mismatch.
+ * Converts a value as Java does for an assignment, a return value or an argument. A constant that fits is narrowed
+ * implicitly, as in `byte b = 1`, unless `isArgument` is set. Throws JavaError on a type mismatch.
  */
 export function convertForAssignment(value: Value, to: JavaType, at: JavaNode, isArgument = false): Value {
   const { type: from, constant } = value

@@ -12,7 +12,8 @@ export interface Authenticator {
   readonly className: string
   /**
    * Checks the credentials and resolves with the role, or rejects with a RequestError. `remote` is the client's
-   * "address:port". Also sets `client.loginEpoch`.
+   * "address:port". Also sets `client.loginEpoch` to the version of the cluster metadata at the time of the check, so
+   * that a role of the same name that is created later does not inherit this login.
    */
   logIn(name: string, password: string, remote: string, client?: Pick<ClientState, "loginEpoch">): Promise<string>
 }

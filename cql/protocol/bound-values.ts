@@ -7,6 +7,7 @@ import type { BoundValues } from "../request.ts"
 import { type BodyReader, notEnoughBytes } from "./primitives.ts"
 import { hasUnsetValues } from "./version.ts"
 
+// The negative lengths that mark a null value and an unset value.
 const NULL = -1
 const UNSET = -2
 const NO_BYTES = Buffer.alloc(0)
@@ -17,6 +18,7 @@ export class PooledValues implements BoundValues {
   offsets: Int32Array
   lengths: Int32Array
   names: string[] | null = null
+  /** The results of this request's non-deterministic function calls, so that each is evaluated once. */
   drawn: Map<object, Buffer | null> | null = null
 
   constructor(capacity: number) {

@@ -9,6 +9,7 @@ export class ClientSession implements ClientState {
   version = 0
   keyspace: string | null = null
   role: string | null = null
+  // The role's cached permissions, and the version of the cluster metadata at login. See ClientState.
   knownRole: KnownRole | null = null
   loginEpoch: number | null = null
   driverName = ""

@@ -1,4 +1,5 @@
-// Frame compression in protocol v3 and v4 (section 5). If FRAME_FLAG.compressed is set, the body is one of:
+// Frame compression in protocol v3 and v4 (native_protocol_v4.spec, section 5). If FRAME_FLAG.compressed is set, the
+// body is one of:
 //   lz4      its uncompressed length, 4 bytes big-endian, and one LZ4 block
 //   snappy   one Snappy block, which begins with that length
 // v5 compresses segments instead, and only with LZ4 (segment.ts).
@@ -18,8 +19,8 @@ const MAX_RATIO = 255
 export type FrameCompression = "lz4" | "snappy"
 
 /**
- * Compresses, in place, the body of the last frame in `out`, which begins at `start`. Leaves it alone unless it gets
- * smaller.
+ * Compresses, in place, the body of the last frame in `out`, which begins at `start`, and sets its compressed flag.
+ * Leaves the frame alone unless it gets smaller. The caller must write the frame's length afterwards, with `endFrame`.
  */
 export function compressFrame(out: ByteWriter, start: number, compression: FrameCompression): void {
   const bodyStart = start + FRAME_HEADER_SIZE

@@ -1,8 +1,9 @@
 // Splits the byte stream of one client connection into frames.
 //
-// The stream consists of units: frames in v3, in v4 and before STARTUP, and segments in v5. A complete unit is passed
-// on in place, from the chunk that the socket delivered. An incomplete unit is gathered in a separate buffer until its
-// end arrives, and the rest of that chunk is again read in place. Bytes are therefore copied only at chunk boundaries.
+// The stream consists of units: frames in v3, in v4 and before STARTUP, and segments in v5. A segment is a checksummed
+// wrapper around frames, which v5 calls envelopes. A complete unit is passed on in place, from the chunk that the
+// socket delivered. An incomplete unit is gathered in a separate buffer until its end arrives, and the rest of that
+// chunk is again read in place. Bytes are therefore copied only at chunk boundaries.
 //
 // INVARIANTS:
 // - Frames are delivered in the order in which they arrived.

@@ -1,5 +1,6 @@
-// Collects the responses for one client until the end of the current event, so that they go out in one socket write
-// instead of one each. This is about ten times faster, because a socket wake-up costs more than a request.
+// Collects the responses for one client until the end of the socket read or event loop iteration that produced them, so
+// that they go out in one socket write instead of one each. This is about ten times faster, because a socket wake-up
+// costs more than a request.
 //
 // In v3 and v4 the socket gets a view of the buffer (the slab), without a copy. Usually the kernel accepts the bytes
 // immediately, and the slab is reused from its start. (Allocating new slabs for 20 KiB responses costs a fifth of their
@@ -12,8 +13,8 @@ import { encodeSegments } from "./segment.ts"
 
 const MIN_SLAB_BYTES = 4 * 1024
 /**
- * Twice the server's early flush threshold, so that 20 KiB responses never grow the buffer. Growing it costs a seventh
- * of the time of a slice query.
+ * Twice the default size at which the server flushes early (`earlyFlushBytes`), so that 20 KiB responses never grow the
+ * buffer. Growing it costs a seventh of the time of a slice query.
  */
 const MAX_SLAB_BYTES = 128 * 1024
 /**
@@ -43,7 +44,7 @@ export class OutputBuffer {
 
   /**
    * Returns the pending bytes for the socket. REQUIRES: only whole frames are pending, and the caller then calls
-   * `taken`.
+   * `afterWrite`.
    */
   take(): Buffer {
     const { writer } = this

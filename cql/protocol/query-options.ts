@@ -1,4 +1,4 @@
-// Decodes the <query_parameters> of QUERY and EXECUTE, and the subset that BATCH uses (section 4.1.4):
+// Decodes the <query_parameters> of QUERY and EXECUTE, and the subset that BATCH uses (native_protocol_v5.spec, 4.1.4):
 //
 //   <consistency><flags>[<n>[name_1]<value_1>...][<result_page_size>][<paging_state>][<serial_consistency>]
 //   [<timestamp>][<keyspace>][<now_in_seconds>]
@@ -23,6 +23,7 @@ export const QUERY_FLAG = {
   nowInSeconds: 0x100,
 } as const
 
+/** The value of `nowSeconds` if the client sent none, in which case the server's clock applies. */
 const SERVER_TIME = -1
 const OPTIONAL_FLAGS =
   QUERY_FLAG.pageSize |

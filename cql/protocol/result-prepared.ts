@@ -1,4 +1,4 @@
-// RESULT of kind Prepared (section 4.2.5.4):
+// RESULT of kind Prepared (section 4.2.5.4 of the protocol specification):
 //
 //   <id>[<result_metadata_id>]<metadata><result_metadata>
 //   metadata: <flags><columns_count>[<pk_count><pk_index_1>...][<keyspace><table>]<column>...

@@ -1,4 +1,4 @@
-// RESULT of kind Rows (section 4.2.5.2):
+// RESULT of kind Rows (section 4.2.5.2 of the protocol specification):
 //
 //   <metadata><rows_count><rows_content>
 //   metadata: <flags><columns_count>[<paging_state>][<new_metadata_id>][<keyspace><table>]<column>...
@@ -126,7 +126,7 @@ export function endRows(
 ): void {
   writeInt32(out.buffer, countAt, count)
   if (pagingState === null) return
-  // The paging state is known only now, but precedes the columns and rows, so move those back to make room.
+  // The paging state is known only now, but precedes the columns and rows, so shift those right to make room.
   const flagsAt = from + 4
   const stateAt = from + 12
   const end = out.length

@@ -55,8 +55,9 @@ const MAX_UNAUTHENTICATED_BYTES = 128 * 1024
 
 /** The resources and callbacks that all connections of one server share. */
 export interface ConnectionContext extends ConnectionResources {
+  /** Hands buffered commit log records to the operating system, so that no write is acknowledged before that. */
   beforeWrite(): void
-  /** Whether there are acknowledged writes that `beforeWrite` has not yet handed to the operating system. */
+  /** Whether there are commit log records that `beforeWrite` has not yet handed to the operating system. */
   hasUnwritten(): boolean
   /** Schedules a call of the connection's `turnEnded` for the end of this event loop iteration. */
   atTurnEnd(connection: ServerConnection): void
@@ -67,8 +68,8 @@ export interface ConnectionContext extends ConnectionResources {
 }
 
 /**
- * Responses up to this size are never rejected. Even one for every in-flight request takes less memory than one large
- * response.
+ * Responses up to this size are never rejected. Even one for each of the default 8192 in-flight requests takes only 32
+ * MiB.
  */
 const SMALL_RESPONSE_BYTES = 4 * 1024
 /** The limit on unsent bytes across all connections, as a multiple of the limit for one connection. */
@@ -183,7 +184,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     if (this.stopped) this.#maybeResume()
   }
 
-  /** Pauses or resumes reading requests, for ProtocolServer.hold. */
+  /** Pauses or resumes reading requests regardless of back pressure, for ProtocolServer.hold. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     if (isHeld) this.#stop()
@@ -296,6 +297,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter {
     // Replies are pooled, so a second response might go to a different request that has reused this object.
+    // SharedStateError ends the process.
     if (reply.answered) throw new SharedStateError("a request gets only one response")
     reply.answered = true
     const out = this.#output.writer
@@ -426,7 +428,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   /**
    * Closes the connection after an error outside any request. A fatal protocol error is first sent to the client, and
-   * any other error is reported as a bug. An error in shared state is rethrown.
+   * any other error is logged as a bug. A bug that may have corrupted state shared between requests is rethrown
+   * instead, which ends the process.
    */
   #fail(error: unknown): void {
     if (!(error instanceof FatalProtocolError)) {

@@ -18,7 +18,7 @@ import { encodeSchemaChange } from "./result-schema-change.ts"
 export interface ReplyOwner {
   readonly columns: ColumnsCache
   readonly version: number
-  /** The number of error responses per error code, across all connections. */
+  /** The number of errors sent through replies, per error code, across all connections. */
   readonly errors: Map<ErrorCode, number>
   /**
    * Begins the response frame for `reply`. If it has already been answered, throws SharedStateError, which ends the

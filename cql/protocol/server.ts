@@ -17,8 +17,9 @@ export interface ProtocolServerOptions {
   /** Calls `fn` once at the end of this event loop iteration (Clock.atTurnEnd). */
   readonly atTurnEnd: (fn: () => void) => void
   /**
-   * Called before every socket write, to hand acknowledged writes to the operating system first. If it throws an
-   * expected error (as opposed to a bug), the responses are not sent and the connection is closed.
+   * Called before every socket write, to hand buffered commit log records to the operating system before clients see
+   * them acknowledged. If it throws an expected error (as opposed to a bug), the responses are not sent and the
+   * connection is closed.
    */
   readonly beforeWrite: () => void
   /**
@@ -51,7 +52,8 @@ export interface ProtocolServerOptions {
    */
   readonly maxTotalBytes?: number
   /**
-   * Buffered responses are written before the end of the current event once they exceed this size. Defaults to 64 KiB.
+   * A connection's buffered responses are written immediately, without waiting for more, once they exceed this size.
+   * Defaults to 64 KiB.
    */
   readonly earlyFlushBytes?: number
   /**
@@ -73,13 +75,16 @@ export interface ProtocolServer {
   clients(): ClientSession[]
   /** The number of connections, including those that have not completed the handshake. */
   readonly connectionCount: number
-  /** The number of error responses since the server started, per error code. */
+  /**
+   * The number of error responses since the server started, per error code. Errors in the handshake or in framing, such
+   * as an oversized frame, are not counted.
+   */
   readonly errors: ReadonlyMap<ErrorCode, number>
   /** Sends an event to every client that registered for its type. */
   broadcast(event: ServerEvent): void
   /**
-   * Must be called at a fixed interval. Closes connections that have not logged in within MAX_SILENT_CALLS calls, and
-   * those that have been idle for more than `idleCalls` calls.
+   * Must be called at a fixed interval, which is the unit of both timeouts. Closes connections that must log in but
+   * have not done so within MAX_SILENT_CALLS calls, and others that have been idle for more than `idleCalls` calls.
    */
   closeIdle(idleCalls?: number): void
   /** Pauses or resumes reading requests on all connections, including new ones. In-flight requests still complete. */

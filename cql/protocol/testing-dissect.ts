@@ -116,7 +116,7 @@ class Dissector {
   }
 }
 
-/** Dissects one v3, v4 or v5 frame field by field. `bytes` must hold exactly that frame. */
+/** Dissects one uncompressed v3, v4 or v5 frame field by field. `bytes` must hold exactly that frame. */
 export function dissectFrame(bytes: Buffer): string[] {
   const d = new Dissector(bytes)
   const version = d.byte("version", (value) => `${value & 0x7f}, ${value > 0x7f ? "response" : "request"}`) & 0x7f

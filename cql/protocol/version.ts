@@ -14,7 +14,7 @@ export function isSupportedVersion(version: number): boolean {
 export function hasShortHeader(version: number): boolean {
   return version === 1 || version === 2
 }
-/** Whether all messages after STARTUP are sent in checksummed segments. */
+/** Whether all messages after the response to STARTUP are sent in checksummed segments. */
 export function hasSegments(version: number): boolean {
   return version >= 5
 }
@@ -50,7 +50,10 @@ export function hasFailureErrors(version: number): boolean {
 export function hasFailureReasons(version: number): boolean {
   return version >= 5
 }
-/** Whether the write timeout of a conditional update includes the number of contentions. */
+/**
+ * Whether the write timeout of a conditional update includes the number of contentions. The CAS_WRITE_UNKNOWN error
+ * exists in the same versions.
+ */
 export function hasContentions(version: number): boolean {
   return version >= 5
 }

@@ -1,9 +1,9 @@
 // The time budget that the UDF calls of one row or one write share, and the meter that enforces it.
 //
-// The QuickJS engine calls `refuel` after every FUEL_PER_CHECK units of work (fuel), whether it is running a body, a
-// built-in function or the regular expression matcher (runtime/real/wasm-meter.ts). `refuel` throws once the budget is
-// exhausted, either in elapsed time or in fuel. Counting fuel makes the limit deterministic in the simulator, whose
-// clock does not advance during a call.
+// UDFs run in QuickJS, a JavaScript interpreter (sandbox.ts). This engine calls `refuel` after every FUEL_PER_CHECK
+// units of work (fuel), whether it is running a body, a built-in function or the regular expression matcher
+// (runtime/real/wasm-meter.ts). `refuel` throws once the budget is exhausted, either in elapsed time or in fuel.
+// Counting fuel makes the limit deterministic in the simulator, whose clock does not advance during a call.
 import { ScriptError } from "./script-host.ts"
 
 /** About 0.1 ms of work. */
@@ -13,7 +13,10 @@ const FUEL_PER_MS = 3_000_000
 
 export interface BudgetDeps {
   readonly nowMicros: () => number
-  /** Calls `fn` once the running code has returned. If absent, each call has its own budget. */
+  /**
+   * Calls `fn` at the end of this event loop iteration. The budget is reset then, so that time used earlier is not
+   * charged to unrelated calls. If absent, each call has its own budget.
+   */
   readonly atTurnEnd?: (fn: () => void) => void
 }
 

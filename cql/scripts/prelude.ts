@@ -1,5 +1,5 @@
-// The JavaScript that a sandbox evaluates before any function body. It is only a string here; none of it runs in
-// Node.js.
+// The JavaScript that the UDF sandbox (sandbox.ts) evaluates before any body. It is only a string here; none of it runs
+// in Node.js.
 //
 // 1. It removes nondeterminism: Math.random, and everything that would read the clock, throws.
 // 2. It immediately rejects some built-in calls that could only time out: array methods on more than a million
@@ -7,8 +7,8 @@
 // 3. It freezes every built-in object, so that a body cannot keep state between calls. Properties that programs
 //    commonly set on their own objects (toString, name, message) can still be set there.
 // 4. It provides `Decimal` to bodies, and evaluates to a function `make(argumentShapes, returnShape, body)` that wraps
-//    a body for the host. The wrapper takes and returns wire values (wire.ts), and throws a descriptive TypeError for a
-//    result of the wrong type.
+//    a body for the host. The wrapper takes and returns wire values, the JSON form of CQL values (wire.ts, which also
+//    defines shapes), and throws a descriptive TypeError for a result of the wrong type.
 export const PRELUDE = String.raw`(() => {
 "use strict"
 const { apply, defineProperty, ownKeys, getOwnPropertyDescriptor, getPrototypeOf } = Reflect

@@ -3,7 +3,8 @@
 //
 // 1. The engine is created on first use, which takes about 10 ms. It has its own bounded memory and one context,
 //    prepared by prelude.ts, in which all functions run.
-// 2. A call passes each argument as a wire value (wire.ts) in its own handle, and gets a wire value back.
+// 2. A call passes each argument as a wire value (its JSON-compatible form, see wire.ts) in a QuickJS handle, and gets
+//    a wire value back.
 // 3. call-budget.ts interrupts the engine at the deadline, wherever it is. The engine is then discarded, because its
 //    state is unknown. Each function is loaded into the next engine on its next call; loading is not charged to the
 //    call.
@@ -123,7 +124,10 @@ export class ScriptSandbox implements ScriptHost {
     }
   }
 
-  /** Runs work that uses the engine, and discards an engine that was stopped or has trapped. Throws ScriptError. */
+  /**
+   * Runs work that uses the engine, and discards an engine that was stopped or has trapped. If an engine that already
+   * existed ran out of memory, retries the work once in a new one. Throws ScriptError.
+   */
   #guarded<T>(work: () => T): T {
     const isUsed = this.#engine !== null
     try {
@@ -273,8 +277,8 @@ class LoadedScript {
 }
 
 /**
- * Creates a QuickJS handle for a wire value. Strings are passed as JSON, because the QuickJS binding truncates a string
- * at a NUL character.
+ * Creates a QuickJS handle for a wire value. Booleans and JavaScript numbers (`plain`) are passed directly. All other
+ * values are passed as JSON text, even strings, because the QuickJS binding truncates a string at a NUL character.
  */
 function handleOf(context: QuickJSContext, wire: Wire, plain: boolean): QuickJSHandle {
   if (wire === null) return context.null

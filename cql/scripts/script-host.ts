@@ -23,8 +23,8 @@ export interface ScriptHost {
   /** Compiles a function, or returns it from the cache. Throws ScriptError if the body is not valid in its language. */
   compile(definition: ScriptDefinition): Script
   /**
-   * Starts a new time budget for the next request or row. All calls until the next `begin` share the time limit of one
-   * call.
+   * Starts a new time budget for the next request or row. All calls until the next `begin`, or the end of the event
+   * loop iteration, share the time limit of one call.
    */
   begin(): void
 }

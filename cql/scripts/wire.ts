@@ -1,5 +1,6 @@
 // Converts CQL values to and from the form in which they cross the UDF sandbox boundary. A *wire* value is the
-// JSON-compatible form of a CQL value. A *shape* describes a CQL type to the code inside the sandbox (prelude.ts).
+// JSON-compatible form of a CQL value, unrelated to the native protocol. A *shape* describes a CQL type to the code
+// inside the sandbox (prelude.ts).
 // docs/reference/functions.md lists the values that a body receives and may return.
 //
 //   type                           shape        wire

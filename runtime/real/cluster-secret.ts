@@ -16,7 +16,7 @@ export const PROOF_HEADER = "x-belvedere-proof"
 
 /** The authentication and encryption settings for internode connections. */
 export interface LinkSecurity {
-  /** The cluster secret. If it is null, any process that knows the cluster name can connect as a node. */
+  /** The cluster secret. Without it or mutual TLS, any process that knows the cluster name can connect as a node. */
   readonly secret: string | null
   /** The TLS certificates. If this is null, traffic can be read and changed in transit. */
   readonly tls: TlsFiles | null
@@ -33,7 +33,7 @@ export function newNonce(): string {
   return randomBytes(16).toString("hex")
 }
 
-/** Computes one side's proof. `dialled` and `accepted` are the nonces of the dialling and the accepting side. */
+/** Computes one side's proof. */
 export function proofOf(secret: string, side: SecretSide, dialled: string, accepted: string): string {
   return createHmac("sha256", secret).update(`${side} ${dialled} ${accepted}`).digest("hex")
 }

@@ -3,8 +3,8 @@
 //
 // A full disk (ENOSPC, EDQUOT) fails only writes that extend a file. Overwriting existing bytes still succeeds.
 //
-// A slow disk delays the completion of syncs and reads. Writes are not delayed, because real writes go to the page
-// cache.
+// A slow disk delays the completion of file syncs and asynchronous reads. Writes are not delayed, because real writes
+// go to the page cache.
 import {
   type AppendFile,
   type Disk,

@@ -1,10 +1,11 @@
-// An internode connection accepted by this node. It carries either a peer's messages or the single request of a node
-// without an id (`requestByAddress`).
+// An internode connection accepted by this node. It carries either a peer's messages or one `requestByAddress` request,
+// whose caller presents node id 0, for example because it has not joined yet. `Handshake.self` is the sender's node id.
 //
 // 1. The first message, after the proof of the cluster secret if there is one, is the handshake. This node validates
 //    it, and then replies with its own handshake or closes the connection with a reason.
-// 2. A peer then sends frames, whose messages are passed to the handlers as they arrive. After MAX_TURN_BYTES in one
-//    event loop iteration the socket is paused until the iteration ends, so that one peer cannot starve the others.
+// 2. A peer then sends frames (batches of messages), whose messages are passed to the handlers as they arrive. After
+//    MAX_TURN_BYTES in one event loop iteration the socket is paused until the iteration ends, so that one peer cannot
+//    starve the others.
 // 3. A caller with id 0 sends one frame with one request, and gets the response on the same connection.
 //
 // Peers ping every two seconds, so a connection that stays silent is destroyed.
@@ -37,6 +38,7 @@ export interface IncomingOptions {
   readonly stats: (peer: NodeId) => IncomingStats
   readonly clock: Clock
   readonly faults: LinkFaults
+  /** Handshake => Returns this node's current handshake. */
   readonly own: () => Handshake
   /** Returns null to accept the handshake, or the reason for rejecting it. */
   readonly admit: (peer: Handshake, link: IncomingLink) => string | null
@@ -155,7 +157,7 @@ export class IncomingLink {
       else readFrame(bytes, this.#receive)
     } catch (error) {
       const isDamaged = error instanceof FrameError
-      // A request with id 0 comes from outside the cluster, so its content must never crash this node.
+      // A request with id 0 may come from outside the cluster, so its content must never crash this node.
       if (!isDamaged && peer.self !== 0) throw error
       if (this.#stats !== null) this.#stats.damagedFrames++
       const reason = isDamaged ? error.message : String(error)

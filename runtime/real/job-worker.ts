@@ -1,4 +1,5 @@
-// The entry point of a worker thread of RealJobs. It runs one job at a time, with its own Disk and Clock.
+// The entry point of a worker thread of RealJobs. It runs one worker job (storage work such as a flush or compaction)
+// at a time, with its own Disk and Clock.
 import { enableCompileCache } from "node:module"
 import { setPriority } from "node:os"
 import { parentPort, workerData } from "node:worker_threads"

@@ -1,5 +1,6 @@
 // The frame format of the internode transport. A frame batches the messages sent to one peer on one lane during one
-// event loop iteration, and is sent as one binary WebSocket message. Integers are big-endian.
+// event loop iteration, and is sent as one binary WebSocket message. A lane is a traffic class with its own queue.
+// Integers are big-endian.
 //
 //   offset  field
 //   0       u8   version    1

@@ -1,5 +1,5 @@
-// The internode handshake: the first WebSocket message in each direction, which identifies the sender. It is a msgpack
-// array:
+// The internode handshake: the first WebSocket message in each direction (after the proof of the cluster secret, if
+// there is one), which identifies the sender. It is a msgpack array:
 //
 //   [ "belvedere", transport version, cluster name, node id, host id, incarnation, cluster id, address, port,
 //     oldest version ]
@@ -20,9 +20,9 @@ import type { NodeId } from "../network.ts"
 
 /**
  * The current version of the internode protocol. Older versions differ as follows:
- * - Version 1 has no cluster id, address or port, and its mutations do not carry a metadata epoch.
+ * - Version 1 has no cluster id, address or port, and its mutations do not carry a metadata epoch (schema version).
  * - In version 2, one fixed node orders the metadata, and heartbeats are empty.
- * - Version 3 has no lineage in proposals and no oldest version in the handshake.
+ * - Version 3 has no lineage (recently decided updates) in Paxos proposals and no oldest version in the handshake.
  */
 export const TRANSPORT_VERSION = 4
 /** The oldest transport version that this release can talk to. */
@@ -37,6 +37,7 @@ const MAGIC = "belvedere"
 
 export interface Handshake {
   readonly clusterName: string
+  /** The sender's node id. */
   readonly self: NodeId
   readonly hostId: string
   readonly incarnation: number

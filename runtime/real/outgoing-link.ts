@@ -1,10 +1,11 @@
 // The connection on which this node sends to one peer. It reconnects with jittered exponential backoff until it is
 // stopped.
 //
-// `send` copies the message into the open frame of its lane. At the end of the event loop iteration, frames are written
-// to the socket: all control frames first, then data and bulk frames alternately while the socket buffers less than
-// WINDOW_SIZE bytes. A control message therefore waits behind at most one window, however full the other lanes are.
-// Queued messages are lost when the connection closes.
+// Each lane (traffic class: control, data or bulk) has its own queue of frames, which are batches of messages. `send`
+// copies the message into the last frame of its lane. At the end of the event loop iteration, frames are written to the
+// socket: all control frames first, then data and bulk frames alternately while the socket buffers less than
+// WINDOW_SIZE bytes. However full the other lanes are, a control message therefore waits only behind one window and the
+// frames that overran it. Queued messages are lost when the connection closes.
 //
 // The connection is closed after MAX_MISSED_PINGS unanswered pings, because TCP alone would keep it for many minutes
 // after a partition. The link counts pings instead of measuring time, so that a process that was suspended does not
@@ -42,8 +43,8 @@ export interface LinkOptions {
 }
 
 /**
- * Counters of messages and bytes since the process started. `sentCount` and `sentBytes` count what was written to the
- * socket.
+ * Counters of messages and bytes since the link was created, across reconnections. `sentCount` and `sentBytes` count
+ * what was written to the socket.
  */
 export interface OutgoingStats {
   readonly isUp: boolean
@@ -84,6 +85,7 @@ export class OutgoingLink {
   #backoffMs = MIN_BACKOFF_MS
   #timer: Timer | null = null
   #missedPings = 0
+  /** The bytes of the frames that an injected delay is holding back. */
   #delayedBytes = 0
   #lastProblem: string | null = null
   readonly #counts = {

@@ -1,6 +1,7 @@
-// Loads QuickJS (a WebAssembly build from quickjs-emscripten) synchronously. Statements are compiled synchronously, and
-// start-up should not wait for an engine that few of them use. The binary is metered (wasm-meter.ts) and compiled once
-// per thread, on first use.
+// Loads QuickJS, the JavaScript interpreter that runs UDFs (a WebAssembly build from quickjs-emscripten). It is loaded
+// on first use, so that start-up does not wait for it. Loading must be synchronous, because that use is the compilation
+// of a CQL statement, which is synchronous. The binary is rewritten so that it can be interrupted (wasm-meter.ts), and
+// compiled once per thread.
 //
 // The package's own loader is asynchronous, although it has nothing to wait for once the binary is compiled. Its glue
 // code therefore runs in a `vm` context whose promises settle before `runInContext` returns (microtaskMode

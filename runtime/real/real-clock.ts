@@ -5,7 +5,8 @@
 // was suspended.
 //
 // Node.js can fire a timer early, by the time already spent in the current event loop iteration, so an early timer is
-// set again. This also supports delays beyond the 2^31 - 1 ms that `setTimeout` accepts.
+// set again. This also supports delays beyond the 2^31 - 1 ms that `setTimeout` accepts. Pending timers do not keep the
+// process alive.
 import { CoalescedTimers } from "../coalesced-timers.ts"
 import type { Clock, Timer } from "../clock.ts"
 

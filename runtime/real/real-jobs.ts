@@ -1,10 +1,11 @@
-// Runs jobs in pools of worker threads. The kinds listed as `background` have their own pool at a lower priority,
-// because a compaction that takes minutes must neither delay a flush nor take the CPU from requests.
+// Runs worker jobs (storage work such as flushes and compactions) in pools of worker threads. The kinds listed as
+// `background` have their own pool at a lower priority, because a compaction that takes minutes must neither delay a
+// flush nor take the CPU from requests.
 //
 // A kind of job is registered with the URL of a module that exports `run(spec, disk, signal, clock)`. A worker imports
 // it for its first job of that kind. A worker is started when a job finds none idle, up to `workerCount`, and is then
-// kept. Each worker runs one job at a time, and other jobs wait in FIFO order. Specs and results are cloned, except for
-// SharedArrayBuffers.
+// kept. Each worker runs one job at a time, and other jobs wait in FIFO order. Specs (the jobs' inputs) and results are
+// cloned, except for SharedArrayBuffers.
 //
 // Aborting is cooperative: the job's promise settles only when its body does. A worker that dies (out of memory,
 // uncaught error) fails its job and is replaced on demand. Errors cross the thread boundary as a name and a message;
@@ -18,7 +19,10 @@ import type { JobResponse, JobFailure, JobRequest, JobWorkerData } from "./job-w
 /** How long `stop` waits for aborted jobs before it ends their threads. */
 const STOP_GRACE_MS = 5000
 
-/** Jobs produce little garbage. With V8's default size a worker uses 30 MiB more, for no measurable gain. */
+/**
+ * The size of a worker's young generation heap. Jobs produce little garbage, and with V8's default size a worker uses
+ * 30 MiB more for no measurable gain.
+ */
 const YOUNG_GENERATION_MIB = 12
 
 interface QueuedJob {

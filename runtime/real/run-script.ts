@@ -24,7 +24,10 @@ interface Loaded {
   readonly module: { exports: unknown }
   readonly script: Script
   readonly sourceCrc: number
-  /** The moment at which the script's cache file was written, or "nothing" if there is no valid file. */
+  /**
+   * When the script's cache file was written: after start-up ("started"), or at an exit before start-up completed
+   * ("ended"). "nothing" means that there is no valid file.
+   */
   cached: "nothing" | "ended" | "started"
 }
 

@@ -22,6 +22,7 @@ export class TlsFiles {
   readonly #log: (line: string) => void
   readonly #subscribers = new Set<(options: SecureContextOptions) => void>()
   readonly #timer: NodeJS.Timeout
+  /** The files' modification times, sizes and inode numbers at the last check, for detecting changes. */
   #stamp: string
   #current: SecureContextOptions
 

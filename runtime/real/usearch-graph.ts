@@ -1,5 +1,5 @@
-// Implements VectorGraph with USearch. Each graph runs in its own worker thread (usearch-worker.ts). The package is
-// optional; see docs/reference/vectors.md.
+// Implements VectorGraph, an approximate nearest neighbour index, with the HNSW library USearch. Each graph runs in its
+// own worker thread (usearch-worker.ts). The package is optional; see docs/reference/vectors.md.
 import { createRequire } from "node:module"
 import { Worker } from "node:worker_threads"
 import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"

@@ -26,7 +26,7 @@ export interface DialHandlers {
 }
 
 /**
- * Connects and sends the handshake `own`. The caller closes the socket with `terminate` or `close`. Throws if the
+ * Connects and sends this node's handshake. The caller closes the socket with `terminate` or `close`. Throws if the
  * address is malformed.
  */
 export function dial(

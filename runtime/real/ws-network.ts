@@ -36,7 +36,9 @@ import type { Handshake } from "./network-handshake.ts"
 import { type OutgoingStats, OutgoingLink } from "./outgoing-link.ts"
 import { dial } from "./ws-dial.ts"
 
-/** The maximum number of concurrent connections from callers with node id 0. */
+/**
+ * The maximum number of concurrent `requestByAddress` connections. Their callers present node id 0, which means no id.
+ */
 const MAX_ANONYMOUS = 64
 /**
  * The maximum number of bytes that a connection may send before its handshake is accepted, including the HTTP headers.
@@ -47,13 +49,13 @@ const MAX_UNAUTHENTICATED_BYTES = 64 * 1024
  */
 const MAX_KNOWN_REJECTIONS = 1000
 /**
- * This rejection is normal and is not logged: the leader connects to a joining node before that node has received its
- * id.
+ * This rejection is normal and is not logged: the Raft leader connects to a joining node before that node has received
+ * its id.
  */
 const NOT_JOINED = "this node has not joined the cluster yet"
 
 export interface WsNetworkOptions {
-  /** 0 for a node that has not joined; see `joined`. */
+  /** This node's id, or 0 if it has not joined; see `joined`. */
   readonly self: NodeId
   /** Empty for a node that has not joined. */
   readonly clusterId: string
@@ -69,7 +71,7 @@ export interface WsNetworkOptions {
   readonly broadcastAddress: string
   /** 0 selects any free port, which `listen` returns. */
   readonly listenPort: number
-  /** The maximum size of the queue for one peer and lane. Larger messages are never sent. */
+  /** The maximum size of the queue for one peer and lane (traffic class). Larger messages are never sent. */
   readonly maxQueueBytes: number
   readonly clock: Clock
   readonly log?: (line: string) => void

@@ -1,7 +1,7 @@
 // Enforces determinism. Simulated code must not read a real clock, set a real timer or draw a real random number,
-// because the run could then not be replayed from its seed. These stubs make every such call throw, even inside
-// libraries. Work on the same thread that the simulation did not start is unaffected: a driver's heartbeat can fire
-// half a minute after its client was shut down.
+// because the run could then not be replayed from its seed. These stubs make such calls throw, even inside libraries.
+// Work on the same thread that the simulation did not start is exempt, because it can outlive an earlier test: a
+// driver's heartbeat can fire half a minute after its client was shut down.
 //
 // References captured before the stubs were installed keep working, such as the scheduler's setImmediate and the test
 // runner's timers. `new Date(value)` is allowed, because it is only a conversion. Node.js modules are obtained through

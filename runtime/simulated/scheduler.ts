@@ -1,6 +1,7 @@
 // The discrete-event scheduler of a simulation: the simulated time and the queue of future events.
 //
-// 1. A turn consists of all events that are due in the same microsecond, in the order in which they were scheduled.
+// 1. A turn, which models one event loop iteration, consists of all events that are due in the same microsecond, in the
+//    order in which they were scheduled.
 // 2. After each event, all the microtasks that it caused are run. For this the loop waits for one real setImmediate,
 //    which was captured at load time, before it could be stubbed. One is enough, because simulated code never waits for
 //    real I/O.
@@ -10,8 +11,9 @@
 // An exception from an event or an unhandled rejection ends the run with that error. SimulatedCrash is ignored, because
 // it only unwinds a process that has just died.
 //
-// An event belongs to an owner (a node's clock). The events of a dead owner are skipped, which is how a killed process
-// stops. The events of a paused owner are held; when it resumes, the overdue ones run immediately, in order.
+// An event may belong to an owner, which stands for a simulated process. The events of a dead owner are skipped, which
+// is how a killed process stops. The events of a paused owner are held; when it resumes, the overdue ones run
+// immediately, in order.
 import { assert } from "../pure.ts"
 import { SimulatedCrash } from "./simulated-crash.ts"
 import type { Trace } from "./trace.ts"
@@ -232,7 +234,10 @@ export class Scheduler {
     return callbacks.length
   }
 
-  /** Returns the next event that is not cancelled and whose owner is neither dead nor paused. */
+  /**
+   * Returns the next event that can run, without removing it. On the way, discards events that are cancelled or whose
+   * owner is dead, and moves those of paused owners to `#held`.
+   */
   #peek(): ScheduledEvent | null {
     for (;;) {
       const first = this.#heap[0]

@@ -42,7 +42,10 @@ export interface SimulatedDiskOptions {
 }
 
 export class SimulatedDisk implements Disk, OpenFileHost {
-  /** Called before each operation. If it throws, the operation throws the same error. */
+  /**
+   * Called before each counted operation, which excludes `exists` and `freeBytes`. If it throws, the operation fails
+   * with that error.
+   */
   onOperation: ((operation: DiskOperation) => void) | null = null
   /** Called from inside the operation that `crashAt` selected. */
   onCrash: (() => void) | null = null

@@ -64,7 +64,7 @@ export class FileNode {
 
   /**
    * Starts a sync. Calling the returned function completes it, which makes the content written before the start
-   * durable.
+   * durable. If the file was truncated in between, nothing becomes durable.
    */
   beginSync(): () => void {
     const { length } = this

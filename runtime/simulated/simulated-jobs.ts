@@ -1,6 +1,7 @@
-// Runs jobs inline on the simulator's thread. A job starts after one delay and delivers its result after another, so
-// that requests interleave with it. Its disk operations take no simulated time, except those with callbacks. Specs and
-// results are cloned as for a worker thread, so a job cannot reach state that it was not given.
+// Runs worker jobs (storage work such as flushes and compactions) inline on the simulator's thread. A job starts after
+// one delay and delivers its result after another, so that requests interleave with it. Its disk operations take no
+// simulated time, except those with callbacks. Specs (inputs) and results are cloned as for a worker thread, so a job
+// cannot reach state that it was not given.
 import type { Clock } from "../clock.ts"
 import type { Disk } from "../disk.ts"
 import type { JobBody, JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"

@@ -1,15 +1,15 @@
-// The network between simulated nodes. It drops, delays, duplicates and reorders messages, and can be partitioned. All
-// its decisions come from one random generator.
+// The network between simulated nodes: one SimulatedHub, and one SimulatedNetwork for each process. It drops, delays,
+// duplicates and reorders messages, and can be partitioned. All its decisions come from one random generator.
 //
 // A sender has a link to each other running node. The link comes up soon after both have started, and goes down soon
 // after the receiver dies, or LINK_DOWN_AFTER_MS after a partition separates them. Until then messages are lost
 // silently, as on a real network. A restarted process is a new instance, and messages in flight to the old one are
 // lost.
 //
-// Partitions and link conditions apply to machines, not to node ids. Until `setPeers` is called, node n is the one on
-// machine n. After that, a node has links only to its peers, at their latest known addresses, and only if the node at
-// that address has the expected id, host id and cluster id. Like real members, simulated ones keep dialling an address
-// whose node has no id (`onDialled`).
+// Partitions and link conditions apply to machines, whose numbers have the type NodeId but need not equal the ids of
+// their nodes. Until `setPeers` is called, node n is the one on machine n. After that, a node has links only to its
+// peers, at their latest known addresses, and only if the node at that address has the expected id, host id and cluster
+// id. Like real members, simulated ones keep dialling an address whose node has no id (`onDialled`).
 //
 // A message's bytes are overwritten after the handler returns, which exposes code that keeps them without copying.
 import type { Lane, Member, NetworkHandlers, NodeId, NodeNetwork, PeerAddress } from "../network.ts"
@@ -47,6 +47,7 @@ interface Pair {
   queue: { bytes: number }
   /** The instance of the receiver that the sender's link leads to. */
   linkedTo: SimulatedNetwork | null
+  /** The instance of the sender that holds the link. */
   linkedFrom: SimulatedNetwork | null
   /** The node id by which the sender knows the receiver. */
   linkedAs: NodeId
@@ -155,7 +156,10 @@ export class SimulatedHub {
     this.cutOneWay(b, a)
   }
 
-  /** Drops all messages that `from` sends to `to`. */
+  /**
+   * Drops all messages from machine `from` to machine `to`, or stops doing so if `isCut` is false. A cut in one
+   * direction eventually takes down the links in both, like a TCP connection.
+   */
   cutOneWay(from: NodeId, to: NodeId, isCut = true): void {
     this.pair(from, to).isCut = isCut
     this.refresh(from, to)
@@ -431,6 +435,7 @@ export class SimulatedNetwork implements NodeNetwork {
     poison(bytes)
   }
 
+  /** Notifies this process that its link to a peer came up or went down. */
   announce(peer: NodeId, machine: NodeId, up: boolean): void {
     if (up) this.#linked.set(peer, machine)
     else if (this.#linked.get(peer) === machine) this.#linked.delete(peer)

@@ -26,7 +26,7 @@ import { SimulatedRandom } from "./simulated-random.ts"
 import { Trace } from "./trace.ts"
 
 export interface SimulationOptions {
-  /** The implementations of the jobs that nodes run. */
+  /** The implementations of the worker jobs (flushes, compactions and so on) that nodes run. */
   readonly bodies?: JobBodies
   readonly conditions?: LinkConditions
   readonly maxQueueBytes?: number
@@ -36,7 +36,7 @@ export interface SimulationOptions {
   readonly keepTrace?: boolean
 }
 
-/** The ports (clock, disk, network and so on) of one simulated process. */
+/** The simulated clock, disk, network and so on from which one process is built. */
 export interface SimulatedProcess {
   readonly node: NodeId
   /** 1 for the first process of the node, 2 for the next. */
@@ -96,7 +96,10 @@ export class Simulation {
     return disk
   }
 
-  /** Creates the ports for a new process on the node's machine. REQUIRES: no process is running there. */
+  /**
+   * Creates the clock, network and so on for a new process on the node's machine, which keeps its disk. REQUIRES: no
+   * process is running there.
+   */
   start(node: NodeId): SimulatedProcess {
     assert(!this.#processes.has(node), `no process runs on node ${node}`)
     const disk = this.disk(node)
