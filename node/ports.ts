@@ -1,4 +1,4 @@
-// A node's ports: its interfaces to the outside world. cluster-node.ts provides the real ones, and
+// A node's ports: its interfaces to the outside world (not TCP ports). cluster-node.ts provides the real ones, and
 // simulation/cluster/simulated-node.ts the simulated ones. The parts of a node get time, sockets, files and randomness
 // only through them, so that a whole node can run in the simulator.
 import type { ByteListener } from "../runtime/byte-listener.ts"
@@ -23,6 +23,7 @@ export interface NodePorts {
   readonly clock: Clock
   readonly random: Random
   readonly disk: Disk
+  /** Runs worker jobs, such as flushes and compactions, off the main thread. */
   readonly jobs: Jobs & Partial<NodeActivity["jobs"]>
   /** A separate worker for password hashing, so that logins and flushes do not wait for each other. */
   readonly passwordJobs: Jobs
@@ -40,8 +41,8 @@ export interface NodePorts {
    */
   faultyHandler?(parts: Omit<ReplyFaultsParts, "claim">): RequestHandler
   /**
-   * Stops the node and starts it again on the same data directory. If absent, a node that must replace itself stays
-   * fenced until it is restarted from outside.
+   * Stops the node and starts it again on the same data directory. If absent, a node that must replace itself because
+   * its data is stale serves neither clients nor peers until it is restarted from outside.
    */
   restart?(): void
   /** Ends the process at once. */

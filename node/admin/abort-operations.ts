@@ -1,5 +1,8 @@
-// Operations that abort range movements. Any node accepts them. Each resolves once the previous owners are the only
-// owners again. The nodes then delete the data that was streamed to them (coordinator/cluster/moves.ts).
+// Operations that abort range movements (`Move`). A movement has the steps "copy" (streaming), "switch" and "clean",
+// and can be aborted only during the first (coordinator/cluster/moves.ts).
+//
+// Any node accepts an abort, and resolves once the previous owners are the only owners again. The nodes then delete the
+// data that was streamed to them. A rebuild changes no ownership, and is aborted on the node that runs it.
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { Move, MoveChange } from "../../coordinator/cluster/move.ts"
@@ -53,7 +56,7 @@ export function abortMove(parts: MemberParts, name: string | null): Promise<stri
 
 /**
  * Aborts a running or queued `removenode`. If `name` is null, it aborts the removal in progress. The node remains a
- * member and stays marked as lost, so it can be replaced or removed later.
+ * member and stays marked as lost (permanently gone), so it can be replaced or removed later.
  */
 export async function abortRemoval(parts: MemberParts, name: string | null): Promise<string> {
   const member = name === null ? null : await memberNamed(parts, name)

@@ -1,5 +1,8 @@
-// A node's side of a backup; cli/backup/take-backup.ts drives the steps. Every request carries the backup's `tag`, and
-// also `partial` if some nodes are down.
+// A node's side of a backup, as admin operations (control.ts). cli/backup/take-backup.ts drives the steps: `backuphold`
+// pauses the node's clients and waits for their running requests, `backupsnapshot` snapshots the base tables,
+// `backuprelease` resumes the clients, and `backupread` downloads a piece of an SSTable.
+//
+// The parameter `tag` names the backup. `partial` is present if some nodes are down.
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"

@@ -5,7 +5,8 @@
 //
 // Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when nodes are
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
-// fields, and is written only when a view has rules that older releases would not follow.
+// fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
+// would compute different rows.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { existsSync, readFileSync } from "node:fs"

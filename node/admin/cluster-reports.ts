@@ -46,7 +46,8 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
       snitch: SNITCH,
       partitioner: PARTITIONER,
       epoch: snapshot.epoch,
-      // All nodes follow one metadata log, so every live node has this schema version or is about to.
+      // All nodes follow one metadata log (the Raft log of schema and membership changes), so every live node has this
+      // schema version or is about to.
       schemaVersions: [{ version: snapshot.schema.version, addresses: nodes.filter(isAlive).map(addressOf) }],
       live: nodes.length - down.length,
       joining: countOf(nodes, "joining"),

@@ -1,4 +1,4 @@
-// Controls that start, stop and throttle compaction, rewrite SSTables, and rebuild indexes.
+// Admin operations (control.ts) that start, stop and throttle compaction, rewrite SSTables, and rebuild indexes.
 import { OperationError, UsageError } from "./member-operations.ts"
 import type { OperationResponse } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"

@@ -1,4 +1,5 @@
-// The table of all controls (see control.ts), keyed by verb. This module is loaded when the first control is requested.
+// The table of all controls, keyed by verb. A control is an admin operation with direct access to the node's components
+// (control.ts). This module is loaded when the first control is requested.
 import type { OperationResponse } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { BACKUP_CONTROLS } from "./backup-controls.ts"

@@ -1,4 +1,5 @@
-// Controls for the log level and for sampling the most active partitions (`nodetool toppartitions`).
+// Admin operations (control.ts) for the log level and for sampling the most active partitions (`nodetool
+// toppartitions`).
 import { jsonText } from "../../cql/values/value-text.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import type { TableSchema } from "../../data/schema.ts"

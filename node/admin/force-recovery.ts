@@ -1,4 +1,5 @@
-// Forced recovery: makes the metadata log available again after a majority of its Raft voters is permanently lost.
+// Forced recovery: makes the metadata log (the Raft log of schema and membership changes) available again after a
+// majority of its Raft voters is permanently lost.
 //
 // 1. The operator names the lost nodes. They must be down, and hold enough votes that the rest cannot elect a leader.
 // 2. This node waits until it has the newest metadata that any survivor has applied.
@@ -30,7 +31,10 @@ export interface RecoveryRequest {
 /** The response to `forcerecovery`. Serialized as JSON; property names are part of the format. */
 export interface RecoveryReport {
   readonly isDryRun: boolean
-  /** The newest epoch among the survivors. Later changes to the schema, roles and topology may be lost. */
+  /**
+   * The newest epoch (position in the metadata log) among the survivors. Later changes to the schema, roles and
+   * topology may be lost.
+   */
   readonly epoch: number
   readonly lost: readonly string[]
   readonly survivors: readonly string[]

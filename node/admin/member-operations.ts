@@ -1,6 +1,9 @@
 // Membership operations: status, decommission, removenode, assassinate, rebuild, move and join. They are reached
-// through any node's admin port (operations.ts). The range movements that they start are carried out by
-// coordinator/moves/.
+// through a node's admin port (operations.ts).
+//
+// Most of them start a range movement (`snapshot.move`; a Snapshot is a version of the cluster metadata), which
+// coordinator/moves/ carries out in the steps "copy" (streaming), "switch" and "clean". A node's `lost` field means
+// that an operator has declared it permanently gone, to be removed or replaced. The change "giveUp" sets that field.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
@@ -131,7 +134,8 @@ function ownedFractionOf(snapshot: Snapshot, keyspace: string, node: number): nu
 
 /**
  * Starts to decommission this node, which streams its data to the new owners and leaves. Resolves once the movement has
- * begun.
+ * begun. A node without tokens needs no movement: it delivers its hints, logged batches and view updates, and is then
+ * removed.
  */
 export async function decommission(parts: MemberParts, isForced: boolean): Promise<void> {
   const { self, metadata } = parts
@@ -162,8 +166,8 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
 }
 
 /**
- * Starts to remove a dead node. The new owners of its ranges stream them from the surviving replicas. Resolves once the
- * removal has been recorded.
+ * Starts to remove a dead node. The new owners of its ranges stream them from the surviving replicas. A node without
+ * tokens is removed immediately. Resolves once the removal has been recorded.
  */
 export async function removeNode(parts: MemberParts, id: string): Promise<void> {
   const { self, metadata, isAlive } = parts
@@ -294,7 +298,10 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   })
 }
 
-/** Waits until cleanup is safe for every keyspace, that is, until `rangesToKeep` no longer throws. */
+/**
+ * Waits until cleanup is safe for every keyspace, that is, until `rangesToKeep` no longer throws. Throws OperationError
+ * if the movement is stuck or takes too long.
+ */
 export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
   const isOver = (snapshot: Snapshot): boolean =>
     [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))

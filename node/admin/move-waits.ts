@@ -69,7 +69,8 @@ export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
 
 /**
  * Returns the addresses of the down nodes that block the movement. Every movement ends with a cleanup on all token
- * owners, so any owner that is down blocks it.
+ * owners, so an owner that is down blocks it, unless that owner has already cleaned up or was declared permanently
+ * lost.
  */
 function downNodes({ metadata, isAlive }: WaitParts): string[] {
   const snapshot = metadata.current()

@@ -15,6 +15,7 @@ export interface NodeWatch {
   /** The number of client statements that this node has executed since it started. */
   readonly requests: number
   readonly clients: number
+  /** The number of view updates that this node has yet to deliver. */
   readonly viewUpdates: number
   readonly hintBytes: number
   /** The nodes that this node considers up, including itself. */
@@ -67,14 +68,14 @@ export interface KeyPlace {
   readonly key: readonly string[]
   readonly keyColumns: readonly string[]
   /**
-   * The table's views. `keySelectors` are the selectors that compute a view's partition key in a SELECT from this
-   * table.
+   * The table's views, without the temporary copies of a view that is being rebuilt. `keySelectors` are the selectors
+   * that compute a view's partition key in a SELECT from this table.
    */
   readonly views: readonly { readonly name: string; readonly keySelectors: readonly string[] }[]
 }
 
 /**
- * Locates a partition of `table`, which has the form "keyspace.table". `given` is either one JSON text per partition
+ * Locates a partition of `table`, which has the form "keyspace.table". `keyInput` is either one JSON text per partition
  * key column, or a single string as a user types it, with ":" between the columns. Throws an Error whose message is
  * meant for the user.
  */
@@ -96,6 +97,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, given: re
   })
   const bytes = serializePartitionKey(values)
   murmur3Token(bytes, 0, bytes.length)
+  // murmur3Token leaves its result in these module variables, to avoid an allocation.
   const [high, low] = [tokenHigh, tokenLow]
   const replicas = snapshot
     .placement(keyspace, high, low)

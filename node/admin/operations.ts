@@ -1,5 +1,6 @@
 // The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
-// verbs are named after nodetool's commands, and `belvedere nodetool` is the client.
+// verbs are named after nodetool's commands, and `belvedere nodetool` is the client. Verbs that are not listed here are
+// looked up in controls.ts.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
@@ -107,8 +108,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 }
 
 /**
- * Returns the tables selected by the `keyspace` and `table` parameters. Without `table`, it selects all tables of the
- * keyspace. Without `keyspace`, it selects all tables of all user keyspaces.
+ * Returns the tables selected by the `keyspace` and `table` parameters. Without `table`, it selects all stored tables
+ * and views of the keyspace. Without `keyspace`, it selects all tables of all user keyspaces.
  */
 export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")

@@ -4,7 +4,7 @@
 //   any  /cluster/…   forwarded to the process that runs the cluster (local-control.ts), with the token from its data
 //                     directory
 //
-// Like the rest of the admin port, these routes need no token from the caller. So only the requests in ALLOWED are
+// Unless the node has an admin token, the caller needs no token for these routes. So only the requests in ALLOWED are
 // forwarded, and none of them deletes data.
 //
 // The page fails over to another node when its own node is killed, so nodes accept cross-origin requests from each

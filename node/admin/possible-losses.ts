@@ -1,4 +1,5 @@
-// Computes, for each keyspace, how much data may have been lost together with a set of nodes.
+// Computes, for each keyspace, how much data may have been lost together with a set of nodes. Members that were
+// declared permanently lost earlier count as lost too.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 
@@ -15,8 +16,8 @@ export interface KeyspaceLoss {
   /** The fraction where a replica survives but a quorum is lost, so writes acknowledged at QUORUM may be missing. */
   readonly quorumWrites: number
   /**
-   * The fraction where less than a quorum is lost, so only writes acknowledged at a lower level, such as LOCAL_QUORUM,
-   * may be missing.
+   * The fraction where some replicas are lost, but fewer than a quorum, so only writes acknowledged at a lower level,
+   * such as LOCAL_QUORUM, may be missing.
    */
   readonly weakerWrites: number
 }

@@ -1,4 +1,4 @@
-// The control for `nodetool forcerecovery`, the last resort after a majority of the Raft voters is lost.
+// The admin operation for `nodetool forcerecovery`, the last resort after a majority of the Raft voters is lost.
 import { forceRecovery } from "./force-recovery.ts"
 import type { Controls } from "./control.ts"
 

@@ -1,4 +1,5 @@
-// Controls for heartbeats (nodetool's gossip commands), hinted handoff, batchlog replay and reloading the schema.
+// Admin operations (control.ts) for heartbeats (nodetool's gossip commands), hinted handoff, batchlog replay and
+// reloading the schema.
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"

@@ -83,8 +83,8 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
 })
 
 /**
- * Adapts the backup's schema and roles to this cluster. `isBegun` is true if the cluster already has the tables in
- * their loading form and is waiting for rows.
+ * Adapts the backup's schema and roles to this cluster. `now` is the current cluster metadata. `isBegun` is true if the
+ * cluster already has the tables as `forLoading` defines them, and is waiting for rows.
  */
 async function planOf(
   { metadata }: NodeParts,
@@ -111,8 +111,9 @@ async function planOf(
 }
 
 /**
- * Upgrades the backup's views to the current view rules, which is safe because they are rebuilt from their base tables.
- * If a node is too old for those rules, keeps the old ones, or throws if the backup needs the new ones.
+ * Upgrades the backup's views to the current view rules, the version of the semantics that decide which rows a view has
+ * (cql/schema/view-rules.ts). That is safe because views are rebuilt from their base tables. If a node is too old for
+ * those rules, keeps the old ones, or throws if a view or table in the backup needs a newer release.
  */
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
@@ -167,7 +168,10 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
   return { ...schema, keyspaces }
 }
 
-/** Sets the time as of which each periodically refreshed view reflects its base table to the time of its new build. */
+/**
+ * Records `sinceSeconds` as the time of the last full build of each view that is refreshed on demand or on a schedule,
+ * because the restore builds it again. Immediate views, which every write updates, are left unchanged.
+ */
 function withViewsBuiltAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
   const dated = (table: TableDescriptor): TableDescriptor =>
     table.view === null || isImmediate(table)

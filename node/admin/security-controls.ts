@@ -1,4 +1,4 @@
-// Controls for this node's audit log and for the cluster's CIDR groups.
+// Admin operations (control.ts) for this node's audit log and for the cluster's CIDR groups.
 import { MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { type AuditCategory, chosenCategories } from "../../coordinator/statements/audit.ts"
 import { type CidrGroup, canonicalCidr, groupsOfAddress } from "../../data/cidr.ts"

@@ -1,4 +1,5 @@
-// The node's side of `belvedere view`. A job may take hours, so one request starts it and later requests poll its
+// The node's side of `belvedere view`. A view job is a cluster-wide operation on a view, such as a verification or
+// repair (docs/operations/view-jobs.md). It may take hours, so one request starts it and later requests poll its
 // progress.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -25,8 +26,8 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
   viewresume: jobControl((jobs, id) => jobs.control(id, { isPaused: false })),
   viewrate: jobControl((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
   viewcancel: jobControl((jobs, id) => jobs.cancel(id)),
-  // Every parameter other than `job` is a node number, whose value is how many of that node's findings the client has
-  // already received.
+  // Every parameter other than `job` is a node number, whose value is how many of that node's findings (the wrong view
+  // rows that a dry run reports) the client has already received.
   viewprogress: async ({ viewJobs }, parameters) => {
     const id = parameters.get("job") ?? ""
     const known = Object.fromEntries(

@@ -37,7 +37,9 @@ export interface ChangeLogDeps {
 
 interface OpenSegment {
   readonly file: AppendFile
+  /** The table descriptors that have been written to this segment. */
   readonly described: Set<TableDescriptor>
+  /** Whether the directories have been synced since the file was created. */
   isNameDurable: boolean
   /** The most recently requested sync. Records appended before it begins are covered by it. */
   sync: Promise<void>

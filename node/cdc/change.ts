@@ -93,7 +93,7 @@ export function changesOf(
 }
 
 function operationsOf(table: TableDescriptor, row: Row): Operation[] {
-  // Cells of columns that have since been dropped are left out.
+  // Cells of dropped columns and of hidden columns (internal ones that CQL cannot name) are left out.
   const cells = table.columns
     .filter(({ hidden }) => hidden === null)
     .flatMap((column): CellChange[] => [

@@ -95,7 +95,10 @@ export class ClusterFaults {
     this.#advancedMs = 0
   }
 
-  /** Claims a one-time reply rule for a node that is about to apply it. Returns true for the first caller only. */
+  /**
+   * Claims a one-time reply rule (`reply --once`, see reply-faults.ts) for a node that is about to apply it. Returns
+   * true for the first caller only.
+   */
   claim(number: number): boolean {
     const isThere = this.#list.some((each) => each.number === number)
     this.#list = this.#list.filter((each) => each.number !== number)
@@ -159,8 +162,8 @@ export class ClusterFaults {
     if (response instanceof Response) {
       const { error } = (await response.json().catch(() => ({}))) as { error?: string }
       if (!response.ok) throw new Error(`${node.name}: ${error ?? `HTTP status ${response.status}`}`)
-      // Other errors are ignored: a node that is not listening yet, or has exited, gets its faults when it next starts
-      // listening.
+      // Of the errors that `fetch` throws, only a timeout is reported. A node that is not listening yet, or has exited,
+      // gets its faults when it next starts listening.
     } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused)
       throw new Error(`${node.name} does not respond`)
   }

@@ -2,8 +2,8 @@
 // a rule matches a request, it returns a specific protocol error or delays the normal response. Without rules, the cost
 // per request is one null check.
 //
-// 1. While there are rules, each request is compiled an extra time to find its tables, and is copied because it may
-//    have to wait.
+// 1. While there are rules, each unprepared statement is compiled an extra time to find its tables, and each request is
+//    copied because it may have to wait.
 // 2. The first matching rule applies. A one-time rule must first be claimed from the cluster (`claim`), so that only
 //    one node applies it when a client retries on several nodes.
 // 3. With an error, the statement is not executed at all. A delay happens before the statement is executed.

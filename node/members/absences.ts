@@ -1,7 +1,8 @@
 // Tracks how long each peer has been absent (down, or unable to store writes) since it was last repaired. A peer that
 // is absent for too long may hold rows whose tombstones the others have purged, so peer-judge.ts rejects it.
 //
-// attendance.ts decides which time counts. The totals are saved in steps of ten minutes, so that they survive restarts.
+// attendance.ts decides which time counts, and when a total is cleared. The totals are saved so that they survive
+// restarts, rounded down to ten minutes so that the file is rarely written.
 import { kindOfError } from "../../runtime/bugs.ts"
 
 const SAVE_EVERY_SECONDS = 600

@@ -1,5 +1,8 @@
-// Evaluates the verdicts that peers give on this node's data directory (peer-judge.ts). It decides whether this node
-// may serve and, if not, whether it replaces itself or waits for an operator. wiring/stale-data.ts acts on the result.
+// Evaluates the verdicts that peers give on this node's data directory (peer-judge.ts). A verdict arrives in a peer's
+// hello, the handshake message between two nodes, and states why the data is stale; hello.ts explains the four kinds.
+//
+// This class decides whether this node may serve and, if not, whether it replaces itself or waits for an operator.
+// wiring/stale-data.ts acts on the result. See also docs/reference/glossary.md.
 import type { Clock } from "../../runtime/clock.ts"
 import { type History, endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
@@ -37,7 +40,7 @@ export interface Rejection {
 export interface AdmissionOptions {
   readonly self: number
   readonly hostId: string
-  /** The random id of this process's run (disk-age.ts). */
+  /** The random id of this process's run, that is, of this start of the node (disk-age.ts). */
   readonly run: number
   readonly metadata: MetadataService
   readonly clock: Clock
@@ -97,9 +100,10 @@ export class Admission {
   }
 
   /**
-   * Decides whether this node gives way to a peer whose metadata log has diverged. The log with more forced recoveries
-   * wins; otherwise the one that has a majority. If both have one, the log with more voters wins, and the random ids of
-   * their timelines break a tie.
+   * Decides whether this node gives way to a peer whose metadata log (the Raft log of schema and membership changes)
+   * has diverged. The log with more forced recoveries wins; otherwise the one that has a majority. If both have one,
+   * the log with more voters wins. A tie is broken by the timelines, the random ids that mark which leader appended
+   * each log's last entry.
    */
   #yieldsTo({ history, hasLeader, voters }: Hello): boolean {
     const { metadata, isAlive } = this.#options

@@ -3,7 +3,7 @@
 // A node is in service while it knows a leader of the metadata log and can store writes. It counts its peers' absence
 // only then: a node that is cut off must not blame the majority, and no tombstones are purged while the whole cluster
 // is down. A peer's count is cleared when the peer has been repaired, not when it returns, so that a brief return does
-// not hide a long absence.
+// not hide a long absence. SHORT_SECONDS and CATCH_UP_SECONDS are the two exceptions.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Absences } from "./absences.ts"

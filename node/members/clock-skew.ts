@@ -73,7 +73,10 @@ export class ClockSkew {
     router.send(node, LANE.control)
   }
 
-  /** Logs when a peer's skew passes SKEW_WARNING_MS, in either direction. */
+  /**
+   * Logs a warning when a peer's clock becomes skewed, and a notice when the skew has fallen below half of
+   * SKEW_WARNING_MS again.
+   */
   report(): void {
     const { log, endpointOf } = this.#options
     for (const node of this.#measurements.keys()) {

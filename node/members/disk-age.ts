@@ -16,7 +16,8 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 
 /**
- * The interval between increments of the age. It equals the writes that a power loss may undo (commitlog_sync_period).
+ * The interval between increments of the age. It equals Cassandra's default commitlog_sync_period, the time whose
+ * writes a power loss may undo anyway.
  */
 export const MARK_MS = 10_000
 const MAX_RUNS = 32
@@ -27,8 +28,8 @@ export interface AgeFile {
 }
 
 /**
- * One start of the node on this disk. Serialized as JSON in the file `runs` and in hellos; property names are part of
- * the format.
+ * One start of the node on this disk. Serialized as JSON in the file `runs` and in the handshake with peers (hello.ts);
+ * property names are part of the format.
  */
 export interface DiskRun {
   /** Never 0, which stands for a release without runs. */

@@ -85,12 +85,18 @@ function functionDifferences(
   return events
 }
 
-/** Serializes a definition for comparison, leaving out the epochs, which change without the definition changing. */
+/**
+ * Serializes a definition for comparison. It leaves out the epochs (positions in the metadata log), which a TRUNCATE,
+ * for example, changes without changing the definition.
+ */
 function definitionText(descriptor: object): string {
   return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
 }
 
-/** Returns the descriptors of the tables that clients can see, except those that are the same object in `other`. */
+/**
+ * Returns the descriptors of the keyspace's tables and views, except those that are the same object in `other`. It also
+ * leaves out hidden views (a join's right side or a rebuild's copy), which clients cannot see.
+ */
 function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
   const shown = [...(keyspace?.tables.values() ?? [])].filter(
     (table) => other?.tables.get(table.name) !== table && !isHiddenView(table),

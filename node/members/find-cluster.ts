@@ -68,9 +68,9 @@ export async function findMembership(
 }
 
 /**
- * The former host id of a node that replaces itself may be gone: removed, replaced before, or unknown to a diverged
- * log.
- * The node then takes the place of the dead member at its own address, or joins as a new node.
+ * Runs the discovery, and retries it with fallbacks if this node is replacing itself (self-replacement.ts) and is
+ * refused. Its former host id may be gone: removed, replaced before, or unknown to the cluster because their metadata
+ * logs diverged. The node then asks to replace the dead member at its own address, and finally to join as a new node.
  */
 async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<Membership>): Promise<Membership> {
   const fallbacks = config.isSuperseded === true ? [`${config.broadcastAddress}:${config.listenPort}`, ""] : []

@@ -1,15 +1,16 @@
 // Tracks which peers are up. Every node sends heartbeats to every other node. A peer is up while its link is up, it has
 // been admitted (peer-checks.ts), and the failure detector has not convicted it.
 //
-// The envelope carries the metadata epoch. The payload doubles as Raft's heartbeat (raft/raft.ts), so Raft needs no
-// periodic messages of its own. The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts.
+// The message header carries the sender's epoch, its position in the metadata log (the Raft log of schema and
+// membership). The payload doubles as Raft's heartbeat (raft/raft.ts), so Raft needs no periodic messages of its own.
+// The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts.
 //
 //   u32  term
 //   u32  leader    the Raft leader, or 0 if none is known
 //   u32  index     from the leader, its commit index; from a follower, its match index
 //   u32  load      KiB of SSTables on the sender's disk; missing in earlier releases
 //   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
-//   u8   disk      a DISK_STATE; earlier releases leave it out while the disk is spacious
+//   u8   disk      a DISK_STATE; earlier releases leave it out while the disk has enough space
 //   u8   level     the sender's FEATURE_LEVEL; missing in earlier releases, with all that follows
 //   u32  run       of the sender's disk (disk-age.ts)
 //   u32  term      of the last metadata entry that the sender has applied
@@ -31,7 +32,10 @@ export const HEARTBEAT_INTERVAL_MS = CLOCK_TICK_MS
 const PHI_CONVICT_THRESHOLD = 8
 const IDLE = 1
 const CANNOT_STORE = 2
-/** A peer that is silent for longer than this is not merely quiesced, so this node becomes active again. */
+/**
+ * A peer that is silent for longer than this is not merely quiesced (idle, and sending heartbeats once a second), so
+ * this node becomes active again.
+ */
 const OVERDUE_MS = 1.5 * IDLE_TICK_MS
 
 /** Identifies the process that sent a heartbeat, the state of its disk and its metadata history. */
@@ -76,7 +80,10 @@ export class Heartbeats implements Liveness {
   readonly #loads = new Map<number, number>()
   /** The bytes of SSTables on this node's disk, which heartbeats report to peers. */
   ownLoad = 0
-  /** The last reported DISK_STATE of each node, including this one, whose disk is short of space. */
+  /**
+   * The last reported DISK_STATE of each node, including this one, whose disk is short of space. The disk usage
+   * guardrails read it.
+   */
   readonly tightDisks = new Map<number, number>()
   /** Set by `nodetool disablegossip`: no heartbeats are sent, so peers mark this node as down. */
   isSilent = false
@@ -209,7 +216,7 @@ export class Heartbeats implements Liveness {
     return kibibytes === undefined ? null : kibibytes * 1024
   }
 
-  /** Whether the peer can store writes, according to its last heartbeat. */
+  /** Whether the peer can store writes, according to its last heartbeat. True if none has arrived. */
   canStore(peer: number): boolean {
     return !this.#notStoring.has(peer)
   }

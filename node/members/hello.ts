@@ -10,8 +10,11 @@ export interface Hello {
   readonly hostId: string
   /** The sender's internode address and port. */
   readonly endpoint: string
-  /** The latest starts on the sender's disk. The last one is the running process. */
+  /**
+   * The latest runs (starts of the node, see disk-age.ts) on the sender's disk. The last one is the running process.
+   */
   readonly runs: readonly DiskRun[]
+  /** A summary of the sender's metadata log (the Raft log of schema and membership), to detect diverged logs. */
   readonly history: History
   /** The sender knows a leader of the metadata log. */
   readonly hasLeader: boolean
@@ -19,7 +22,10 @@ export interface Hello {
   readonly voters: number
   /** How long the sender has been in service without interruption (attendance.ts). */
   readonly servedSeconds: number
-  /** The sender was started with --on-stale-data keep, so it serves from its disk even if that is stale. */
+  /**
+   * The sender was started with --on-stale-data keep in the last ten minutes, so it serves from its disk even if that
+   * is stale.
+   */
   readonly isKept: boolean
   /**
    * Once the sender has checked the receiver, it sets either `verdict` (a rejection) or `admittedRun` (the id of the

@@ -1,6 +1,6 @@
 // The join protocol. A node sends a join request by address to ask for membership under its host id and addresses. New
-// nodes send it, and so do members whose addresses have changed. Only the metadata leader admits nodes; other members
-// redirect to it.
+// nodes send it, and so do members whose addresses have changed. Only the leader of the metadata log (the Raft log of
+// schema and membership) admits nodes; other members redirect to it.
 //
 //   request    [ "join", the requester's descriptor as JSON, number of tokens, whether it is the first seed,
 //                the node to replace (an address, a host id or ""), whether it has joined before ]
@@ -302,8 +302,8 @@ async function admitWithStreaming(
   if (dead !== undefined && heartbeats.isAlive(dead.node))
     return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()
-  // During ALTER KEYSPACE, giving up the dead node would remove it, so the replacement becomes a part of that move
-  // instead.
+  // During ALTER KEYSPACE, marking the dead node as lost would remove it, so the replacement becomes a part of that
+  // range movement instead.
   const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
   const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
   if (obstacle !== null) return ["later", obstacle]
@@ -361,8 +361,8 @@ function whyNotInMove({ metadata, heartbeats }: JoinResponder, dead: NodeDescrip
 
 /**
  * Clears the way for replacing a dead node while another move is in progress, and asks the requester to retry. If that
- * move is the dead node's removal, it is aborted. Otherwise the node is marked as lost, so that the move stops waiting
- * for it.
+ * move is the dead node's removal, it is aborted. Otherwise the node is marked as lost (permanently gone; the change
+ * "giveUp"), so that the move stops waiting for it.
  */
 async function makeWayForReplacement(
   { metadata }: JoinResponder,

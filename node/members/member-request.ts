@@ -1,6 +1,6 @@
-// The membership check: an exchange of hellos (hello.ts) by address, for nodes that have no link. A stale node may
-// never get a link, because members do not dial a removed node, and they refuse links from a process with a lower start
-// count than an earlier one, as an old copy has.
+// The membership check: an exchange of hellos (the handshake that detects stale data, hello.ts) by address, for nodes
+// that have no link. A stale node may never get a link, because members do not dial a removed node, and they refuse
+// links from a process with a lower start count than an earlier one, as an old copy has.
 //
 //   request   [ "member?", host id, hello ]
 //   response  [ "member", metadata epoch, whether the requester is a member, the highest known age of its disk,

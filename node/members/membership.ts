@@ -42,8 +42,9 @@ export function readMembership(disk: Disk, directory: string): Membership | null
 
 /**
  * Like `readMembership`, but also performs an upgrade step at startup. Releases without a metadata log stored sets
- * inside vectors exactly as the client bound them. If no later release has run here, the former fixed leader records
- * that in one more schema change before the log begins. The other nodes receive it with that node's state.
+ * inside vectors exactly as the client bound them, whereas later releases sort them, so existing tables must be marked
+ * to keep the old encoding. If no later release has run here, the former fixed leader adds that mark in one more schema
+ * change before the log begins. The other nodes receive it with that node's state.
  */
 export async function openMembership(disk: Disk, directory: string): Promise<Membership | null> {
   const membership = readMembership(disk, directory)

@@ -1,10 +1,12 @@
-// Remembers the latest run and age reported for each peer's disk (disk-age.ts). The values are saved, so that an old
-// copy is detected even after all its peers have restarted.
+// Remembers the latest moment reported for each peer's disk: its run (the random id of a start of the node) and its age
+// (a counter that rises as the disk is written). See disk-age.ts. The values are saved, so that an old copy is detected
+// even after all its peers have restarted.
 //
 // A saved value is weaker evidence than one received by this process: when a whole cluster is restored from copies
 // taken one after another, the later copies remember higher ages than the earlier copies have.
 //
-// Each peer's feature level is saved too, so that a peer that is down is not mistaken for an older release.
+// Each peer's feature level (which kinds of metadata its release understands) is saved too, so that a peer that is down
+// is not mistaken for an older release.
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { AgeFile, DiskMoment } from "./disk-age.ts"

@@ -1,4 +1,5 @@
-// Gates all messages from peers: none is handled until the sender's hello has been checked (peer-judge.ts).
+// Gates the messages from peers: none takes effect until the sender's hello (handshake message) has been checked for
+// stale data (peer-judge.ts). A verdict is the reason for refusing a peer, and a run is one start of its process.
 //
 //   state       its messages           next state
 //   unchecked   buffered, up to a cap  its hello arrives: admitted or refused. An older release sends none: admitted
@@ -94,7 +95,8 @@ export class PeerChecks {
     if (checked !== undefined && runOf(checked.hello).id === run) {
       if (checked.verdict !== null) return false
       if (!contradicts(metadata.state(), { epoch, term, timeline })) {
-        // The run is durable on the peer's disk once the age has risen.
+        // The peer saves its run before it first increments its disk's age (disk-age.ts), so a higher age shows that
+        // the run is durable.
         if (age > runOf(checked.hello).startAge) ages.heard(from, run, age, level)
         return true
       }

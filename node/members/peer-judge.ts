@@ -1,4 +1,5 @@
-// Decides from a peer's hello whether the peer's data directory is stale. hello.ts lists the kinds of staleness.
+// Decides from a peer's hello (its handshake message) whether the peer's data directory is stale. hello.ts lists the
+// kinds of staleness, and disk-age.ts explains how a disk's runs (starts of the node) and age reveal an old copy.
 import { maxAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { Log } from "../support/log.ts"
@@ -75,7 +76,8 @@ export class PeerJudge {
   #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {
     const { metadata } = this.#options
     if (haveDiverged(metadata.history(), hello.history)) return this.#isDivergedCopy(hello, member) ? "old" : "diverged"
-    // An unknown peer with a newer epoch may have joined in an epoch that this node has not applied yet.
+    // An unknown peer with a newer epoch (position in the metadata log) may have joined in an epoch that this node has
+    // not applied yet.
     if (member === undefined) return hello.history.epoch <= metadata.current().epoch ? "left" : null
     if (member.lost !== undefined) return "left"
     if (hello.isKept) return null

@@ -1,5 +1,6 @@
 // Tracks whether this node can store writes. A replica that cannot, because its disk is full or its commit log has
-// failed, still serves reads and sends heartbeats, but its peers count it as absent.
+// failed, still serves reads and sends heartbeats, but its peers count it as absent, because it is missing writes
+// (absences.ts).
 //
 // The store reports only the first of a series of rejected writes. The series is over when the commit log has grown
 // again. An idle node detects that by attempting a write that changes nothing.
@@ -35,6 +36,7 @@ export class StoreHealth {
     try {
       await store.apply(probe(), "client", null)
     } catch (error) {
+      // The probe is expected to be rejected. Only a bug that may have corrupted shared state must end the process.
       if (kindOfError(error) === "sharedState") throw error
     }
     this.#isProbing = false

@@ -1,4 +1,8 @@
 // The view metrics on /metrics: this node's contribution to system_views.view_status and system_views.view_jobs.
+//
+// An obligation is a pending view update, and an entry is a stored view row. A view scrub compares a view with its base
+// table in the background, and a dirty range is a token range that awaits one. A view job is a cluster-wide operation
+// such as a verification or refresh; a task is one node's part of it. See docs/reference/glossary.md.
 import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
 import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
 import { allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"

@@ -30,7 +30,10 @@ import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
 
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
-/** The parts of the node from one start to the next stop. A node that replaces itself starts twice in one process. */
+/**
+ * The parts of the node from one start to the next stop. A node that replaces itself because its data is stale
+ * (members/self-replacement.ts) starts twice in one process.
+ */
 interface Running {
   readonly parts: NodeParts
   readonly admin: Server
@@ -133,6 +136,7 @@ function linkSecurity({ serverEncryption: settings, clusterSecret: secret }: Sec
   }
 }
 
+/** Returns the real implementations of the node's ports, its interfaces to the outside world (../ports.ts). */
 function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): NodePorts {
   const { security = OPEN } = config
   const clock = faults?.clock ?? new RealClock()

@@ -80,8 +80,8 @@ export class FaultSwitch {
 const claimedHere = new Set<number>()
 
 /**
- * Claims a one-time reply rule from the parent process, which knows whether another node was first. A node without a
- * parent decides by itself.
+ * Claims a one-time reply rule (`reply --once`, see faults/reply-faults.ts) from the parent process, which knows
+ * whether another node was first. A node without a parent decides by itself.
  */
 function claim(id: number): Promise<boolean> {
   if (process.send === undefined || !process.connected) {

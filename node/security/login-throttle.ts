@@ -1,12 +1,12 @@
 // Slows down password guessing, separately for each client address.
 //
 // 1. Attempts from one address are checked one at a time. After a failure the next attempt is delayed, twice as long
-//    each time.
+//    each time, up to MAX_PAUSE_MS.
 // 2. A role name is "suspect" for an address while that address has a pending or failed attempt for it. The Logins
 //    class bypasses its password cache for such a name. Otherwise the right password would succeed at once, and an
 //    attacker would not need to wait for the responses to wrong ones.
-// 3. The delay is reset only when no name is suspect, so that logging in to one role does not help to guess another's
-//    password.
+// 3. A successful login resets the delay only when no name is suspect, so that logging in to one role does not help to
+//    guess another's password. The delay is also reset after FORGOTTEN_AFTER_MS without a failure.
 import { OverloadedError } from "../../cql/errors.ts"
 import type { Clock } from "../../runtime/clock.ts"
 

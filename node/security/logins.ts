@@ -139,8 +139,8 @@ export class Logins implements Authenticator {
   }
 
   /**
-   * Creates the default superuser, and resolves once any role exists. Every node of a new cluster tries; the first
-   * proposal wins.
+   * Creates the default superuser, and resolves once any role exists or the node is stopped. Every node of a new
+   * cluster tries; the first proposal wins.
    */
   async makeFirstRole(isStopped: () => boolean): Promise<void> {
     const { metadata, clock, random, log, settings } = this.#deps

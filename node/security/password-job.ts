@@ -1,5 +1,5 @@
-// The bcrypt job. bcrypt is slow by design, so it runs on its own worker thread (cluster-node.ts), where it delays
-// neither requests nor flushes.
+// The worker job that hashes a password. bcrypt is slow by design, so it runs on its own worker thread
+// (cluster-node.ts), where it delays neither requests nor flushes.
 import { hashSync } from "bcryptjs"
 
 export interface PasswordSpec {

@@ -2,7 +2,8 @@
 // arguments. They are placed before the user's own arguments, which therefore override them.
 //
 // Users mount complete files written for Cassandra into containers, so unknown settings are only listed in one warning.
-// A known setting with an invalid value prevents the node from starting.
+// So is a setting in FIXED_SETTINGS that has another value. A supported setting with an invalid value prevents the node
+// from starting.
 import { existsSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { chosenCategories } from "../../coordinator/statements/audit.ts"

@@ -61,7 +61,9 @@ export interface NodeConfig {
   readonly joinRing?: boolean
   /** The coordinator's request timeouts. Defaults to DEFAULT_TIMEOUTS. */
   readonly timeouts?: CoordinatorTimeouts
-  /** If unset, no guardrails apply. */
+  /**
+   * The guardrails that differ from the defaults. Some, such as the batch size thresholds, apply even if this is unset.
+   */
   readonly guardrails?: GuardrailSettings
   /**
    * The threshold above which a request is recorded as a slow query. 0 disables the recording. Defaults to
@@ -72,7 +74,10 @@ export interface NodeConfig {
   readonly activityLogSize?: number
   /** The names of the ignored settings in cassandra.yaml, for a warning at startup. */
   readonly ignoredSettings?: string
-  /** Enables fault injection on the admin port. */
+  /**
+   * Enables fault injection and the cluster page on the admin port. Unless an admin token is set, it also opens that
+   * port to remote callers.
+   */
   readonly testing: boolean
   /** The faults to inject from startup, if `testing` is set. See node/faults/node-faults.ts for the format. */
   readonly faults?: string
@@ -115,7 +120,9 @@ export interface Tuning {
   readonly maxUnansweredBytes?: number
   /** Overrides the memory limit for the responses of reads in flight. Beyond it, new reads wait. */
   readonly maxHeldAnswerBytes?: number
-  /** Overrides the sizes of the partial aggregates that are cached for aggregate views. */
+  /**
+   * Overrides the sizes of partial aggregates: the cached results of a view's aggregate functions over part of a group.
+   */
   readonly aggregateSizes?: AggregateSizes
 }
 

@@ -33,7 +33,7 @@ export interface StorageSettings {
   readonly streamThroughputBytes: number
   /**
    * No more hints are stored for a node that has been down for longer than this, or whose hints exceed
-   * `maxHintsBytesPerHost`.
+   * `maxHintsBytesPerHost`. For the latter, 0 means no limit.
    */
   readonly maxHintWindowMs: number
   readonly maxHintsBytesPerHost: number

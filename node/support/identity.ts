@@ -9,8 +9,8 @@ const FILE = "identity"
  * content.
  *
  * - 2: the metadata state may lag, with the remaining changes in the metadata log.
- * - 3: the schema has had a view with newer rules. Until then a directory stays at 2, so that an upgrade can be rolled
- *   back.
+ * - 3: the schema has had a view with newer semantics, for which an earlier release would compute different rows. Until
+ *   then a directory stays at 2, so that an upgrade can be rolled back.
  */
 const FORMAT_VERSION = 3
 const FIRST_FORMAT_VERSION = 2
@@ -34,7 +34,10 @@ export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError"
 }
 
-/** Reads or creates the identity, and durably counts this start. REQUIRES: the directory is locked. */
+/**
+ * Reads or creates the identity, and durably counts this start. `mayBeCopy` is true under --on-stale-data keep (see
+ * FORGOTTEN_STARTS). REQUIRES: the directory is locked.
+ */
 export async function openIdentity(
   disk: Disk,
   directory: string,

@@ -1,5 +1,5 @@
-// Connects each virtual system table to the function that computes its rows. A table without an entry here is empty,
-// either because Belvedere has nothing equivalent to report or because no client needs it yet.
+// Connects each virtual system table to the function that computes its rows. A table that is listed neither here nor in
+// auth-rows.ts is empty, either because Belvedere has nothing equivalent to report or because no client needs it yet.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -100,7 +100,10 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
 }
 
-/** The tables whose rows are gathered from all nodes of the cluster. */
+/**
+ * The tables whose rows are gathered from all nodes of the cluster. They report on views and on view jobs, such as
+ * verifications and refreshes.
+ */
 const CLUSTER_ROWS: Readonly<Record<string, (jobs: ViewJobs) => Promise<SystemRow[]>>> = {
   "system_views.view_status": (jobs) => jobs.viewStatuses(),
   "system_views.view_jobs": async (jobs) => (await jobs.jobStatuses()).map((job) => ({ ...job })),

@@ -10,6 +10,7 @@ interface IndexState {
   readonly isBuilt: boolean
 }
 
+/** Returns every index. An index is stored and built like a view, so its build status is in `viewBuilds`. */
 function indexes({ snapshot, self }: SystemSource): IndexState[] {
   const { schema, viewBuilds } = snapshot()
   const tables = [...schema.keyspaces.values()].flatMap((keyspace) => [...keyspace.tables.values()])

@@ -1,4 +1,5 @@
 // Rows of system.local, system.peers, system.peers_v2, system_views.gossip_info, and the tables that show view builds.
+// Those leave out hidden views, which Belvedere creates internally as a join's right side or a rebuild's copy.
 import type { TableSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { CQL_VERSION, NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
@@ -65,7 +66,7 @@ export function peersV2Rows(source: SystemSource): SystemRow[] {
   }))
 }
 
-/** Returns the other nodes that own tokens. Drivers reject a peer without tokens. */
+/** Returns the other nodes that own tokens and have finished joining. Drivers reject a peer without tokens. */
 function peers(source: SystemSource): NodeDescriptor[] {
   return [...source.snapshot().nodes.values()].filter(
     (node) =>

@@ -1,5 +1,7 @@
 // Rows of system_schema and system_virtual_schema. Virtual keyspaces appear only in system_virtual_schema, and all
-// others only in system_schema. A view appears in `views` and not in `tables`. Internal hidden columns are not listed.
+// others only in system_schema. A view appears in `views` and not in `tables`. Hidden views (a join's right side or a
+// rebuild's copy) are not listed. Nor are hidden columns (stored columns that CQL cannot name), except those of COMPACT
+// STORAGE tables.
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"

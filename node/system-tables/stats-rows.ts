@@ -55,8 +55,8 @@ export function batchMetricsRows({ batchSizes }: NodeActivity): SystemRow[] {
 }
 
 /**
- * Rows of system_views.thread_pools. Flushes have their own threads. Compactions share theirs with verification, as
- * they do in Cassandra.
+ * Rows of system_views.thread_pools, for the two pools that run worker jobs. Compactions share theirs with verification
+ * and repair digests, as they do in Cassandra. The other pool runs flushes and the ingestion of streamed files.
  */
 export function threadPoolsRows({ jobs }: NodeActivity): SystemRow[] {
   const { foreground, background } = jobs.stats()

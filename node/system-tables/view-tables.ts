@@ -1,5 +1,9 @@
-// Definitions of system_views.view_status and system_views.view_jobs (docs/operations/view-jobs.md). Unlike the other
-// tables of system_views, they report on the whole cluster.
+// Definitions of system_views.view_status and system_views.view_jobs. Unlike the other tables of system_views, they
+// report on the whole cluster.
+//
+// A view job is a cluster-wide operation on a view, such as a verification or refresh. An obligation is a pending view
+// update, an entry is a stored view row, and a scrub compares a view with its base table. docs/operations/view-jobs.md
+// explains the columns.
 import type { SystemTableDefinition } from "./system-table.ts"
 import { BIGINT, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP } from "./system-types.ts"
 

@@ -60,7 +60,10 @@ function tablesOf(schema: SchemaDescriptor): TableDescriptor[] {
   return schema.keyspaces.flatMap(({ tables }) => tables)
 }
 
-/** Describes a table for a snapshot: its id and its CREATE statement. */
+/**
+ * Describes a table for a snapshot: its id and its CREATE statement. A hidden view (a join's right side or a rebuild's
+ * copy) has no such statement.
+ */
 export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
   const keyspace = schema.keyspaces.get(table.keyspace)
   return {

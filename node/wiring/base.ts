@@ -1,4 +1,5 @@
-// The ports, settings and identity from which every other part of a node is wired.
+// The ports (interfaces to the clock, disk and network; see ../ports.ts), settings and identity from which every other
+// part of a node is wired.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
 import type { BugLog } from "../support/bug-log.ts"

@@ -1,5 +1,6 @@
 // Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
-// later time. A refused node is fenced: it serves neither clients nor peers. It then replaces itself if that is safe.
+// later time. A refused node is fenced: it serves neither clients nor peers. If that is safe, it then replaces itself:
+// it moves its files aside and streams its data again under a new host id (members/self-replacement.ts).
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { LEFT, type Rejection } from "../members/admission.ts"
@@ -10,8 +11,8 @@ import type { NodeParts } from "./wire-node.ts"
 
 const TICK_MS = 1000
 /**
- * The interval between membership checks sent to peers that are down. They may have dropped their links to this node on
- * purpose.
+ * The interval between membership checks (requests for a verdict, members/member-request.ts) sent to peers that are
+ * down. They may have dropped their links to this node on purpose.
  */
 const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
@@ -127,7 +128,8 @@ export class StaleDataWatch {
         parts.log.warn(error.message)
         return parts.ports.restart?.()
       }
-      // The disk may still be full. The next tick tries again.
+      // The disk may still be full, so the next tick tries again. Only a bug that may have corrupted shared state must
+      // end the process.
       if (kindOfError(error) === "sharedState") throw error
       const what = rejection === null ? "resume service yet" : "replace itself yet. Free some space if its disk is full"
       if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)

@@ -33,8 +33,9 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
   parts.staleDataWatch = watch
   const asking = watch.askAll()
-  // Wait briefly for verdicts before sending heartbeats: peers of older releases do not check this node, and read from
-  // it as soon as they see it. Peers that are up respond immediately.
+  // Wait briefly for the peers' verdicts on whether this node's data is stale (stale-data.ts) before sending
+  // heartbeats: peers of older releases do not check this node, and read from it as soon as they see it. Peers that are
+  // up respond immediately.
   await Promise.race([asking, ports.clock.sleep(REJECTION_WAIT_MS)])
   if (parts.admission.rejection?.remedy !== "wait") await watch.untilAdmitted()
   router.start()
@@ -148,12 +149,14 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   setPeers(parts, snapshot)
   for (const event of schemaEvents(before, snapshot)) parts.protocol.broadcast(event)
   for (const event of topologyEvents(before, snapshot)) parts.protocol.broadcast(event)
-  // Send a heartbeat now, so that nodes waiting for all to apply this epoch need not wait for the next periodic one.
+  // Heartbeats carry the epoch, this node's position in the metadata log. Send one now, so that a node that is waiting
+  // for all nodes to apply this change need not wait for the next periodic one.
   parts.heartbeats.sendHeartbeats()
 }
 
 function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
-  // Stop dialling lost nodes. A replacement may have the same address, and would mistake the two links for one.
+  // Stop dialling lost (permanently gone) nodes. A replacement may have the same address, and would mistake the two
+  // links for one.
   const members = [...snapshot.nodes.values()].filter(({ node }) => !isLost(snapshot, node))
   network.setPeers(
     members.map(({ node, hostId, listenAddress, listenPort }) => ({

@@ -1,4 +1,5 @@
-// Wires a node's message router, metadata service and membership.
+// Wires a node's message router, membership, and metadata service, which holds the schema and topology and replicates
+// them with Raft.
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import { truncateFirst } from "../../coordinator/cluster/schema-follower.ts"
@@ -25,7 +26,9 @@ export interface ClusterParts extends MemberParts {
   readonly self: number
   readonly router: MessageRouter
   readonly metadata: MetadataService
+  /** Delays writes to a table while this node truncates it. */
   readonly truncationBarrier: TruncationBarrier
+  /** The queue of peers' requests that cannot be served yet. */
   readonly waiting: WaitingRequests
 }
 

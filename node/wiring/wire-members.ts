@@ -64,10 +64,14 @@ export interface MemberParts {
   ownHello(): Hello
   /** Whether the node is up and can store writes. */
   isPresent(node: number): boolean
-  /** Returns the node's last known FEATURE_LEVEL, or null if it is unknown. */
+  /**
+   * Returns the node's last known FEATURE_LEVEL (which kinds of metadata its release understands), or null if it is
+   * unknown.
+   */
   featureLevelOf(node: number): number | null
   /**
    * Returns by how many seconds tombstone purging must lag this node's clock, because that clock is ahead of a peer's.
+   * Returns Infinity while no clock has been compared yet (see UNCHECKED_CLOCK_MS).
    */
   purgeLagSeconds(): number
 }
@@ -142,7 +146,10 @@ function wirePresence(deps: MemberDeps, wired: () => MemberParts): PresenceParts
   return { diskAge, peerAges, absences, storeHealth, attendance, isPresent }
 }
 
-/** Wires the handshake in which this node and a peer decide whether to accept each other's data. */
+/**
+ * Wires the handshake (an exchange of hellos, members/hello.ts) in which this node and a peer decide whether to accept
+ * each other's data.
+ */
 function wireAdmission(
   deps: MemberDeps,
   presence: PresenceParts,
@@ -197,6 +204,10 @@ function endpointOfNode(metadata: MetadataService, node: number): string | null 
   return [metadata.current().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null
 }
 
+/**
+ * Makes older releases refuse the data directory once the schema has a view for which they would compute different
+ * rows.
+ */
 function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
   let isClosed = false
   const follow = ({ schemaDescriptor }: Snapshot): void => {

@@ -1,5 +1,5 @@
-// Assembles one cluster node from its ports (../ports.ts). The same code serves a real process and a node of a
-// simulated cluster.
+// Assembles one cluster node from its ports, the interfaces to the clock, disk and network (../ports.ts). The same code
+// serves a real process and a node of a simulated cluster.
 //
 // 1. Lock the data directory, read the node's identity and open the internode port.
 // 2. Read the metadata state, or create or join a cluster. From here on the tables are known.
@@ -128,8 +128,9 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
 }
 
 /**
- * Measures foreground load for the rate limit of catch-up work: client requests to this node plus writes to its base
- * tables. Local reads and view writes are excluded, because the catch-up work causes those itself.
+ * Measures foreground load for the rate limit of catch-up work (hints and view updates for nodes that were down):
+ * client requests to this node plus writes to its base tables. Local reads and view writes are excluded, because the
+ * catch-up work causes those itself.
  */
 function requestCount({ metadata, executor, local }: NodeParts): number {
   let count = 0

@@ -23,6 +23,7 @@ import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
+  /** Carries out this node's part of range movements, such as a bootstrap or decommission. */
   readonly mover: Mover
   readonly executor: StatementExecutor
   /** The entry point for clients' requests, which the protocol server calls. */

@@ -128,7 +128,7 @@ export function wireProtocol(
 
 /**
  * Returns what CQL functions need from the node: time, randomness, settings and the sandbox for user-defined functions.
- * QuickJS is loaded only when the first of those is called.
+ * QuickJS is loaded only when the first user-defined function is called.
  */
 export function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
   const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config

@@ -1,4 +1,5 @@
-// Opens a node's store, and wires the parts that follow its writes: the view manager, hints and the change log.
+// Opens a node's store, and wires the parts that follow its writes: the view manager, hints and the change data capture
+// log.
 import { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import type { RateLimiter } from "../../coordinator/requests/backlog-rate-limiter.ts"
 import { followSchema, storedTables } from "../../coordinator/cluster/schema-follower.ts"
@@ -127,6 +128,7 @@ function openNodeStore(
       ...storeSizes(base.sizes),
     },
     events: {
+      /** An obligation is a pending view update that is recorded in the commit log. */
       obligation: (bytes, position) => views.obligation(bytes, position),
       pendingViewTokens: (table) => views.pendingTokens(table),
       repairedBefore: (table) => repairRecords.repairedBefore(table),
@@ -199,7 +201,8 @@ function wireHints(
 
 /**
  * Returns the time before which the table's tombstones may be purged, counted by the slowest clock in the cluster, so
- * that a fast clock does not shorten gc_grace_seconds.
+ * that a fast clock does not shorten gc_grace_seconds. The time is in seconds since 1970. Infinity means that the
+ * clocks impose no extra limit.
  */
 function purgeableByClocks(
   { ports: { clock } }: Base,
@@ -221,7 +224,8 @@ function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros
   void Promise.resolve()
     .then(() => store.apply(mutation, "client", null))
     .catch((error: unknown) => {
-      // The history row is best effort: a failed commit log or a full disk must not fail the compaction.
+      // The history row is best effort: a failed commit log or a full disk must not fail the compaction. Only a bug
+      // that may have corrupted shared state must end the process.
       if (kindOfError(error) === "sharedState") throw error
     })
 }

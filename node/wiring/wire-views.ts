@@ -1,4 +1,9 @@
-// Wires the background work on views: view scrubs, dirty ranges, view jobs and back-pressure.
+// Wires the background work on views (see docs/reference/glossary.md):
+//
+// - view scrubs, which compare views with their base tables and repair the differences;
+// - the repair of dirty ranges, the token ranges in which a view may be wrong although no update is pending;
+// - view jobs, which are cluster-wide operations such as a verification or refresh;
+// - back-pressure, which throttles writes while views are behind.
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
@@ -76,6 +81,7 @@ function scrubFile({ ports: { disk }, config: { dataDirectory }, log }: Base): S
       try {
         return (readStateFile(disk, `${dataDirectory}/${SCRUB_FILE}`) ?? {}) as Record<string, ScrubRecord>
       } catch (error) {
+        // A bug that may have corrupted shared state must end the process.
         if (kindOfError(error) === "sharedState") throw error
         log.warn(`View scrubs restart from the beginning: ${String(error)}`)
         return {}
