@@ -45,8 +45,8 @@ import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 
 /**
- * A copy of rows from other nodes into this node's store. It remembers the metadata epoch at which the copy began, so
- * that rows read before a TRUNCATE or DROP are discarded.
+ * A copy of rows from other nodes into this node's store. It remembers the metadata epoch (the version of the cluster
+ * metadata) at which the copy began, so that rows read before a TRUNCATE or DROP are discarded.
  */
 export interface CopySession {
   /** Applies one copied mutation. Returns false if a TRUNCATE or DROP has invalidated it. */
@@ -64,7 +64,7 @@ export class NodeCoordinator implements Coordinator {
   readonly traceParts: TraceParts
   /** Supplies timestamps for writes whose client gave none. */
   readonly timestamps: WriteTimestamps
-  /** The cached partial aggregates of the aggregate views that this node is a replica of. */
+  /** Caches aggregate function states over parts of groups, for the aggregate views that this node is a replica of. */
   readonly aggregateCache: AggregateCache
   readonly #groupReads: GroupReadParts
   readonly #clock: Clock
@@ -124,6 +124,7 @@ export class NodeCoordinator implements Coordinator {
       this.read(command, consistency, sink, completion),
     )
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
+    // The replica is not stored in a field, because it registers its own handlers with the router.
     new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
     this.#batches = new BatchLog(deps, view, this.#writes, this, keptBatches)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
@@ -172,8 +173,8 @@ export class NodeCoordinator implements Coordinator {
    * Reads from all of these replicas and repairs those that are behind. Resolves, once the repairs are acknowledged,
    * with the number of repair mutations sent. Rejects with a RequestError.
    *
-   * It reads one page, and calls the sink's `cut` if the page ends early. REQUIRES: the replicas own the command's
-   * range.
+   * It reads one page. If a response reaches its byte limit, the sink's `cut` receives the position where the page
+   * ended. REQUIRES: the replicas own the command's range.
    */
   async reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<number> {
     let mutations = 0
@@ -248,8 +249,8 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /**
-   * Begins a snapshot import. The returned function applies one mutation to this node's store, and returns false if a
-   * TRUNCATE or DROP since this call has invalidated it.
+   * Begins importing the rows of a snapshot (a backup). The returned function applies one mutation to this node's
+   * store, and returns false if a TRUNCATE or DROP since this call has invalidated it.
    */
   beginImport(): (mutation: Buffer) => MaybePromise<boolean> {
     const madeAt = Math.max(this.#metadata.current().epoch, this.#truncationBarrier.epoch)

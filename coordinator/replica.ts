@@ -1,7 +1,8 @@
 // The replica side: applies the mutations and serves the reads that other coordinators send.
 //
-// A request names the metadata epoch that it needs, which is the last change of its table or range. A replica that is
-// behind waits for that epoch. It then rejects the following:
+// An epoch is a position in the log of schema and membership changes. A request names the epoch that it needs, which is
+// that of the last change of its table or range. A replica that is behind waits for that epoch. It then rejects the
+// following:
 //
 //   a read or write sent before the range's owners last changed    staleEpoch
 //   a read sent before the table was truncated                     staleEpoch
@@ -50,8 +51,8 @@ const OVERLOADED = new Refusal(FAILURE.overloaded)
 const TOO_LATE = "Dropping the response because the requester has timed out"
 
 /**
- * Sends each node one message that acknowledges all its writes, because a message costs as much as all the other work
- * of acknowledging.
+ * Sends each node one message that acknowledges all its writes, because sending a message costs as much as all the
+ * other work of acknowledging.
  */
 function acknowledge(router: MessageRouter, requesters: readonly Requester[]): void {
   for (let first = 0; first < requesters.length; first++) {
@@ -148,7 +149,8 @@ export class Replica {
     let applied: MaybePromise<boolean>
     try {
       waiting.admit(message)
-      // Only plain writes are checked here. A hint or a repair is addressed to this node, not routed by range.
+      // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
+      // checks that it still owns the range.
       if (message.verb === VERB.write) this.#checkRoute(requester, mutation)
       applied = this.#local.applyAt(viewLevelOf(message), mutation, madeAtOf(message), source, message.timeoutMs)
     } catch (error) {
@@ -273,8 +275,8 @@ export class Replica {
     const command = decodeReadCommand(table, reader)
     if (requester.epoch < snapshot.epoch) {
       const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
-      // An index entry's token differs from its row's, so a change to any range matters. A vector search covers all
-      // ranges.
+      // An index is read by the indexed value, whose token differs from those of the rows, so a change to any range
+      // matters. A vector search also covers all ranges.
       const isOfAll = table.kind === "index" || command.nearestKeys !== undefined
       const since = isOfAll
         ? lastMove(snapshot, table.keyspace)

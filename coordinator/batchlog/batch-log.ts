@@ -8,8 +8,10 @@
 // 3. When every mutation is acknowledged (replicas that were down have hints), the row is removed.
 // 4. If the coordinator does not finish the batch, the nodes that store it replay it (batch-replay.ts).
 //
-// The row and the mutations carry the one metadata epoch at which the batch was created. If a TRUNCATE invalidates part
-// of the batch before the client has its response, the coordinator writes the whole batch again at the new epoch.
+// The row and the mutations carry the metadata epoch (the position in the log of schema and membership changes) at
+// which the batch was created. Replicas discard updates that were created before their table's last TRUNCATE. If a
+// TRUNCATE invalidates part of the batch before the client has its response, the coordinator writes the whole batch
+// again at the new epoch.
 import {
   CONSISTENCY,
   type Consistency,

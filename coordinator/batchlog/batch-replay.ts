@@ -8,8 +8,9 @@
 // A mutation that lacks a quorum is still sent to its live replicas, so that every read that can succeed sees the whole
 // batch. The batch stays in the log and is retried when a node comes up or the metadata changes.
 //
-// Replay skips updates of tables that have since been dropped or truncated. It also skips updates older than
-// gc_grace_seconds, because the tombstones that cover them may have been purged.
+// Replay skips updates of tables that were dropped or truncated after the batch's epoch, the version of the cluster
+// metadata at which it was created. It also skips updates older than gc_grace_seconds, because the tombstones that
+// cover them may have been purged.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
@@ -49,7 +50,7 @@ export class BatchReplay {
   readonly #remove: (id: Buffer) => void
   /**
    * Batches that have reached all their live replicas, each with the value of `#liveMembers` at that time. They are not
-   * sent again until that value changes.
+   * sent again until that value changes. A batch whose updates are all too old is removed regardless.
    */
   readonly #sentToLive = new Map<string, string>()
   #timer: Timer | null = null

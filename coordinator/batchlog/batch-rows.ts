@@ -1,5 +1,8 @@
 // Encodes and decodes the rows of system.batches. A row holds one logged batch: its mutations as an ordered list, and
-// in the `version` column the metadata epoch at which the coordinator created it.
+// in the `version` column the metadata epoch (the version of the cluster metadata) at which the coordinator created it.
+// Replay uses that epoch to skip the tables that have been truncated since.
+//
+// A batch's id is a time UUID. This file borrows Paxos's `ballotOfUuid` only to read the time from it.
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter, visitMutation } from "../../data/mutation.ts"
@@ -122,7 +125,10 @@ export class BatchSink implements RowSink {
   readonly #seen: (id: Buffer) => void
   #id = Buffer.alloc(0)
 
-  /** `seen` is called with each batch's id as it is read. The read stops after the batch that reaches `maxBytes`. */
+  /**
+   * `onBatchRead` is called with each batch's id, so that the caller can register it with BatchTracker. The read stops
+   * after the batch that reaches `maxBytes`.
+   */
   constructor(table: TableSchema, seen: (id: Buffer) => void, maxBytes = Infinity) {
     this.#bytesLeft = maxBytes
     this.#seen = seen

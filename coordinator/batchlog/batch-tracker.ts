@@ -9,7 +9,10 @@ import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
 import { isRemoval } from "./batch-rows.ts"
 
-/** Beyond this many ids, replay scans the whole table. The ids are filtered without yielding to the event loop. */
+/**
+ * Beyond this many ids, replay scans the whole table. The limit also bounds `takeOverdue`, which filters all ids
+ * without yielding to the event loop.
+ */
 const MAX_IDS = 10_000
 
 export class BatchTracker {
@@ -58,7 +61,10 @@ export class BatchTracker {
     return isPromise(applied) ? applied.then(ended, failed) : ended(applied)
   }
 
-  /** When the batch was written: by this node's clock if this process saw it arrive, else by its coordinator's. */
+  /**
+   * When the batch was written: by this node's clock if its arrival was recorded, and otherwise by its coordinator's
+   * clock, whose time is in the id.
+   */
   writtenAtMicros(id: Buffer): number {
     return this.#arrivals.get(id.toString("latin1")) ?? ballotOfUuid(id).micros
   }

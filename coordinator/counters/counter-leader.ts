@@ -10,7 +10,8 @@
 // 5. Only a replica of the partition holds its own shard. Ownership is checked when the update reaches the head of the
 //    queue, and again after its reads.
 //
-// The result carries the metadata epoch at which the shards were read, so a later TRUNCATE invalidates it.
+// The result carries the metadata epoch (the version of the cluster metadata) at which the shards were read. Replicas
+// discard it if the table was truncated after that epoch, because it would restore the old count.
 import { ByteReader } from "../../data/bytes.ts"
 import { withClientTimestamp, countOf, isCounterColumn, shardValue } from "../../data/counters.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
@@ -52,7 +53,10 @@ export class CounterLeader {
   readonly #own: OwnShard
   /** Serializes updates by partition key alone, because one mutation may write several tables. */
   readonly #queue = new PartitionQueue()
-  /** Issues shard clocks. It does not follow a clock that a far-future timestamp in one row has pushed ahead. */
+  /**
+   * Issues shard clocks. If a far-future timestamp in one row forces a later clock there, this generator does not
+   * advance to it.
+   */
   readonly #clocks: WriteTimestamps
 
   constructor(deps: CoordinatorDeps, local: LocalWrites) {
@@ -148,6 +152,7 @@ export class CounterLeader {
     this.#clocks.follow(micros)
     const count = (shard === undefined ? 0n : countOf(shard.value as Uint8Array)) + countOf(delta.value as Uint8Array)
     const before = shard === undefined ? null : withClientTimestamp(shard)
+    // The shard's value also records the latest client timestamp of the increments that it contains.
     const latest =
       before !== null &&
       compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0

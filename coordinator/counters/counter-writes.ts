@@ -1,8 +1,8 @@
 // Coordinates counter updates. An increment is not idempotent, so exactly one replica, the leader, turns it into a new
 // shard value, which is then written like any other mutation.
 //
-// 1. This node is the leader if it is a replica. Otherwise it forwards the update and its consistency level to the
-//    nearest live replica (VERB.counterWrite).
+// 1. This node is the leader if it is a replica. Otherwise it forwards the update and its consistency level to a live
+//    replica, in this data centre if possible (VERB.counterWrite).
 // 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at that level. If it no
 //    longer owns the partition when the update is dequeued, it has added nothing and starts again at step 1.
 // 3. If the table was truncated after the leader's read, every replica discards the result, and the leader resolves the
@@ -77,7 +77,7 @@ export class CounterWrites {
     this.#writes = writes
     this.#leader = new CounterLeader(deps, new LocalWrites(deps))
     this.#deduplicator = new RequestDeduplicator(deps.clock)
-    // A leader that cannot catch up with the metadata adds nothing and sends no response.
+    // A leader that cannot catch up with the sender's metadata in time applies nothing and sends no response.
     deps.router.handle(
       VERB.counterWrite,
       afterCatchUp(

@@ -8,12 +8,12 @@
 //
 // 1. A file is removed when the peer has responded to all of it. After a restart, delivery starts again at the first
 //    remaining file; delivering a hint twice is harmless.
-// 2. The peer applies a hint as an ordinary write and derives its view obligations. Updates are skipped if their table
-//    has since been truncated or dropped, or if they are older than gc_grace_seconds and their tombstones may be
-//    purged.
+// 2. The peer applies a hint as an ordinary write, and so derives the view updates itself. This node skips updates if
+//    their table has since been truncated or dropped, or if they are older than gc_grace_seconds and their tombstones
+//    may be purged.
 // 3. A file that cannot be read stays and is retried. A corrupt file is delivered up to the damage, then quarantined.
 //
-// INVARIANT: no hint blocks another permanently.
+// INVARIANT: a hint that keeps failing does not block the hints behind it.
 import { WriteFailureError, type RequestError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
@@ -61,6 +61,10 @@ export interface HintDeliveryOptions {
   readonly isStopped: () => boolean
 }
 
+/**
+ * The cases of the table above: acknowledged ("taken"), temporary failure ("refused"), permanent failure ("never") and
+ * no response ("none").
+ */
 type HintOutcome = "taken" | "refused" | "never" | "none"
 
 function outcomeOf(error: RequestError | null): HintOutcome {

@@ -11,7 +11,7 @@
 //
 //           u32  size       number of bytes after the CRC
 //           u32  crc        CRC-32 of those bytes
-//           u32  madeAt     metadata epoch at which the mutation was created
+//           u32  epoch      metadata epoch at which the mutation was created
 //           u32  writtenAt  seconds since 1970
 //           mutation        mutation.ts
 //
@@ -39,7 +39,10 @@ export interface HintHeader {
 }
 
 export interface HintRecord {
-  /** Metadata epoch at which the mutation was made. */
+  /**
+   * The metadata epoch (the version of the cluster metadata) at which the mutation was created. The hint is not
+   * delivered to a table that was truncated after it.
+   */
   readonly madeAt: Epoch
   readonly writtenAtSeconds: number
   /** A slice of the file's buffer, not a copy. */

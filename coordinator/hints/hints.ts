@@ -8,7 +8,8 @@
 //
 // Disk errors are passed to disk_failure_policy. Whatever the policy does, the remaining hints are still delivered.
 //
-// INVARIANT: no hint is for a view's table.
+// INVARIANT: no hint is for a view's table (writes/write-hints.ts). Base replicas track and resend view updates
+// themselves.
 import { CorruptionError } from "../../data/bytes.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { Epoch } from "../../data/schema.ts"

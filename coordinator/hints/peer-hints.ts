@@ -29,7 +29,10 @@ export class PeerHints {
   /** The total size of all files and the buffer. */
   bytes = 0
   isDelivering = false
-  /** When the peer last responded to a hint. Until it does, the hint window is measured from the oldest hint. */
+  /**
+   * When the peer last responded to a hint. The hint window is measured from this time or from the creation of the
+   * oldest file, whichever is later.
+   */
   heardAtMicros = -Infinity
   /** Delivery is paused until this time. The pause, `pauseMs`, doubles while hints keep failing. */
   pausedUntilMs = 0
@@ -141,7 +144,8 @@ export class PeerHints {
   }
 
   /**
-   * Resolves when all hints written so far, and their files' directory entries, are durable. Rejects with DiskError.
+   * Syncs the hints written so far, and their files' directory entries. Rejects with DiskError. If nothing was written
+   * since the last call, it resolves at once, even while that call's sync is still running.
    */
   async synced(): Promise<void> {
     if (this.#isSynced) return

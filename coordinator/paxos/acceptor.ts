@@ -14,24 +14,31 @@ import { type Lineage, lineageAfter } from "./lineage.ts"
 
 export interface Proposal {
   readonly ballot: Ballot
-  /** The proposer's metadata epoch when it created the proposal. A later TRUNCATE invalidates the proposal. */
+  /**
+   * The proposer's metadata epoch (its version of the cluster metadata) when it created the proposal. A later TRUNCATE
+   * invalidates the proposal.
+   */
   readonly epoch: number
   /** A mutation of the partition, or an empty buffer if the proposal changes nothing. */
   readonly update: Buffer
+  /** The ids of this update and of those decided just before it (lineage.ts). */
   readonly lineage: Lineage
 }
 
 /** A combined prepare and propose, which the proposer computed from its own replica's state and rows alone. */
 export interface FastPathRequest {
   readonly proposal: Proposal
-  /** The ballot of the last commit on the proposer's replica, which has no unfinished proposal. */
+  /**
+   * The ballot of the last commit on the proposer's replica. The proposer uses the fast path only if that replica has
+   * no unfinished proposal.
+   */
   readonly committed: Ballot | null
   /** The digest of the rows that the proposer read from its own replica. */
   readonly digest: Buffer
 }
 
 export interface AcceptorState {
-  /** The latest ballot seen in any message. */
+  /** The latest ballot that was promised, accepted or committed. */
   readonly promised: Ballot | null
   readonly accepted: Proposal | null
   readonly committed: Proposal | null
@@ -52,7 +59,8 @@ export interface PrepareResponse {
 export interface ProposeResponse {
   readonly accepted: boolean
   /**
-   * The proposal is rejected now but may have been accepted earlier: one with an equal or later ballot has replaced it.
+   * True if the proposal is rejected now, but an earlier copy of the request may have been accepted and then replaced
+   * by a later proposal.
    */
   readonly superseded: boolean
   /** The latest ballot promised. */

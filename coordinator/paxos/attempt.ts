@@ -22,8 +22,11 @@ export interface Attempt extends Voting {
   readonly operation: SerialOperation
   /** This attempt's proposals whose outcome is unknown. They must be resolved before the update is tried again. */
   readonly own: OwnProposals
+  /** The next round's ballot must be later than this one. */
   newest: Ballot | null
+  /** The number of rounds after which the proposer backed off, for timeout errors. */
   contentions: number
+  /** The number of replicas that must agree, for errors. */
   required: number
   /** The deadline, on the monotonic clock, after which no new round starts. */
   untilMs: number

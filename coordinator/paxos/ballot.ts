@@ -14,7 +14,10 @@ import type { Buffer } from "../../runtime/pure.ts"
 export interface Ballot {
   /** Microseconds since 1970, below 2^53. */
   readonly micros: number
-  /** The proposer id: the node number in the low 16 bits, and its generation above them (ballots.ts). */
+  /**
+   * The proposer id: the node number in the low 16 bits, and above them a generation, which changes at a restart or
+   * when the proposer's ballots would otherwise repeat (ballots.ts).
+   */
   readonly node: number
 }
 
@@ -70,6 +73,7 @@ export function ballotText(ballot: Ballot): string {
   return formatUuid(ballotUuid(ballot))
 }
 
+/** Decodes the time UUID at `at`. The batch log also uses this to read the time of its ids. */
 export function ballotOfUuid(bytes: Buffer, at = 0): Ballot {
   const high = (readUint16(bytes, at + 6) & 0x0fff) * 0x10000 + readUint16(bytes, at + 4) - UNIX_STEPS_HIGH
   const rest = (high % 10) * HALF + readUint32(bytes, at) - UNIX_STEPS_LOW

@@ -1,7 +1,7 @@
 // Generates the ballots of one proposer.
 //
 // A ballot has the current time, or is just after the newest ballot known for its partition. That ballot may come from
-// a wrong clock, so a far-future time is not carried over to other partitions.
+// a wrong clock, so a far-future time is not carried over to other partitions: WriteTimestamps.follow ignores it.
 //
 // INVARIANT: no ballot is issued twice, or two values could be accepted under it. Under one proposer id the
 // microseconds increase strictly. When they cannot, the proposer switches to a new id, as a restarted node would.

@@ -73,8 +73,8 @@ export class Commits {
   }
 
   /**
-   * Repairs a commit that is too old to be written again (stale-commit.ts). The commit record is sent last, because a
-   * replica that has the record is assumed to have the rows.
+   * Repairs a commit that is too old to be written again (stale-commit.ts). The commit record, which is the row of
+   * system.paxos, is sent last, because a replica that has the record is assumed to have the user's rows.
    */
   async #repairStale(attempt: Attempt, repair: Repair): Promise<void> {
     const { table, key } = attempt

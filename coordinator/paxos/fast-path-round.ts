@@ -41,8 +41,8 @@ export class FastPathRound {
   }
 
   /**
-   * Handles a response. "confirmed" means that the caller must now propose to its own acceptor, and null to keep
-   * waiting.
+   * Handles a response. Returns "confirmed" after the first acceptance; the caller must then propose to its own
+   * acceptor, and pass that response here too. Returns null to keep waiting.
    */
   onResponse(from: number, answer: ProposeResponse): FastPathEffect | "confirmed" | null {
     if (!this.waiting.includes(from)) return null
@@ -58,7 +58,10 @@ export class FastPathRound {
     return "confirmed"
   }
 
-  /** Ends the round when no more responses are expected. */
+  /**
+   * Ends the round when no more responses are expected. The result is "uncertain" if a replica may have accepted a
+   * non-empty update, which a later round could still decide. Otherwise it is "contended", and retrying is safe.
+   */
   expire(): FastPathEffect {
     const mayBeAccepted = this.#accepted + this.#superseded + this.waiting.length > 0
     if (!mayBeAccepted || this.#proposal.update.length === 0) return { kind: "contended", newest: this.#newest }

@@ -9,7 +9,7 @@ import type { Ballot } from "./ballot.ts"
 
 /** The same minimum as Cassandra's. With less, the safety of Paxos would depend on closely synchronized clocks. */
 const MIN_TTL_SECONDS = 3 * 3600
-/** An accepted proposal is remembered for at least this long. */
+/** An acceptor promises a ballot only if a proposal accepted under it would be remembered for at least this long. */
 const MIN_REMAINING_SECONDS = 3600
 /** The replay window for tables with gc_grace_seconds = 0: long enough for a commit that is still in transit. */
 const MIN_REPLAY_SECONDS = 60
@@ -18,7 +18,10 @@ export function stateTtlSeconds(table: TableSchema): number {
   return Math.max(MIN_TTL_SECONDS, table.options.gcGraceSeconds)
 }
 
-/** When the update was first proposed. For a proposal without a lineage, this is the time of its ballot. */
+/**
+ * When the update was first proposed, which is the first id of its lineage (lineage.ts). If that is empty, it is the
+ * time of the proposal's ballot.
+ */
 export function proposedAtSeconds({ lineage, ballot }: Proposal): number {
   return Math.floor((lineage[0] ?? ballot.micros) / 1e6)
 }

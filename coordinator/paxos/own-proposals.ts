@@ -2,7 +2,7 @@
 //
 // A proposal that some acceptors accepted, but no known quorum, may be finished by any later proposer. Retrying blindly
 // could apply the update twice. So the proposer first examines the last commit reported by the next round's promises,
-// and its lineage (lineage.ts):
+// and its lineage, which lists the ids of the most recently decided updates (lineage.ts):
 //
 //   the lineage contains our proposal       applied; nothing more to do
 //   the commit is older than our first      not decided so far. This round settles it: whatever is decided
@@ -68,7 +68,8 @@ export class OwnProposals {
     const applied = this.#open.find(({ ballot }) => committed.lineage.includes(ballot.micros))
     if (applied !== undefined) return applied
     if (!isAfter(committed.ballot, first.ballot)) return "not decided"
-    // A TRUNCATE or a change of owners may have restarted the lineage. Both advance the epoch.
+    // The lineage proves nothing if it may have been restarted by a TRUNCATE or a change of owners. Both advance the
+    // metadata epoch, so a commit from a later epoch is not trusted.
     const isComplete = committed.epoch <= first.epoch && committed.lineage.some((name) => name < first.ballot.micros)
     if (!isComplete) return "overtaken"
     this.#open = this.#open.filter(({ ballot }) => isAfter(ballot, committed.ballot))

@@ -1,4 +1,5 @@
-// Payloads of the Paxos verbs. Big-endian.
+// Payloads of the Paxos verbs. Big-endian. `requiredEpoch` is the version of the cluster metadata that the replica must
+// have first. The fast path combines prepare and propose (fast-path-round.ts).
 //
 //   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key,
 //                  [fastPath, read command (reads/read-command-codec.ts)]

@@ -1,5 +1,5 @@
-// One phase of a Paxos round: sends a request to all participants, and ends when the round yields an effect or times
-// out.
+// One phase of a Paxos round: sends a request to all participants, and ends when it times out or the round's state
+// machine returns an effect, that is, the proposer's next action (proposer-round.ts).
 //
 // The request is periodically resent to the participants that have not responded, which is safe because acceptors are
 // idempotent. All transmissions share one request id, so a response to the first still counts on a link that is slower
@@ -11,7 +11,10 @@ const RESEND_MS = 250
 
 export interface PendingRound<Effect> {
   readonly waiting: readonly number[]
-  /** If true, the round expires at the next resend interval instead of resending. */
+  /**
+   * Set once a replica has declined a fast-path proposal. The round then ends at the next resend interval instead of
+   * resending, because a full round is faster than waiting.
+   */
   readonly isDeclined?: boolean
   expire(): Effect
 }
@@ -22,6 +25,7 @@ export interface PaxosRequest<Effect> {
    * be lost.
    */
   send(node: number, requestId: number, timeoutMs: number): void
+  /** Passes a response to the round. Returns null to keep waiting. */
   take(answer: Message): Effect | null
 }
 

@@ -1,4 +1,5 @@
-// Sends a proposer's requests to the acceptors, including this node's own, and feeds their responses to the round.
+// Sends a proposer's requests to the acceptors, including this node's own, and feeds their responses to the round's
+// state machine. Each phase resolves with an effect, which is the proposer's next action (proposer-round.ts).
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -173,7 +174,7 @@ export class PaxosMessenger {
 
   /**
    * Handles a failure response. If the replica has newer metadata, this node catches up and ends the round so that a
-   * new one starts. After any other failure the request is simply resent.
+   * new one starts. Any other failure is ignored, so the replica gets the request again at the next resend.
    */
   #failed({ requestId, bytes, at, epoch }: Message): void {
     const exchange = this.#exchange(requestId)

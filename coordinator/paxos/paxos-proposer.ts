@@ -11,7 +11,7 @@
 //
 // Updates of one partition on one coordinator are queued. Proposers on different nodes that contend back off for a
 // random time and retry, until the contention timeout. A proposer with a proposal of unknown outcome resolves it first
-// (own-proposals.ts). The client gets one of these results:
+// (own-proposals.ts). Unless too few replicas are up or the read fails, the client gets one of these results:
 //
 //   applied, or not applied         certain
 //   WriteTimeoutError, type CAS     certainly not applied: too much contention, or replicas were too slow
@@ -307,8 +307,8 @@ export class PaxosProposer {
   }
 
   /**
-   * Whether a TRUNCATE or DROP has invalidated what was read at `epoch`, or the partition's owners have changed since
-   * `since`, so that the promises may no longer be a majority.
+   * Whether a TRUNCATE or DROP has invalidated what was read at metadata epoch `epoch`, or the partition's owners have
+   * changed, so that the promises may no longer be a majority. `since` is the value of `ownedSince` before the read.
    */
   #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
     const { id } = attempt.table
@@ -328,7 +328,8 @@ export class PaxosProposer {
     for (let isFirst = true; ; isFirst = false) {
       const { read, next, write } = placementOf(this.#view, attempt)
       if (!attempt.own.areOpen) knownOwners = write
-      // Owners that joined since then know the latest proposal, but not the outcome of this attempt's proposals.
+      // Owners that joined after this attempt's open proposals were made have only a copy of the latest proposal, so
+      // they cannot reveal whether ours was decided. Give up; `#run` reports the outcome as unknown.
       else if (![read, next].some((owners) => owners.every((node) => knownOwners.includes(node)))) {
         throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
       }

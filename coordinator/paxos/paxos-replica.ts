@@ -151,7 +151,7 @@ export class PaxosReplica {
 
   /**
    * Runs `work` on the acceptor's state while the partition's messages wait, for a proposer that is the only replica.
-   * `work` is responsible for recording its ballot, by writing a commit.
+   * No promise is stored, so if `work` decides an update it must record its ballot by writing a commit.
    */
   alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => MaybePromise<T>): MaybePromise<T> {
     return this.#withState(table, key, work)

@@ -4,7 +4,8 @@
 // Each cell's timestamp is its ballot's microseconds, so reconciliation keeps the latest promise, accepted proposal and
 // commit in whatever order they are written. A commit's tombstones remove the accepted proposals up to its ballot. A
 // commit therefore needs no read: it is one mutation holding both the user's update and this row, and can be applied
-// and hinted like any write. A proposal's blob is its mutation, which starts with its size, followed by its lineage.
+// and hinted like any write. A proposal's blob is its mutation, which starts with its size, followed by its lineage
+// (the ids of recently decided updates; lineage.ts).
 //
 // An update expires relative to when it was first proposed, not to when its cell was written (lifetimes.ts). Its ballot
 // may live longer and still supersedes earlier acceptances. It is then read as a proposal that changes nothing.
@@ -71,8 +72,8 @@ function clusteringOf(table: TableSchema): Buffer {
 }
 
 /**
- * Reads a partition's acceptor state. Proposals and commits from before the epoch `validFrom` are omitted, but their
- * ballots still count.
+ * Reads a partition's acceptor state. `validFrom` is the metadata epoch of the table's last TRUNCATE. Proposals and
+ * commits from before it are omitted, but their ballots still count as `promised` and `settled`.
  */
 export function loadState(
   store: LocalStore,
@@ -217,9 +218,9 @@ export abstract class PaxosPage implements RowSink {
 }
 
 /**
- * Converts a page of another node's system.paxos into mutations that make this node accept the latest proposals. A
- * commit is downgraded to an acceptance, because a commit record would claim that this node has the commit's rows. The
- * next round finishes the proposal if necessary.
+ * For a range movement: converts a page of another node's system.paxos into mutations that make this node accept the
+ * latest proposals. A commit is downgraded to an acceptance, because a commit record would claim that this node has the
+ * commit's rows. The next round finishes the proposal if necessary.
  */
 export class LatestProposals extends PaxosPage {
   protected mutationOf({ accepted, committed }: AcceptorState, table: TableSchema, key: Buffer): Buffer | null {

@@ -1,4 +1,5 @@
-// One full Paxos round of one proposer, as a pure state machine: each response yields at most one effect.
+// One full Paxos round of one proposer, as a pure state machine: each response yields at most one effect, which is the
+// action that the caller must take next.
 //
 //   preparing ── a quorum promised ──> finishing (an older proposal may be decided: propose it again) ──> "finished"
 //    ^   │  │                     └──> ready ── `propose` ──> proposing ── a quorum accepted ──> "decided"
@@ -22,6 +23,7 @@ export type Effect =
       readonly nodes: readonly number[]
       readonly holders: readonly number[]
     }
+  /** A quorum has promised and nothing is unfinished. Read the rows, and then call `propose`. */
   | { readonly kind: "ready" }
   /** Propose to all participants. */
   | { readonly kind: "propose"; readonly proposal: Proposal }
@@ -54,7 +56,7 @@ export class ProposerRound {
   /** The number of acceptors that rejected the proposal but may have accepted it earlier. */
   #superseded = 0
 
-  /** `participants` are the live replicas, and `required` is a majority of all replicas. */
+  /** `participants` are the live replicas, and `required` is the number that form a quorum (voters.ts). */
   constructor(ballot: Ballot, participants: readonly number[], required: number) {
     this.ballot = ballot
     this.#participants = participants

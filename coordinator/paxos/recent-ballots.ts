@@ -1,6 +1,6 @@
 // Remembers the ballots that this process promised recently, and whether it accepted a proposal under each. The stored
-// acceptor state loses this once a later proposal is accepted. With it, a late proposal can be rejected as "never
-// accepted", so that its proposer can safely retry.
+// acceptor state loses this once a later proposal is accepted. With this record, a late proposal can be rejected as
+// "never accepted", so that its proposer can safely retry.
 //
 // A promise is remembered for 10 to 20 seconds, longer than any proposer waits. A ballot that is not remembered may
 // have been accepted.

@@ -30,7 +30,8 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   const placement = placementOf(view, attempt)
   if (placement === LOCAL_PLACEMENT) return { contacts: [view.self], required: 1 }
   // During a range movement, a majority of both the old and the new owners is needed, because streaming gives the new
-  // owners only what was decided before it began.
+  // owners only what was decided before it began. `placement.read` and `placement.next` are those two sets, and
+  // `placement.write` is their union.
   const nodes = placement.write.filter((node) => view.counts(node, serial))
   const contacts = nodes.filter((node) => view.isAlive(node))
   // If there are fewer owners than the replication factor, a majority of them may miss a value that was decided before
@@ -74,7 +75,7 @@ export function quorumOf(serial: Consistency): Consistency {
   return serial === CONSISTENCY.localSerial ? CONSISTENCY.localQuorum : CONSISTENCY.quorum
 }
 
-/** The epoch at which the partition's owners last changed. */
+/** The metadata epoch at which the partition's owners last changed. Callers compare two results to detect a change. */
 export function ownedSince(view: ClusterView, attempt: Voting): number {
   return placementOf(view, attempt).since
 }

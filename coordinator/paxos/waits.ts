@@ -45,7 +45,8 @@ export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) =
 }
 
 /**
- * Runs a Completion-style operation. Returns nothing if it succeeds before `start` returns, and otherwise a promise.
+ * Runs an operation that reports to a Completion callback. Returns nothing if it succeeds before `start` returns, and
+ * otherwise a promise of its outcome.
  */
 export function completed(start: (completion: Completion) => void): MaybePromise<void> {
   let outcome: RequestError | null | undefined

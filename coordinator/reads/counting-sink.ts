@@ -3,7 +3,10 @@ import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { Token } from "../../data/topology.ts"
 
-/** Forwards rows to a sink, counts live rows as LIMIT does, and records whether the read was stopped or cut short. */
+/**
+ * Forwards rows to a sink, and counts live rows as LIMIT does. `isStopped` is set when the sink stops the read, or when
+ * the read ends at its byte limit (`cut`).
+ */
 export class CountingSink implements RowSink {
   /** The number of live rows. A partition with only a live static row counts as one. */
   live = 0

@@ -1,5 +1,6 @@
-// Runs read exchanges (read-exchange.ts): sends the command to remote replicas, reads the local replica directly,
-// collects the responses, and contacts a spare replica after a failure or for speculative retry.
+// Runs read exchanges, each of which is one read command sent to several replicas (read-exchange.ts). It sends the
+// command to remote replicas, reads the local replica directly, collects the responses, and contacts a spare replica
+// after a failure or for speculative retry.
 import { type Consistency, type RequestError } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { LocalStore } from "../../data/local-store.ts"
@@ -160,6 +161,7 @@ export class Exchanges {
     if (!router.send(node)) this.#settleFailure(exchange, node, FAILURE.timeout)
   }
 
+  /** The metadata epoch (the version of the cluster metadata) that a replica must have before it serves the read. */
   #requiredEpoch(command: ReadCommand): number {
     const { table, target } = command
     const token = target.kind === "partition" ? target.token : target.range.end

@@ -1,5 +1,6 @@
-// The local replica's response to a read that this node coordinates. A long read is charged to admission control as it
-// grows, and stops at the next row if there is no more room or the exchange has ended.
+// The local replica's response to a read that this node coordinates. A long read is charged to admission control
+// (read-admission.ts) as it grows, and stops at the next row if there is no more room or the coordinator has stopped
+// waiting for it.
 import type { ReadExchange } from "./read-exchange.ts"
 import { ResponseWriter } from "./read-response.ts"
 

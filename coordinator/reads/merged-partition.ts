@@ -37,7 +37,8 @@ export function liveRows(partition: MergedPartition): number {
 
 /**
  * Writes a partition to the sink, with at most `limit` live rows. Returns false if the sink stopped the read. An empty
- * partition is skipped unless `evenIfEmpty` is set, which is needed when a following `cut` refers to it.
+ * partition is skipped unless `evenIfEmpty` is set, which is needed when the page ends in this partition, because the
+ * sink's `cut` refers to the last partition that it received.
  */
 export function emitPartition(partition: MergedPartition, limit: number, sink: RowSink, evenIfEmpty = false): boolean {
   const isEmpty = partition.deletion === null && partition.tombstones.length === 0 && partition.rows.length === 0

@@ -1,6 +1,6 @@
-// A replica's response to a vector search (ReadCommand.namesOf): the primary keys of its nearest rows. Big-endian.
+// A replica's response to a vector search (ReadCommand.nearestKeys): the primary keys of its nearest rows. Big-endian.
 //
-//   f64  bound      see NearestRows
+//   f64  bound      an upper bound on the similarity of the rows that are not listed
 //   then for each row: f64 similarity, i64 token, u16 keySize, key, u16 size, clustering
 //
 // An empty response means that the replica cannot run the search. Versions: negotiated by the transport's handshake; 1

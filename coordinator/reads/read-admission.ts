@@ -18,7 +18,8 @@ import type { Clock, Timer } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
 
 /**
- * A few concurrent large reads are as fast as many, and small reads then queue behind fewer of them on the replicas.
+ * The default limit. It is low because a few concurrent large reads are as fast as many, and small reads then queue
+ * behind fewer of them on the replicas.
  */
 const MAX_BYTES = 32 * 1024 * 1024
 const LARGE_BYTES = 16 * 1024
@@ -90,8 +91,8 @@ export class ReadAdmission {
   }
 
   /**
-   * Charges more bytes to a read that is already charged `own`. Returns false if there is no room, and the caller must
-   * then drop the bytes.
+   * Charges more bytes to a read that already has `chargedBytes`. Returns false if there is no room, and the caller
+   * must then drop the bytes.
    */
   add(table: TableId, bytes: number, own: number): boolean {
     // Mark the table as large before this read finishes, because many reads may start in one event loop iteration.
@@ -102,7 +103,7 @@ export class ReadAdmission {
     return true
   }
 
-  /** Releases the `bytes` charged to a finished read. `weight` is the actual size of its responses. */
+  /** Releases the `bytes` charged to a finished read. `actualBytes` is the size of its responses. */
   release(table: TableId, bytes: number, weight: number): void {
     this.#bytes -= bytes
     assert(this.#bytes >= 0, "a response is released only once")

@@ -1,4 +1,5 @@
-// Encodes a ReadCommand as the payload of VERB.read. Big-endian.
+// Encodes a ReadCommand as the payload of VERB.read. Big-endian. `after` is the position after which a page resumes.
+// For epoch and partial aggregate, see docs/reference/glossary.md.
 //
 //   u32  requiredEpoch   the metadata epoch that the replica needs: the last change of the table or the range
 //   u32  tableId

@@ -43,7 +43,10 @@ export class ReadExchange implements InFlight {
   staleEpoch = 0
   startedMs = 0
   readonly #admission: ReadAdmission
-  /** The bytes charged to admission control. This starts as an estimate; `#weight` is the responses' actual size. */
+  /**
+   * The bytes charged to admission control (read-admission.ts). This starts as an estimate, and grows once the
+   * responses exceed it.
+   */
   #counted: number
   #weight = 0
   #done = false

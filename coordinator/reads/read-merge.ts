@@ -9,8 +9,9 @@
 // 3. Whatever a replica lacks of the merged partition becomes its read repair. A replica with no trace of a row is not
 //    sent tombstones that it may have purged.
 //
-// A view's rows are entries, which have their own merge rule. They are never read-repaired, because a merged entry may
-// describe a state that no base replica ever had (views.md, section 0).
+// A view's stored rows are called entries. They carry the base cells that determine their key, and have their own merge
+// rule. They are never read-repaired, because a merged entry may describe a state that no base replica ever had
+// (docs/internals/views.md, section 0).
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { mergeRows } from "../../data/reconcile.ts"

@@ -6,8 +6,8 @@
 // 3. Otherwise one replica is asked for data and the others for digests (exchanges.ts). If the digests match, the data
 //    goes to the sink. On a mismatch all of them are asked for data, which is merged, and stale replicas are repaired
 //    before the read completes (read-reconciler.ts).
-// 4. A range read walks the ring one piece at a time, each with its own replicas, until the limit is reached
-//    (ring-pieces.ts).
+// 4. A range read is split into pieces that each have one set of replicas (cluster/ring-pieces.ts). They are read in
+//    order until the limit is reached.
 // 5. Every response has a byte limit. If one reaches it, the read continues page by page (paged-read.ts), unless the
 //    caller asked for a single page.
 import {
@@ -97,8 +97,9 @@ export class ReadPath {
   }
 
   /**
-   * The fast path for local reads: serves the read synchronously if this node is a replica and the store can do so. On
-   * false, the caller must discard what the sink received and use `read`. REQUIRES: `isOneEnough`.
+   * The fast path for single-partition reads, which passes the local store's encoded rows straight to the client's
+   * response. It succeeds if this node is a replica and the store can read synchronously. On false, the caller must
+   * discard what the sink received and use `read`. REQUIRES: `isOneEnough`.
    */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const { store } = this.#deps

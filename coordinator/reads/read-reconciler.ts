@@ -1,8 +1,10 @@
-// The slow path of a read, after a digest mismatch. It fetches full data from all contacted replicas, merges it
-// (read-merge.ts), and performs blocking read repair. For short read protection it repeats this from the merge's
-// frontier until the limit is reached or all rows are read.
+// The slow path of a read, after a digest mismatch; repair uses it too. It fetches full data from all contacted
+// replicas, merges it (read-merge.ts), and performs blocking read repair. For short read protection it repeats this
+// from the merge's frontier, the last position that every response covers, until the limit is reached or all rows are
+// read.
 //
-// It reads one page: when a response ends at its byte limit, the sink receives the rows merged so far and then a `cut`.
+// It reads one page: when a response ends at its byte limit, the sink receives the rows merged so far, and then a `cut`
+// call with the position where the page ended.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -119,7 +121,8 @@ export class ReadReconciler {
   ): Promise<{ exchange: ReadExchange; epoch: Epoch }> {
     for (;;) {
       const { epoch } = this.#view.snapshot()
-      // The client may already have part of the result, so only the same replicas can continue the read.
+      // Fail if a contact no longer owns the range. The client may already have part of the result, so other replicas
+      // cannot take over the read.
       if (!this.#areOwners(command, replicas))
         throw new ReadTimeoutError(consistency, replicas.required, replicas.required, false)
       const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>(

@@ -22,7 +22,8 @@ export interface PartitionRepair {
 }
 
 /**
- * Returns the repair mutations for one replica, or none if it is up to date. `theirs` is the replica's version of the
+ * Returns the repair mutations for one replica, or none if it is up to date. A replica without the partition is not
+ * sent deletions older than gc_grace_seconds, because it may have purged them. `theirs` is the replica's version of the
  * partition, or null if it returned nothing for it. `rows` maps each merged row to the replica's version.
  */
 export function repairsOf(

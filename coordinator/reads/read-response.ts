@@ -12,8 +12,10 @@
 // repeats its tag, so that the last byte of a response shows whether it is complete.
 //
 // The digest (VERB.readDigest, 16 bytes) is the MD5 of these bytes. For a view it covers only live rows and their
-// partitions, because replicas that agree on the visible rows may differ in the invisible ones (views.md, section 0).
-// If equal clusterings can have different bytes, it covers their canonical key forms (data/key-forms.ts).
+// partitions, because replicas that agree on the visible rows may differ in the invisible ones
+// (docs/internals/views.md, section 0).
+// If equal clusterings can have different bytes, such as the decimals 1.5 and 1.50, it covers their canonical encoding,
+// the key form (data/key-forms.ts).
 //
 // Versions: negotiated by the transport's handshake; 1 is the current one.
 //
@@ -220,7 +222,7 @@ class LiveRows implements RowSink {
     return this.#to.row(bytes, from, to, live)
   }
   partitionEnd(): void {}
-  /** Equal live rows prove nothing unless both replicas stopped at the same position. */
+  /** Keeps the position of the cut in the digest: equal live rows prove nothing unless both replicas stopped there. */
   cut(bound: Bound | null): void {
     if (this.#partition !== null) this.#to.partition(this.#partition.token, this.#partition.key, null)
     this.#to.cut?.(bound)

@@ -2,8 +2,9 @@
 // MAX_SLICE_MS of reading, further reads queue in order for a later event loop iteration, so that clients, heartbeats
 // and writes are served in between.
 //
-// The time accumulates across iterations, so a lightly loaded node also yields once per MAX_SLICE_MS of work, which is
-// negligible. Queued reads are copied, and count against the limit on waiting requests (requests/waiting-requests.ts).
+// The time accumulates across iterations, so a lightly loaded node also yields once per MAX_SLICE_MS of work, at a
+// negligible cost. Queued reads are copied, and count against the limit on waiting requests
+// (requests/waiting-requests.ts).
 //
 // INVARIANT: while any read is queued, `#spentMs` is at least MAX_SLICE_MS, so that no new read overtakes it.
 import { Buffer, assert } from "../../runtime/pure.ts"

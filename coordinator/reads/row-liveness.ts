@@ -6,8 +6,9 @@ import type { TableSchema } from "../../data/schema.ts"
 import { entryVisible } from "../../data/view-entry.ts"
 
 /**
- * Whether a row is live and so counts towards limits. A view's entry is live if it is visible to readers. REQUIRES:
- * `row` is a merged row of the partition with this key.
+ * Whether a row is live and so counts towards limits. A view's stored row (an entry) is live only if it is visible to
+ * readers, which depends on whether the base cells that it carries match its key. REQUIRES: `row` is a merged row of
+ * the partition with this key.
  */
 export function isRowLive(table: TableSchema, key: Uint8Array, row: Row, nowSeconds: number): boolean {
   if (table.kind !== "view") return isLive(row, nowSeconds)

@@ -1,7 +1,8 @@
-// One page of a scan over everything in a token range, tombstones included, for streams, repairs and view scrubs.
+// One page of a scan over everything in a token range, tombstones included. It serves streaming, repair and the view
+// scrub, which compares views with their base tables.
 //
 // A page ends at its byte limit or at its limit of live rows, whichever comes first. Replicas of releases without a
-// byte limit honour only the second. The object holds no state of the scan, so a failed page is simply made again.
+// byte limit honour only the second. To retry a failed page, the caller creates a new ScanPage from the same position.
 import { componentCount } from "../../data/comparator.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"

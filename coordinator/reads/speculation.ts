@@ -2,7 +2,7 @@
 //
 // ALWAYS, NEVER and a number of milliseconds are taken literally. A percentile is approximated as a multiple of the
 // replicas' average latency; latencies are skewed, and an occasional extra read is cheap. MIN and MAX take the smaller
-// or larger of their two operands.
+// or larger of their two operands. The caller rounds the resulting delay up to a power of two milliseconds.
 import type { InFlight } from "../requests/request-table.ts"
 import type { ReadExchange } from "./read-exchange.ts"
 
@@ -34,7 +34,10 @@ export function roundedDelayMs(delayMs: number): number {
   return 2 ** Math.ceil(Math.log2(Math.max(1, delayMs)))
 }
 
-/** A timer that makes an unfinished exchange contact a spare replica. */
+/**
+ * A timer that makes an unfinished read contact one more replica. It is an InFlight only so that a RequestTable can
+ * schedule it.
+ */
 export class Speculation implements InFlight {
   requestId = 0
   readonly #exchange: ReadExchange

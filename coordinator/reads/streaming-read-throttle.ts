@@ -6,10 +6,11 @@
 //                                            streaming takes about 5% of its time
 //   `stream_throughput_outbound` exceeded    it waits until the limit allows more bytes
 //
-// There is no other flow control: the requester keeps only a few such reads in flight.
+// The queue stays short, because the requester keeps only a few such reads in flight.
 //
-// INVARIANT: a read sees every write that this node accepted before it had the requester's metadata epoch. Those writes
-// were not sent to the new owner.
+// INVARIANT: a read sees every write that this node accepted before it had the requester's metadata epoch, that is,
+// before it knew of the range movement. Those writes were not sent to the new owner, so only the stream can deliver
+// them. The first read of each new epoch therefore waits for `fence`.
 import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Message } from "../requests/messages.ts"
@@ -19,8 +20,8 @@ const PAUSE_FACTOR = 19
 /** Caps the pause, so that the reads queued behind a slow one do not time out. */
 const MAX_PAUSE_MS = 250
 /**
- * The node is busy from this many other operations per second, or BUSY_AT_ONCE between two bulk reads. The thresholds
- * are above zero because a node always has some background work.
+ * The node counts as busy from this many other operations per second, or from BUSY_AT_ONCE of them between two bulk
+ * reads. The thresholds are above zero because a node always has some background work.
  */
 const BUSY_PER_SECOND = 20
 const BUSY_AT_ONCE = 4

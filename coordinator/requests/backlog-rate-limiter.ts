@@ -1,6 +1,6 @@
-// One shared rate limit for the backlog that this node sends to nodes that were down: hints, parked view obligations
-// and dirty ranges. It applies only while this node has other work, so that an idle cluster catches up as fast as it
-// can.
+// One rate limit shared by this node's background sending: hints and pending view updates for nodes that were down, the
+// repair of token ranges in which a view may be wrong, and view builds. It applies only while this node has other work,
+// so that an idle cluster catches up as fast as it can.
 import type { Clock } from "../../runtime/clock.ts"
 
 /** The request rate from which the node counts as busy. It is above zero because a node always has background work. */
@@ -8,7 +8,7 @@ const BUSY_PER_SECOND = 100
 const SAMPLE_MS = 200
 
 export interface RateLimiter {
-  /** Resolves, in a later event loop iteration, when this many more rows may be sent. */
+  /** Resolves when this many more rows may be sent. BacklogRateLimiter always yields to the event loop first. */
   take(rows: number): Promise<void>
 }
 

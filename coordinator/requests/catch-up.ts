@@ -1,4 +1,5 @@
-// Helpers for a node whose metadata is behind: they wait until it has applied a given epoch, and then continue.
+// Helpers for a node whose metadata is behind. They wait until it has applied a given epoch, which is a position in the
+// log of schema and membership changes, and then continue.
 import type { RequestError } from "../../cql/errors.ts"
 import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -33,7 +34,9 @@ export async function caughtUpOr(
   }
 }
 
-/** Calls `then` once this node has the epoch, synchronously if possible, or `late` if it does not arrive in time. */
+/**
+ * Calls `then` once this node has the epoch, synchronously if possible, or `onFailure` if it does not arrive in time.
+ */
 export function onceCaughtUp(
   deps: CatchUpDeps,
   epoch: Epoch,
@@ -47,8 +50,8 @@ export function onceCaughtUp(
 }
 
 /**
- * Wraps a handler of messages that need a metadata epoch. `handle` is called once this node has the epoch. `late` is
- * called if the epoch does not arrive in time or too many requests are already waiting. A message that must wait is
+ * Wraps a handler of messages that need a metadata epoch. `handle` is called once this node has the epoch. `onFailure`
+ * is called if the epoch does not arrive in time or too many requests are already waiting. A message that must wait is
  * copied, and is dropped if its sender times out meanwhile.
  */
 export function afterCatchUp(

@@ -36,9 +36,9 @@ export const DEFAULT_TIMEOUTS: CoordinatorTimeouts = { readMs: 5_000, rangeMs: 1
 /** Stores hints for replicas that missed a write. */
 export interface HintSink {
   /**
-   * Stores a copy of a mutation created at epoch `madeAt`. Returns false if it is not stored, for example because the
-   * peer's hints are at their size limit or the hint window has passed. The hint's age counts from `writtenAtSeconds`,
-   * the time of the original write, which defaults to now.
+   * Stores a copy of a mutation created at metadata epoch `madeAt`; a later TRUNCATE invalidates it. Returns false if
+   * it is not stored, for example because the peer's hints are at their size limit or the hint window has passed. The
+   * hint's age counts from `writtenAtSeconds`, the time of the original write, which defaults to now.
    */
   add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds?: number): boolean
   /**
@@ -87,7 +87,7 @@ export interface CoordinatorDeps {
   readonly hints: HintSink
   readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
-  /** Derives view obligations from a write, or is null if views are not maintained. */
+  /** Computes the view updates that a write causes, or is null if views are not maintained. */
   readonly derive: Derive | null
   readonly viewWaits?: ViewWaits
   readonly virtualTables: ReadonlyMap<TableId, VirtualTable>
@@ -96,7 +96,10 @@ export interface CoordinatorDeps {
   readonly syncsBeforeAck?: boolean
   readonly reportBug: ReportBug
   readonly sizes: InternalSizes
-  /** The inputs for throttling streaming reads (reads/streaming-read-throttle.ts). If unset, they are not throttled. */
+  /**
+   * The inputs for throttling streaming reads (reads/streaming-read-throttle.ts). If unset, they run one at a time
+   * without pauses.
+   */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }
   /** See TimedStore.writesSettled. If unset, writes are assumed never to wait in the store. */
   readonly writesSettled?: () => Promise<void>
@@ -104,7 +107,7 @@ export interface CoordinatorDeps {
   readonly maxUnansweredBytes?: number
   /** Overrides the memory limit for read responses (reads/read-admission.ts). */
   readonly maxHeldAnswerBytes?: number
-  /** Overrides the size settings for partial aggregates (aggregates/spans.ts). */
+  /** Overrides the size settings of the cache for aggregate views (views/aggregates/spans.ts). */
   readonly aggregateSizes?: AggregateSizes | undefined
   /** The largest mutation that a client may write (mutation-size.ts). */
   readonly maxMutationBytes: number

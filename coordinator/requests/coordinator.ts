@@ -1,4 +1,5 @@
-// The coordinator's interface for replicated reads and writes, against which `execute.ts` runs statement plans.
+// The coordinator's interface for replicated reads and writes, against which statements/execute.ts runs statement
+// plans.
 import type { Consistency, RequestError, WriteType } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -24,7 +25,8 @@ export interface Coordinator {
    * replicas. Completes when each has reached the consistency level. Bytes that must be kept are copied, and trailing
    * bytes are ignored.
    *
-   * Set `readAt` if the mutations were computed from a read; it is this node's metadata epoch when that read began.
+   * Set `readAt` if the mutations were computed from a read; it is this node's metadata epoch (its version of the
+   * cluster metadata) when that read began.
    * Such mutations are never retried at a later epoch: if their table was truncated since, they are discarded and count
    * as written. Without `readAt`, the mutations are independent of existing data and are retried after a concurrent
    * TRUNCATE.
@@ -40,8 +42,8 @@ export interface Coordinator {
   ): void
   /**
    * Reads at the consistency level: data from one replica and digests from the others, with a merge and blocking read
-   * repair on a mismatch, and short read protection. For views it merges entries and applies their visibility rule. The
-   * sink receives the merged rows in order.
+   * repair on a mismatch, and short read protection. A view's stored rows have their own merge and visibility rules,
+   * and are not read-repaired. The sink receives the merged rows in order.
    */
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void
 }

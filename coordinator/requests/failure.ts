@@ -1,4 +1,5 @@
-// The reasons why a replica fails a request. The payload of VERB.writeFailed and VERB.readFailed is one such u16 code.
+// The reasons why a replica fails a request. The payload of VERB.writeFailed, VERB.readFailed and VERB.paxosFailed is
+// one such u16 code.
 import { type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { UnexpectedError, requestErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -48,7 +49,8 @@ export class Refusal extends Error {
 }
 
 /**
- * Maps an error to the failure code for the requester. Reports bugs, and rethrows errors that are fatal to the process.
+ * Maps an error to the failure code for the requester. A bug that affects only this request is reported; `doing`
+ * describes the activity. A bug that may have corrupted shared state is rethrown, because it must end the process.
  */
 export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: string): number {
   if (error instanceof Refusal) return error.code
@@ -77,7 +79,9 @@ export function localRejection(error: unknown, reportBug: ReportBug, doing: stri
   return null
 }
 
-/** Reports a bug behind an error that no client will see, as in background work. */
+/**
+ * Reports the bug behind an UnexpectedError that no client will see, as in background work. Other errors are ignored.
+ */
 export function reportUnexpected(error: RequestError | null, reportBug: ReportBug, doing: string): void {
   if (error instanceof UnexpectedError) reportBug(error.cause, doing)
 }

@@ -1,4 +1,5 @@
-// The envelope of internode messages, and their dispatch. Big-endian.
+// The envelope of internode messages, and their dispatch. Big-endian. An epoch is a position in the log of schema and
+// membership changes.
 //
 //   offset  field
 //   0       u8   verb         see VERB
@@ -117,7 +118,10 @@ export type MessageGate = (from: NodeId, bytes: Buffer) => boolean
 export class MessageRouter {
   readonly tracing = new CurrentTrace()
   gate: MessageGate = () => true
-  /** Set when the cluster has rejected this node's data as stale. Only `hello` messages are then sent and received. */
+  /**
+   * Set when the cluster has rejected this node's data as stale, for example because its disk is an old copy. Only
+   * `hello` messages, with which nodes check each other for that, are then sent and received.
+   */
   isFenced = false
   readonly #network: Network
   readonly #handlers: (MessageHandler | null)[] = new Array<MessageHandler | null>(256).fill(null)
@@ -164,7 +168,10 @@ export class MessageRouter {
     this.#linkListeners.push(listener)
   }
 
-  /** Sets the single listener that is called before each data or view message is handled. */
+  /**
+   * Sets the single listener that is called before each data or view message is handled. It ends the node's idle state,
+   * in which heartbeats are less frequent.
+   */
   onWork(listener: () => void): void {
     this.#workListener = listener
   }
@@ -247,8 +254,8 @@ export class MessageRouter {
 
   /**
    * Handles an exception from a handler. An undecodable message is treated as lost, so its sender retries or times out,
-   * and so is a read or write that hit a bug. View and control verbs change obligations and metadata, so a bug in their
-   * handlers terminates the process.
+   * and so is a read or write that hit a bug. View and control verbs change pending view updates and metadata, which a
+   * bug may leave half changed, so a bug in their handlers terminates the process.
    */
   #failed({ verb, from }: Message, error: unknown): void {
     const kind = kindOfError(error)

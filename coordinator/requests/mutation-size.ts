@@ -1,7 +1,7 @@
 // Enforces max_mutation_size, the largest mutation that a client may write: half a commit log segment.
 //
 // Only the coordinator checks it, before any replica has the mutation. Replicas must not: derived mutations are larger
-// (view entries, a batch log row, and a Paxos commit, which contains the update twice), and a replica must accept
+// (view rows, a batch log row, and a Paxos commit, which contains the update twice), and a replica must accept
 // whatever another replica has accepted.
 import { jsonText } from "../../cql/values/value-text.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"

@@ -1,4 +1,6 @@
 // Reads what the coordinator needs from an encoded mutation: its size, and the metadata epoch that its tables require.
+// An epoch is a position in the log of schema and membership changes. The offsets follow the layout in
+// data/mutation.ts.
 import { readUint16, readUint32 } from "../../data/bytes.ts"
 import { updatesAt } from "../../data/mutation-updates.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"

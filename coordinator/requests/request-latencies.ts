@@ -69,7 +69,10 @@ export class RequestLatencies {
     return this.#readMs === 0 ? this.#clock.monotonicMs() : this.#readMs
   }
 
-  /** Records a finished request, whether it succeeded or failed. `statement` is its text, as in Reply.statement. */
+  /**
+   * Records a finished request, whether it succeeded or failed. `statement` is its text for the slow query log, which
+   * is an array for a batch.
+   */
   done(id: TableId, operation: Operation, begunMs: number, statement: string | readonly string[] | null): void {
     const table = id === this.#lastId ? this.#last : this.#find(id)
     if (begunMs !== this.#readMs) {

@@ -145,7 +145,10 @@ export class RequestTable {
     }
   }
 
-  /** Expires one request. A bug in its callback is reported, so that the other requests still expire. */
+  /**
+   * Expires one request. A bug in its callback is reported, so that the other requests still expire. A bug that may
+   * have corrupted shared state is rethrown, because it must end the process.
+   */
   #expireOne(request: InFlight): void {
     try {
       request.expire()

@@ -25,7 +25,7 @@ export class SlowQueries {
   /** The entries, ordered from least to most recently slow. */
   readonly #queries = new Map<string, SlowQuery>()
 
-  /** Records a slow request. `statement` is its text as in Reply.statement, which is an array for a batch. */
+  /** Records a slow request. `statement` is its text, which is an array for a batch. */
   add(table: TableId, statement: string | readonly string[] | null, tookMs: number, nowMicros: number): void {
     const query = loggedText(typeof statement === "string" ? [statement] : (statement ?? []), MAX_QUERY_BYTES).text
     const key = `${table} ${query}`

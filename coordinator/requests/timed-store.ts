@@ -1,9 +1,10 @@
 // A LocalStore wrapper that counts and times this node's local reads and writes, for system_views.local_*_latency,
 // rows_per_read and tombstones_per_read, and adds them to traces. All other calls go straight to the store.
 //
-// Reading the clock twice per operation would cost a tenth of it. So every operation is counted, but only one in
+// Reading the clock twice would add a tenth to the cost of an operation. So every operation is counted, but only one in
 // OPERATIONS_PER_TIMING per table is timed. One read in OPERATIONS_PER_COUNTING has its rows counted, which needs an
-// extra sink and so bypasses `readDirect`. Timing ends when the store returns, not when the write is synced.
+// extra sink and so bypasses `readDirect`. Timing ends when the store completes the operation, which by default is
+// before the write is synced.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type {
   ApplySource,
@@ -40,6 +41,7 @@ import { type ReadCounts, tracedApply, tracedDerive, tracedRead } from "./traced
 /** Sampling intervals; both are powers of two. */
 const OPERATIONS_PER_TIMING = 16
 const OPERATIONS_PER_COUNTING = 64
+/** The offset of a mutation's u16 count of table updates (layout: data/mutation.ts). */
 const UPDATES_AT = 6
 
 /** The local read and write statistics of one table. */
@@ -137,7 +139,8 @@ export class TimedStore implements LocalStore {
 
   /**
    * Returns a change counter for a token range. From the first call on, it changes with every write to the range, with
-   * some writes near it, and when one of the table's SSTables is quarantined. REQUIRES: the range does not wrap around.
+   * some writes near it, and when one of the table's SSTables is quarantined, that is, skipped as unreadable. REQUIRES:
+   * the range does not wrap around.
    */
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))

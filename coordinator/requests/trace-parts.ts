@@ -15,7 +15,7 @@
 //
 //   offset  field
 //   0       16 bytes  session
-//   16      u16       asked     number of parts that this one began
+//   16      u16       asked     number of parts that this one began, by a message or a fork
 //   18      u16       events
 //   20      × events: 16 bytes event id (a time UUID), u32 elapsed microseconds, u16 size, activity in UTF-8
 //

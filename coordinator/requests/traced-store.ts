@@ -18,7 +18,7 @@ export interface ReadCounts {
 
 /**
  * Traces a local write. `tables` are the mutation's tables, with null for an unknown one. `derives` is whether view
- * updates are derived from it.
+ * updates are derived from it, which happens only for immediate views: those that every write updates.
  */
 export function tracedApply<T>(
   trace: Trace,
@@ -36,8 +36,9 @@ export function tracedApply<T>(
 }
 
 /**
- * Wraps view derivation so that it traces the view entries that this node writes locally. The wrapper omits the
- * optimized flat-row form of derivation.
+ * Wraps the function that derives view updates, so that it traces the view rows (entries) that this node writes
+ * locally. Pending updates (obligations) pass through untraced. The wrapper lacks the optional variant of `derive` that
+ * avoids an object per cell, so traced writes take the slower one.
  */
 export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: TableId) => TableSchema | null): Derive {
   return (table, existing, incoming, merged, out) =>

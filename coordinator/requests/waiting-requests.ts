@@ -5,9 +5,9 @@
 //             goes to another replica
 //   expired   the sender timed out meanwhile. No response is sent: the sender has stored a hint or reported a timeout
 //
-// INVARIANT: waiting requests take at most MAX_BYTES plus one message. Reads may use only half of that, so that slow
-// disk reads do not block writes. In addition each peer has a small reserve, so that one that floods this node does not
-// shut out the others.
+// INVARIANT: waiting requests take at most MAX_BYTES plus one message, plus a small reserve for each peer. The reserve
+// keeps a peer that floods this node from shutting out the others. Reads are rejected from half of MAX_BYTES, so that
+// slow disk reads do not block writes.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -85,6 +85,7 @@ export class WaitingRequests {
     return deadlineMs - this.#clock.monotonicMs()
   }
 
+  /** Releases a request's bytes. Only WaitingRequest.end calls this. */
   ended({ from, verb, bytes }: WaitingRequest, isLate: boolean): void {
     this.#bytes -= bytes
     this.#bytesByNode.set(from, (this.#bytesByNode.get(from) ?? 0) - bytes)

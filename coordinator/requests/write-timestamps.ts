@@ -32,7 +32,7 @@ export class WriteTimestamps {
   /** The last timestamp issued or followed, or 0 if the clock has since been set far back. */
   lastMicros(nowMicros = this.#clock.nowMicros()): number {
     if (this.#last - nowMicros <= MAX_CLOCK_STEP_BACK_MICROS) return this.#last
-    // The caller's reading of the clock may be old.
+    // Read the clock again before resetting, because the caller's `nowMicros` may be old.
     if (this.#last - this.#clock.nowMicros() > MAX_CLOCK_STEP_BACK_MICROS) this.#last = 0
     return this.#last
   }

@@ -1,6 +1,6 @@
-// Applies writes to this node's own store. An update is skipped if its table was truncated or dropped after the
-// mutation was created, whichever node sent it and however late it arrives. The mutation's updates of other tables are
-// still applied.
+// Applies writes to this node's own store. Each mutation carries the metadata epoch (the version of the cluster
+// metadata) at which it was created. An update is skipped if its table was truncated or dropped after that epoch,
+// whichever node sent it and however late it arrives. The mutation's updates of other tables are still applied.
 //
 // A replica rejects a write, hint or read repair for a range that it has handed over. Otherwise the row would outlast
 // the cleanup, miss later deletions, and reappear if the node owned the range again.
@@ -31,7 +31,7 @@ const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint"
 
 /**
  * Whether the table was truncated or dropped after epoch `madeAt`, which invalidates writes created then. REQUIRES: the
- * snapshot is at least as new as the creation of every table known at `madeAt`.
+ * snapshot is at least as new as the table's creation, or an unknown table would be mistaken for a dropped one.
  */
 export function isTruncatedOrDropped(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
   return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > madeAt
@@ -103,7 +103,7 @@ export class LocalWrites {
       return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, timeoutMs), arrivalMicros)
     }
     if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, timeoutMs)
-    // Use `bind`, because a closure would make V8 allocate a context on every call of this method.
+    // Use `bind`, because a closure would make V8 allocate its captured variables on every call of this method.
     const apply = this.apply.bind(this, mutation, madeAt, source, timeoutMs)
     return viewWaits.around(mutation, level, VIEW_TIMEOUT_FRACTION * (timeoutMs || timeouts.writeMs), apply)
   }
@@ -120,6 +120,7 @@ export class LocalWrites {
     return this.apply(mutation, madeAt, source, timeoutMs)
   }
 
+  /** Waits until this node has finished the TRUNCATE in progress and applied its epoch. */
   #untilEmptied(): MaybePromise<void> {
     return caughtUp(this.#deps, this.#deps.truncationBarrier.epoch, this.#deps.timeouts.writeMs)
   }

@@ -1,5 +1,6 @@
 // Consistency checks for writes during a range movement or a replication increase. The current owners, which serve
-// reads, and the future owners must each reach the consistency level on their own; a node in both sets counts for both.
+// reads, and the future owners (or the previous ones, once reads have switched) must each reach the consistency level
+// on their own; a node in both sets counts for both.
 // A read from either set therefore finds the write, and one stalled new owner does not block writes.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { Placement } from "../../data/topology.ts"
@@ -39,7 +40,7 @@ export function quorumsOfMove(
   return [of(placement.read, view.readReplication(keyspace)), of(placement.next, view.snapshot().replication(keyspace))]
 }
 
-/** Whether the owners for which `given` returns true satisfy the requirement. */
+/** Whether the owners for which `qualifies` returns true satisfy the requirement. */
 export function isReached(
   view: ClusterView,
   { nodes, required, byDataCenter }: OwnersQuorum,

@@ -1,5 +1,6 @@
-// The fast path for writes whose only replica is this node. They are applied and completed in one synchronous step,
-// without a WriteRecord. Nothing is allocated if the store does not have to wait.
+// The fast path for writes whose only replica is this node. They need no WriteRecord, the state that tracks replicas'
+// responses. If the store does not have to wait, they are applied and completed in one synchronous step, and nothing is
+// allocated.
 import { type Consistency, WriteFailureError, WriteTimeoutError, type WriteType } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { Epoch } from "../../data/schema.ts"

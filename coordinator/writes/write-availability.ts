@@ -12,7 +12,7 @@ export function unavailableForWrite(
   placement: Placement,
   consistency: Consistency,
 ): UnavailableError | null {
-  // At ANY a hint is enough, and this node can always store one.
+  // At ANY a hint on this node is enough, so no replica needs to be up.
   if (consistency === CONSISTENCY.any) return null
   const quorums = quorumsOfMove(view, keyspace, placement, consistency)
   if (quorums !== null) return unavailableForMove(view, quorums, consistency)

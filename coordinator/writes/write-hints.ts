@@ -1,4 +1,6 @@
-// Stores a hint for a replica that missed a write. Deliveries to a single node and writes to views are never hinted.
+// Stores a hint for a replica that missed a write. A delivery to a single node, such as a hint or a read repair, is
+// never hinted, because its caller handles the failure. Neither is a write to a view, because only base replicas
+// produce view rows.
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"

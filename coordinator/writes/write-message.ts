@@ -3,11 +3,12 @@
 //
 //   offset  field
 //   0       u32  needed    the metadata epoch that the replica needs: the last change of the tables or the range
-//   4       u32  madeAt    the epoch at which the mutation was created
+//   4       u32  created   the epoch at which the mutation was created
 //   8       mutation       mutation.ts
 //
-// The envelope's epoch is the one at which the sender looked up the range's owners. It differs from madeAt for hints,
-// repairs and batches, which may be sent long after they were created.
+// An epoch is a position in the log of schema and membership changes. The replica discards updates that were created
+// before their table's last TRUNCATE. The envelope's epoch is the one at which the sender looked up the range's owners.
+// It differs from the creation epoch for hints, repairs and batches, which may be sent long after they were created.
 //
 // The envelope's flags hold the consistency level at which synchronous views must have the mutation. With 0 (ANY), the
 // replica does not wait for them.

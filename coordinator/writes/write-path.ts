@@ -12,7 +12,8 @@
 //    hinted, because only base replicas produce view rows. If too many replicas are overloaded and the mutation is the
 //    client's whole request, nothing is written (OverloadedError).
 // 6. A replica with newer metadata may reject the write as `truncated` (the table was truncated or dropped after the
-//    mutation was created) or `staleEpoch` (the range has other owners). This node catches up, and then:
+//    mutation was created) or `staleEpoch` (the range has other owners). This node catches up with the replica's epoch
+//    (its version of the cluster metadata), and then:
 //
 //      the client is waiting         retries on all owners at the current epoch. Earlier acknowledgements are
 //                                    discarded, because the data behind them may be gone
@@ -495,7 +496,10 @@ export class WritePath {
     this.#attempt(record, snapshot, this.#placement(record))
   }
 
-  /** Stores hints for the range's new owners, when the client is no longer waiting and so there is no retry. */
+  /**
+   * Stores hints for the range's new owners after a `staleEpoch` rejection that is not retried, because the client is
+   * no longer waiting. A delivery to a single node just fails.
+   */
   #hintOwners(record: WriteRecord, refusing: NodeId): void {
     for (const node of this.#placement(record).write) {
       if (record.nodes.includes(node)) continue

@@ -9,7 +9,7 @@ import type { UnansweredWrites } from "./unanswered-writes.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
 
 const MAX_POOLED_RECORDS = 4096
-/** A record that once held a huge mutation does not keep that memory. */
+/** A record with a larger buffer is not pooled, so that one huge mutation does not keep its memory allocated. */
 const MAX_POOLED_BYTES = 16 * 1024
 
 export class WriteRecordPool {

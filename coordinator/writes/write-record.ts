@@ -1,8 +1,9 @@
 // The coordinator's state for one mutation in flight. Records are pooled, so a write allocates nothing once the pool is
 // warm.
 //
-// A replica is either `down` from the start, or `waiting` until it becomes `acknowledged` or `failed`. `unsent` briefly
-// marks a replica whose message the network rejected. A retry resets all replicas and uses a new request id.
+// A replica is either `down` from the start, which includes a live one with too many unanswered writes, or `waiting`
+// until it becomes `acknowledged` or `failed`. `unsent` briefly marks a replica whose message the network rejected. A
+// retry resets all replicas and uses a new request id.
 import { CONSISTENCY, type Consistency, type WriteType } from "../../cql/errors.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -54,8 +55,8 @@ export class WriteRecord implements InFlight {
    */
   isDelivery = false
   /**
-   * The metadata epoch at which the mutation was created. A later TRUNCATE invalidates it on every replica and in
-   * hints.
+   * The metadata epoch (the version of the cluster metadata) at which the mutation was created. A later TRUNCATE
+   * invalidates it on every replica and in hints.
    */
   madeAt: Epoch = 0
   /** When the mutation was first written, which determines the age of its hints. Undefined means now. */
