@@ -1,4 +1,5 @@
-// The build status of a view as reads see it. A join view counts as built only when both of its sides are built.
+// The build status of a materialized view as reads see it. A join view may keep the rows of its right side in a second,
+// internal view. It then counts as built only when that view is built too.
 import type { TableSchema } from "../../data/schema.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 

@@ -1,5 +1,6 @@
 // The coordinator's interface to cluster metadata: a single Raft-replicated log that holds the schema, topology, roles
-// and view jobs. An epoch is a position in that log. The implementation is in `node/metadata/`.
+// and view jobs (cluster-wide operations on a materialized view, such as a repair). An epoch is a position in that log.
+// The implementation is in `node/metadata/`.
 import type { MaybePromise } from "../../runtime/pure.ts"
 import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
@@ -25,7 +26,7 @@ export type Change =
   | { readonly kind: "addresses"; readonly node: NodeDescriptor }
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
-  /** Truncates a table: all data written at an earlier epoch is discarded. */
+  /** Truncates a table and its views: all data written at an earlier epoch is discarded. */
   | { readonly kind: "truncate"; readonly table: number }
   /** Changes roles. Rejected with StaleSchemaError if `Snapshot.rolesEpoch` is no longer `expected`. */
   | { readonly kind: "roles"; readonly expected: Epoch; readonly patch: RolesPatch }
@@ -71,10 +72,14 @@ export interface Snapshot {
    * allocation.
    */
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement
-  /** The keyspace's configured replication. An unknown keyspace is treated as LocalStrategy. */
+  /**
+   * The keyspace's replication. An unknown keyspace is treated as LocalStrategy. While data moves after an ALTER
+   * KEYSPACE, two replications apply; see `Replication.readers`.
+   */
   replication(keyspace: string): Replication
   /**
-   * Epoch of the table's last truncation, or 0 if there was none. Writes stamped with an earlier epoch are discarded.
+   * Epoch of the table's last truncation. For a table that was never truncated, it is the epoch of its creation, or 0
+   * for a built-in table. Writes stamped with an earlier epoch are discarded.
    */
   truncationEpoch(table: number): Epoch
   /** Every range of the ring in token order with its placement. */
@@ -102,11 +107,16 @@ export interface ClusterMetadata {
    * MetadataUnavailableError at the deadline.
    */
   waitFor(epoch: Epoch, deadlineMs: number): MaybePromise<void>
-  /** Resolves true once every node that is up has applied `epoch`, false at the deadline. */
+  /**
+   * Resolves true once every node that is up has applied `epoch`, and every other node has either applied it or lost
+   * its metadata lease (see `mayBeStale`). Resolves false at the deadline.
+   */
   waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean>
   /**
-   * Whether this node's metadata lease has expired, so that a client may already know of a schema change that this node
-   * has not applied. If so, requests must wait for `catchUpToLatest`. Cheap enough to call for every request.
+   * Whether this node's metadata lease, its time-limited permission to serve clients without checking for a newer
+   * schema, has expired. A client may then know of a schema change that this node has not applied, so requests must
+   * wait for `catchUpToLatest`. Returns false once catching up has failed, so that data stays available without a
+   * leader. Cheap enough to call for every request.
    */
   mayBeStale(nowMs: number): boolean
   /**
@@ -117,7 +127,8 @@ export interface ClusterMetadata {
   /** The last epoch that the node is known to have applied, or 0 if that is unknown. */
   appliedEpoch(node: number): Epoch
   /**
-   * A member that is not known to have reached the given FEATURE_LEVEL, or null. Members marked as lost are ignored.
+   * A member that is not known to have reached the given FEATURE_LEVEL (features.ts), or null. Members that an operator
+   * has declared permanently lost are ignored.
    */
   outdatedMember(level: number): NodeDescriptor | null
   subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe

@@ -18,7 +18,10 @@ export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication" |
 
 /** The state of the range movement in progress. */
 export interface Move {
-  /** The epoch at which the move started. It identifies the move. */
+  /**
+   * The metadata epoch (log position) at which the move started, or last restarted its copy step. It identifies the
+   * move.
+   */
   readonly epoch: Epoch
   readonly kind: MoveKind
   /** The node that joins, leaves or changes its tokens, or 0 for a replication move. */
@@ -53,7 +56,7 @@ export type MoveChange =
   | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"]; readonly dropped?: DroppedReplicas }
   /** Marks a dead node as permanently lost, so that no step waits for it. See `NodeDescriptor.lost`. */
   | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
-  /** Cancels the move and keeps the old owners. Only allowed during the copy step. */
+  /** Cancels the move and keeps the old owners. Only allowed during the copy step, and not for a replication move. */
   | { readonly kind: "abandonMove"; readonly move: Epoch }
   // The kinds below, and `dropped` above, require FEATURE_LEVEL.operations.
   /** Like `abandonMove`, but for every kind of move: it also reverts ALTER KEYSPACE and removenode. */

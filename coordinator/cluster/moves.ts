@@ -133,7 +133,10 @@ export function checkNoLostNodes({ nodes }: Ownership): void {
   if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} must first be removed or replaced`)
 }
 
-/** Marks a node as lost, and restarts or abandons the move in progress if its copy step depends on that node. */
+/**
+ * Marks a node as lost (declared permanently gone by an operator), and restarts or abandons the move in progress if its
+ * copy step depends on that node.
+ */
 function giveUp(
   state: Ownership,
   { node: number, fate }: MoveChange & { kind: "giveUp" },
@@ -144,7 +147,8 @@ function giveUp(
     state.nodes.map((node) => (node.node === number ? { ...node, ...more, lost: fate, epoch } : node))
   const nodes = marked({})
   if (move?.step !== "copy") return { nodes }
-  // A replacement that was part of a replication move has no data yet, and must not become an owner that is read.
+  // The lost node is a replacement that joined during this replication move. It has no complete data yet, so it is
+  // removed before it can serve reads.
   if (move.kind === "replication" && nodes.some(({ node, state: own }) => node === number && own === "joining")) {
     return { nodes: nodes.filter(({ node }) => node !== number), move: atCopyStart(move, epoch) }
   }

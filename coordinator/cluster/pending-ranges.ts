@@ -1,5 +1,8 @@
-// A node that loses a pending range gets no deletions for it, and keeps what it has streamed until the clean step. If
-// the same move gave it the range again, deleted rows would return. So a move that restarts may only add owners.
+// A safety check for metadata changes that restart a move (a range movement, see moves.ts).
+//
+// A node that loses a pending range gets no more deletions for it, but keeps what it has streamed until the move's
+// final cleanup. If the same move gave it the range again, deleted rows would be resurrected. A move that restarts may
+// therefore only add owners.
 import type { Change, Snapshot } from "./cluster-metadata.ts"
 import { isLost } from "./moves.ts"
 import { type MetadataState, applyChange, buildSnapshot } from "./snapshot.ts"

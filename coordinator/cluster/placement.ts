@@ -6,7 +6,8 @@
 //    Reads use the current ring. A replica that is only on the future ring is pending: it receives every write but is
 //    not read. A write must meet its consistency level on both rings, so that a read from either finds it; a replica
 //    that is on both counts for both. After ALTER KEYSPACE, the current ring uses the previous replication options. In
-//    the switch step of a move, reads use the future ring, and the current owners still receive writes (moves.ts).
+//    the switch step of a move (a range movement), reads use the future ring, and the current owners still receive
+//    writes (moves.ts).
 // 3. The replicas of every range are precomputed for each keyspace, and keyspaces with equal options share the result.
 //    A lookup is one binary search over two typed arrays and allocates nothing.
 //
@@ -53,7 +54,7 @@ interface OwnedToken {
   readonly high: number
   readonly low: number
   readonly node: NodeDescriptor
-  /** Whether the token is on the current ring (`isNow`) and on the future ring (`isLater`). */
+  /** Whether the token is on the current ring (`isCurrent`) and on the future ring (`isFuture`). */
   readonly isNow: boolean
   readonly isLater: boolean
 }
@@ -66,7 +67,7 @@ export class TokenRing {
 
   /**
    * `replications` is keyed by keyspace name. `ringEpoch` is the epoch of the last change to any node's tokens, state,
-   * data centre or rack. `isSwitched` means that reads use the future owners. `ofSameNodes` is an earlier TokenRing
+   * data centre or rack. `isSwitched` means that reads use the future owners. `previousRing` is an earlier TokenRing
    * with the same nodes, whose rings are reused where their other inputs match.
    */
   constructor(

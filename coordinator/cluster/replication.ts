@@ -15,6 +15,9 @@ export interface Replication {
    * The replication that reads use while data moves after an ALTER KEYSPACE, or null if reads use this one. Reads
    * cannot switch immediately: added replicas lack the earlier writes, and after a reduction the remaining replicas may
    * lack writes that only the dropped ones have.
+   *
+   * While the data is streamed, this object holds the new options and `readers` the old ones. In the switch step
+   * (moves.ts), the two are swapped.
    */
   readonly readers: Replication | null
 }

@@ -1,6 +1,6 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
-// follows newer rules, but would return different rows. Once the schema has such a view, older releases must therefore
-// not join the cluster, open its data directories or restore its backups.
+// follows newer rules for IS NOT NULL and grouping, but would return different rows. Once the schema has such a view,
+// older releases must therefore not join the cluster, open its data directories or restore its backups.
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL } from "./features.ts"
 

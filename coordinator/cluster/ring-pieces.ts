@@ -1,4 +1,4 @@
-// Splits a range read into subranges (pieces) that each have one set of replicas, in token order.
+// Splits a range read into subranges (pieces) that each have one set of live replicas, in token order.
 import { compareInt64 } from "../../data/timestamp.ts"
 import { MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens, unwrap } from "../../data/token.ts"
 import type { ReadCommand } from "../../data/read-command.ts"

@@ -7,7 +7,10 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
 import type { TruncationBarrier } from "./truncation-barrier.ts"
 
-/** Every table of the snapshot that has local storage, including system tables and the hidden tables of indexes. */
+/**
+ * Every table of the snapshot that has local storage, including system tables and the internal tables that store
+ * indexes.
+ */
 export function storedTables(snapshot: Snapshot): TableSchema[] {
   const tables: TableSchema[] = []
   for (const keyspace of snapshot.schema.keyspaces.values()) {

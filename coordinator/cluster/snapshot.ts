@@ -1,6 +1,7 @@
 // The cluster metadata state machine: the state as plain data, `applyChange` to apply one log entry to it, and
 // `buildSnapshot` to turn it into the Snapshot that the rest of the code queries. The functions are pure, so nodes that
-// apply the same entries of the metadata log in the same order hold equal states.
+// apply the same entries of the metadata log in the same order hold equal states. An epoch is a position in that log,
+// and a move is a range movement (moves.ts). For other terms, see docs/reference/glossary.md.
 import { evaluatorOf } from "../../cql/select/computation.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type {
@@ -43,7 +44,10 @@ export interface MetadataState extends Ownership {
   readonly clusterId: string
   readonly epoch: Epoch
   readonly schemaEpoch: Epoch
-  /** Epoch of the last change of token ownership: of any node's tokens, state, data centre or rack. */
+  /**
+   * Epoch of the last change of token ownership: of any node's tokens, state, data centre or rack, or of the step of a
+   * move.
+   */
   readonly ringEpoch: Epoch
   readonly schema: SchemaDescriptor
   /** Epoch of the last change of each keyspace's replication options, by keyspace name. */
@@ -51,7 +55,7 @@ export interface MetadataState extends Ownership {
   /** The highest node id that has ever been assigned. */
   readonly lastNode: number
   readonly viewBuilds: readonly ViewBuild[]
-  /** Absent if the cluster has never had any view job state. */
+  /** The cluster-wide operations on views (view-jobs.ts). Absent if the cluster has never had any such state. */
   readonly viewJobs?: ViewJobsState
   /** Truncation epochs of tables that are not in the schema descriptor, such as those of system_traces, by table id. */
   readonly systemTruncations: Readonly<Record<string, Epoch>>
@@ -73,7 +77,7 @@ export interface Proposer {
   /** The proposer no longer waits for proposals below this number, so their outcomes have been dropped. */
   readonly open: number
   /**
-   * The outcome by proposal number: the epoch at which it was applied, 0 if it was rejected, or -1 if it was withdrawn.
+   * The outcome by proposal number: the epoch at which it was applied, 0 if it was rejected, or -1 if it was cancelled.
    */
   readonly outcomes: Readonly<Record<string, number>>
 }
@@ -113,7 +117,8 @@ export function applyChange(state: MetadataState, change: Change): MetadataState
 function withViewStateUpdated(before: MetadataState, after: MetadataState): MetadataState {
   if (after.schema === before.schema && after.viewBuilds === before.viewBuilds) return after
   const views = viewsOf(after.schema)
-  // Drop the builds of deferred views, since a node may report a build that has been cancelled in the meantime.
+  // Drop the build statuses of deferred views (those that are not built until requested). Cancelling a build defers the
+  // view, and a node may still report that build afterwards.
   const state = {
     ...after,
     viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true),
@@ -208,7 +213,7 @@ function formerReplication(state: MetadataState, epoch: Epoch): Partial<Metadata
 
 /**
  * The build statuses after a change of membership. A new node inherits SUCCESS for every view that is fully built,
- * because the move streams the view's entries to it.
+ * because the move streams the view's rows to it.
  */
 function buildsOfMembers(state: MetadataState, members: readonly number[]): ViewBuild[] {
   const built = [...viewsOf(state.schema).keys()].filter((view) => isBuilt(view, state))

@@ -5,7 +5,8 @@ import { isLost } from "./moves.ts"
 import { type ReplicationOptions, factorOf, parseReplication } from "./replication.ts"
 
 /**
- * Whether a keyspace with these options has a replica once the current move has ended and the node `without` is gone.
+ * Whether a keyspace with these options has a replica once the current move (range movement) has ended and the node
+ * `without` is gone. A `without` of 0 excludes no node.
  */
 export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOptions, without = 0): boolean {
   const replication = parseReplication(options, 0)
@@ -16,8 +17,8 @@ export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOption
 
 /**
  * Returns a keyspace that would have no replica once the current move has ended and the node `without` is gone, or null
- * if there is none. A keyspace counts only if it has tables and a replica that is not lost still has its data. `isDead`
- * means that the data on the node `without` is already lost.
+ * if there is none. A keyspace counts only if it has tables and a replica that has not been declared permanently lost
+ * still has its data. `isDead` means that the data on the node `without` is already lost.
  */
 export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
   const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)

@@ -1,4 +1,5 @@
-// Tracks the tables that this node is emptying for a TRUNCATE whose epoch it has not applied yet.
+// Tracks the tables that this node is emptying for a TRUNCATE whose epoch (its position in the metadata log) it has not
+// applied yet.
 //
 // A node first discards the data, then makes the metadata epoch durable, and then applies the epoch
 // (schema-follower.ts). A write accepted in between would be older than the TRUNCATE and yet remain in the table, and

@@ -1,10 +1,12 @@
-// The state of view jobs (verify, repair, prune, refresh) in the metadata log; see docs/decisions/0047-view-jobs.md.
+// The state of view jobs in the metadata log; see docs/decisions/0047-view-jobs.md. A view job is a cluster-wide
+// operation on a materialized view: verify, repair, prune or refresh. An entry is a stored view row, and an immediate
+// view is one that every write updates. For other terms, see docs/reference/glossary.md.
 // The functions are pure, so every node computes the same state. The state and the steps are serialized as JSON;
 // property names are part of the format.
 //
 // The log records which jobs were requested and their outcomes. Progress is kept on the nodes. A requested job is named
-// by its kind and the epoch of its log entry (`repair-57`). Builds and the background view scrub need no entry and are
-// named by their table id (`build-1001`, `scrub-1000`).
+// by its kind and the epoch of its log entry (`repair-57`). Builds and the view scrub (the background comparison of
+// views with their tables) need no log entry and are named by their table id (`build-1001`, `scrub-1000`).
 //
 //   state        meaning                                                              entered by step
 //   running      each replica of the keyspace has a task to complete                  start
@@ -66,8 +68,8 @@ export interface JobOrder {
    */
   readonly isByRow?: true
   /**
-   * Set for a refresh: the dirty buckets (ring-buckets.ts), and the point that the view has reached once the job is
-   * done.
+   * Set for a refresh: the parts of the ring to refresh (`dirty`, a set of buckets from ring-buckets.ts), and the point
+   * that the view has reached once the job is done.
    */
   readonly refresh?: Refreshed & { readonly dirty: string }
 }
@@ -144,7 +146,7 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
     return withControl(started(state, id, step.order), id, step.control)
   }
   const job = state.jobs.find(({ id }) => id === step.id)
-  // Builds have no job entry. Drop the controls, so that a cancelled build is not paused when it restarts.
+  // A build is not listed in `jobs`. Drop its controls, so that a cancelled build is not paused when it restarts.
   if (job === undefined) return { ...state, controls: without(state.controls, (id) => id === step.id) }
   if (job.state !== "running") return state
   if (step.step === "cancel") return ended(state, { ...job, state: "cancelled", endedAtMs: step.atMs })

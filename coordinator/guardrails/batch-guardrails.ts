@@ -1,4 +1,5 @@
-// Cassandra's checks for batches that are too large or span too many partitions, with its default thresholds.
+// Cassandra's checks for batches that are too large or span too many partitions, with its default thresholds unless
+// others are configured.
 // Single-partition batches are exempt. Sizes are those of our encoded mutations, which are somewhat smaller than the
 // sizes that Cassandra computes.
 import { InvalidRequestError } from "../../cql/errors.ts"

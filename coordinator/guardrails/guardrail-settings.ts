@@ -3,7 +3,10 @@ import { CONSISTENCY, consistencyName } from "../../cql/errors.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
 import { FEATURES, LISTS, THRESHOLDS } from "./guardrail-texts.ts"
 
-/** Sizes in bytes, times in milliseconds. A threshold that is absent or -1 is off. */
+/**
+ * The configured guardrails, by setting name. Sizes are in bytes and times in milliseconds. A threshold of 0 or -1 is
+ * off. So is an absent one, except for the three batch thresholds, which have defaults (batch-guardrails.ts).
+ */
 export type GuardrailSettings = Readonly<Record<string, number | boolean | readonly string[]>>
 
 /** Settings that make a feature produce a warning while it stays enabled. */

@@ -1,5 +1,6 @@
 // Guardrails on client requests. They are checked when a statement is executed rather than when it is compiled, because
-// all roles share the compiled plan. As in Cassandra, superusers are exempt, except from the tombstone thresholds.
+// all roles share the compiled plan. As in Cassandra, only the tombstone thresholds apply to superusers, or when
+// authentication is off.
 import { CONSISTENCY, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
@@ -34,6 +35,7 @@ export interface GuardrailDeps {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
   readonly clock: Clock
+  /** Whether the client is logged in as a role that is not a superuser. */
   readonly isGuarded: (client: ClientState) => boolean
   /** The DISK_STATE of each node whose disk usage is above a threshold. */
   readonly tightDisks: ReadonlyMap<NodeId, number>
@@ -48,7 +50,8 @@ interface Usage {
 
 /**
  * Applies the guardrails to statements, mutations and reads. The methods add warnings to the reply, or throw
- * InvalidRequestError before anything has been written.
+ * InvalidRequestError before anything has been written. A read that meets too many tombstones fails later, with
+ * ReadFailureError.
  */
 export class RequestGuardrails {
   readonly #settings: GuardrailSettings
@@ -124,7 +127,10 @@ export class RequestGuardrails {
     }
   }
 
-  /** Wraps a read plan so that it counts tombstones. A single-row read keeps its fast path and is not counted. */
+  /**
+   * Wraps a read plan so that it counts tombstones. Reads of system tables are not counted, nor are single-row reads
+   * that can use the local fast path (`ReadPlan.direct`).
+   */
   read(plan: ReadPlan, reply: Reply): ReadPlan {
     const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
     const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity

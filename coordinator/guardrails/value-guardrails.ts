@@ -32,6 +32,7 @@ export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, now
   }
 }
 
+/** Checks the size of each term that the row adds to a storage-attached index (SAI). */
 function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): void {
   for (const index of table.indexes.filter(({ isStorageAttached }) => isStorageAttached)) {
     const { id, name, type } = index.column

@@ -1,6 +1,6 @@
-// The durable progress of this node's streaming for a move or a rebuild, by table. A node that is stopped or killed
-// resumes from it. The parts already streamed stay current, because the node receives all new writes, directly or as
-// hints.
+// The durable progress of this node's streaming for a move (a range movement) or `nodetool rebuild`, by table. A node
+// that is stopped or killed resumes from it. The parts already streamed stay current, because the node receives all new
+// writes, directly or as hints.
 //
 // A checkpoint is valid only for the same ranges under the same token ownership. If ownership has changed, there may
 // have been a period in which writes to those ranges were not sent to this node.
@@ -45,7 +45,10 @@ export class Checkpoint {
   readonly #request: string
   readonly #tables: Record<TableId, SavedTable>
 
-  /** Loads the checkpoint. Progress that was saved for another move or another rebuild request is ignored. */
+  /**
+   * Loads the checkpoint. `move` is the epoch that identifies the move, or 0 for a rebuild. Progress that was saved for
+   * another move or another rebuild request is ignored.
+   */
   constructor(file: CheckpointFile, move: Epoch, request = "") {
     const saved = file.read() as Saved | null
     this.#file = file

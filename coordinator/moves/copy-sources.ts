@@ -1,10 +1,10 @@
-// Chooses the replicas from which a range is streamed.
+// Chooses the replicas (owners) from which a range is streamed, for a move (a range movement) or `nodetool rebuild`.
 //
 // - For a table: enough owners to intersect every quorum of the configured replication factor, overall and in each data
 //   centre, however few owners are left. Every live owner that is losing the range is included, so that data that only
 //   it has is not lost.
-// - For a view: one owner. Any update that this owner lacks is still pending in a base replica's outbox, and will be
-//   sent to the new owner too (docs/internals/views.md, section 8).
+// - For a view: one owner. Any update that this owner lacks is still pending in a base replica's outbox (its durable
+//   queue of view updates), and will be sent to the new owner too (docs/internals/views.md, section 8).
 // - For a rebuild: all other live owners, and at least as many as for a table.
 //
 // A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an

@@ -1,5 +1,5 @@
-// The clean step of a move on one node, like `nodetool cleanup`: it removes the data of ranges that the node no longer
-// owns, or that it streamed for a move that was aborted.
+// The last step (clean) of a move, or range movement, on one node. It works like `nodetool cleanup`: it removes the
+// data of ranges that the node no longer owns, or that it streamed for a move that was aborted.
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -17,8 +17,8 @@ export interface CleanupOptions {
 }
 
 /**
- * Cleans up all tables and views. Rejects with the first failure only after every table has been tried, because on a
- * full disk, cleaning one table may make room for another.
+ * Cleans up all tables and views. A disk error is rethrown only after every table has been tried, because on a full
+ * disk, cleaning one table may make room for another. A bug is rethrown immediately.
  */
 export async function cleanUpAfterMove(
   { self, metadata, cleanUp, autoSnapshot }: CleanupOptions,
@@ -28,7 +28,8 @@ export async function cleanUpAfterMove(
   let failure: unknown = null
   for (const { name, tables } of snapshot.schema.keyspaces.values()) {
     if (snapshot.ranges(name).every(({ placement }) => placement.write.includes(self))) continue
-    // Evaluated only when the files are chosen, since an assassination in the meantime may give this node more ranges.
+    // Evaluated only when the SSTables are chosen, since `nodetool assassinate` may give this node more ranges in the
+    // meantime.
     const owned = (): TokenRange[] => ownedRanges(metadata.current(), name, self)
     for (const table of tables.values()) {
       if ((table.kind !== "table" && table.kind !== "view") || !shouldContinue()) continue

@@ -72,7 +72,7 @@ export class MoveLeader {
   #isSwitchApplied(snapshot: Snapshot, { since }: Move): boolean {
     const { self, liveness, metadata } = this.#options
     const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
-    // Lost nodes serve no reads, so they count as having applied the step.
+    // Nodes that have been declared permanently lost serve no reads, so they count as having applied the step.
     return (
       isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node)) &&
       [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))

@@ -1,5 +1,5 @@
 // Computes which token ranges a node streams or keeps during a move (a range movement), and which nodes each step of
-// the move waits for.
+// the move waits for. The steps (copy, switch, clean) are described in cluster/moves.ts.
 import type { TableSchema } from "../../data/schema.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -10,7 +10,7 @@ import { isLost } from "../cluster/moves.ts"
 import type { PlacedRange } from "../cluster/placement.ts"
 import { quorum, weakensQuorums } from "../cluster/consistency.ts"
 
-/** The keyspace's ranges that satisfy `isWanted`. Adjacent ranges with the same owners are merged. */
+/** The keyspace's token ranges that satisfy `isWanted`. Adjacent ranges with the same owners are merged. */
 function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: PlacedRange) => boolean): TokenRange[] {
   const wanted: TokenRange[] = []
   let owners = ""
@@ -76,11 +76,11 @@ export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly Nod
   const copying = members.filter((node) =>
     keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0),
   )
-  // A leaving node is awaited too, because it must deliver its hints, logged batches and view updates.
+  // A leaving node is awaited too, because it must deliver its hints, logged batches and pending view updates.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
 }
 
-/** Whether, for every range, a quorum of the old owners and a quorum of the new owners satisfy `knows`. */
+/** Whether, for every range, a quorum of the old owners and a quorum of the new owners satisfy `predicate`. */
 export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => boolean): boolean {
   return [...snapshot.schema.keyspaces.keys()].every((keyspace) =>
     snapshot
@@ -106,8 +106,8 @@ export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
 }
 
 /**
- * Whether ALTER KEYSPACE has taken ranges of the keyspace from the node, which has yet to take its snapshot and clean
- * up.
+ * Whether ALTER KEYSPACE has taken ranges of the keyspace from the node, which has yet to take its automatic SSTable
+ * snapshot and clean up.
  */
 export function isSnapshotDue(snapshot: Snapshot, keyspace: string, node: NodeId): boolean {
   const {

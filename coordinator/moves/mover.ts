@@ -49,7 +49,7 @@ export class Mover {
   readonly #failure: StepFailure
   /** Identifies the step that this node is working on or has finished, so that it is started only once. */
   #step = ""
-  /** The current or most recent streaming, for a move or a rebuild. */
+  /** The current or most recent streaming, for a move or `nodetool rebuild`. */
   #copying: OwnershipCopy | null = null
   /** Resolves when the last streaming for a move has ended, successfully or not. */
   #copied: Promise<void> = Promise.resolve()
@@ -153,7 +153,8 @@ export class Mover {
   /** Waits until this node has delivered its hints and logged batches, and, up to a timeout, its view updates. */
   async handOver(shouldContinue = (): boolean => !this.#isStopped): Promise<void> {
     const { clock, hasPendingHintsOrBatches, hasPendingViewUpdates } = this.#options
-    // Under load some view updates are always pending. The view scrub that follows every move repairs what is left.
+    // Under load some view updates are always pending, hence the timeout. After every move, a background comparison of
+    // views with their base tables (the view scrub) repairs what is left.
     const untilMs = clock.monotonicMs() + VIEW_UPDATES_TIMEOUT_MS
     while (shouldContinue() && hasPendingViewUpdates() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
     while (shouldContinue() && (await hasPendingHintsOrBatches())) await clock.sleep(PAUSE_MS)

@@ -1,5 +1,6 @@
-// Streams a set of token ranges to this node, for a move or a rebuild. For each keyspace it copies the Paxos state
-// (paxos-copy.ts), then the base tables and then the views (table-copy.ts).
+// Streams a set of token ranges to this node, for a move (a range movement) or `nodetool rebuild`. For each keyspace it
+// copies the Paxos state, unless the keyspace is built in (paxos-copy.ts), then the base tables and then the views
+// (table-copy.ts).
 import type { TableSchema } from "../../data/schema.ts"
 import { unwrap } from "../../data/token.ts"
 import type { Placement, TokenRange } from "../../data/topology.ts"

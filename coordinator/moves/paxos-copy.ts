@@ -1,9 +1,9 @@
 // Streams the Paxos acceptor state of a range to its new owner. Without it, a conditional update that a majority has
 // accepted but that is not yet committed at a quorum would be lost with the old owners.
 //
-// From the start of a move, every Paxos round needs a majority of both the old and the new owners (paxos/voters.ts),
-// and a source responds only after it has finished all steps of earlier rounds. This copy therefore finds every
-// decision that the old owners made alone.
+// From the start of a move (a range movement), every Paxos round needs a majority of both the old and the new owners
+// (paxos/voters.ts), and a source responds only after it has finished all steps of earlier rounds. This copy therefore
+// finds every decision that the old owners made alone.
 //
 // REQUIRES: the Paxos state is copied before the rows. The rows then include every update that was committed before the
 // proposals found here.
@@ -29,9 +29,12 @@ export function copyProposals(
 }
 
 /**
- * Cleanup removes the rows of a range, but not its records in system.paxos. A node that gains the range again would
- * claim commits whose rows it lacks, and that its sources may only have accepted, so it applies these again. Rejects as
- * `copyProposals` does.
+ * Applies again the committed updates of a range that this node's own system.paxos records. Rejects as `copyProposals`
+ * does.
+ *
+ * Cleanup removes the rows of a range, but not its Paxos records. A node that regains the range would therefore report
+ * commits whose rows it lacks. Streaming may not bring those rows back, since the sources may only have accepted the
+ * proposals and not yet committed them.
  */
 export function reapplyCommits(
   deps: CopierDeps,

@@ -8,7 +8,10 @@ import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
 
-/** How long a required source may be down before the rebuild fails. Unlike a move, a rebuild has a waiting client. */
+/**
+ * How long a required source may be down before the rebuild fails. Unlike a move (a range movement), a rebuild has a
+ * waiting client.
+ */
 const SOURCE_TIMEOUT_MS = 30_000
 
 export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "clock"> {

@@ -1,5 +1,5 @@
-// Reports why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so
-// that a command that waits for the move on any other node can show it.
+// Reports why this node's part of a move (a range movement) keeps failing. The reason goes to the node's log and into
+// the metadata, so that a command that waits for the move on any other node can show it.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"

@@ -1,5 +1,5 @@
 // Stops a stream before it fills the disk. A node whose disk is completely full can neither store the metadata entry
-// that aborts the movement, nor flush and remove what it has received.
+// that aborts the range movement, nor flush and remove what it has received.
 import type { CopierDeps } from "./table-copy.ts"
 
 /** The free space to reserve is this fraction of the node's SSTable bytes, clamped to the two bounds below. */

@@ -1,8 +1,8 @@
 // Streams token ranges of one table from their current owners to this node. The receiver pulls rows; no SSTables are
 // sent.
 //
-// 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). This is the only flow
-//    control that the sources need (reads/streaming-read-throttle.ts).
+// 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). That bounds the queue at
+//    each source, which throttles these reads in favour of its clients (reads/streaming-read-throttle.ts).
 // 2. Pages are collected into a chunk of about `streamChunkBytes`, which a worker thread writes as an SSTable while the
 //    next chunk is read. If the table has views or indexes, its rows go through the commit log one by one instead. That
 //    is slower, but it updates the views and indexes like any other write.
@@ -39,7 +39,8 @@ const SOURCE_WAIT_MS = 100
 /** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
 export interface RowFiles {
   /**
-   * Suspends tombstone purging for the table. Call it before the first row is read, and call the returned function
+   * Suspends tombstone purging for the table, because a row that is still in transit would be resurrected if the
+   * tombstone that covers it were purged first. Call it before the first row is read, and call the returned function
    * after the last row has arrived.
    */
   beginCopy(table: TableId): () => void
@@ -56,6 +57,10 @@ export interface CopierDeps {
   readonly sizes: InternalSizes
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
+  /**
+   * Captures the current metadata epoch. Call it before reading rows, so that the session can discard them if the table
+   * is truncated or dropped before they are applied.
+   */
   beginCopy(): CopySession
   /** Null if the store cannot ingest rows as SSTables. */
   readonly files: RowFiles | null
@@ -264,7 +269,7 @@ export class TableCopy {
       if (sources === null) return null
       const askedMs = clock.monotonicMs()
       if (askedMs - waitedSinceMs >= SOURCE_WAIT_MS) retries.reset()
-      // Capture the metadata epoch before reading, so that a later TRUNCATE discards this page.
+      // Open the session before reading, so that a TRUNCATE between the read and the write discards this page.
       const time = this.#deps.beginCopy()
       if (sources.length === 0) {
         log(`No replica is left to copy a range of ${table.keyspace}.${table.name} from`)

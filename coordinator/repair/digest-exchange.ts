@@ -10,7 +10,8 @@
 //   u8 status (STATUS); the other fields follow only if it is `digests`
 //   u32 random id of the replica's process, u32 its count of writes to the range when it began
 //   for each non-empty leaf: u16 leaf, 16 bytes digest, u32 rows, u32 bytes (capped at the u32 maximum)
-//   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's.
+//   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's. It
+//   is set only in responses to requests for 0 leaves.
 //
 // The requester chooses the cut, one purge cutoff for all replicas. Data deleted or expired before it may already have
 // been purged on any of them, so the digests leave it out (data/range-digest.ts). That works only while no replica's
@@ -82,8 +83,9 @@ export interface DigestExchangeOptions {
   readonly clock: Clock
   readonly random: Random
   readonly reportBug: ReportBug
-  /** See `TimedStore.writesIn`, and `TimedStore.writesSettled` for the next method. */
+  /** A counter that changes with every write to the range; see `TimedStore.writesIn`. */
   writesOf(table: TableId, range: TokenRange): number
+  /** Resolves when all writes started so far have been applied or rejected. */
   writesSettled(): Promise<void>
 }
 

@@ -1,11 +1,11 @@
 // Keeps tombstones beyond gc_grace_seconds if a replica may have missed them: from when the replica goes down until the
 // table has been repaired after its return. Otherwise that repair, or any read, would resurrect the deleted rows.
 //
-// This hold has no time limit of its own, since a node's absence is not counted while the cluster is off or has no
-// majority. The limit comes from the absent replica: once it has been absent for `maxAbsenceSeconds`, it is
-// rejected if it returns. No repair can complete while it remains a member, so tombstones are then kept for
-// MAX_HOLD_SECONDS, provided that all other replicas have been up for CATCH_UP_MS, which gives them time to repair each
-// other.
+// Tombstones are kept in this way without a time limit of their own, since a node's absence is not counted while the
+// cluster is off or has no majority. The limit comes from the absent replica: once it has been absent for
+// `maxAbsenceSeconds`, it is rejected if it returns. No repair can complete while it remains a member, so tombstones
+// are then kept for MAX_HOLD_SECONDS, provided that all other replicas have been up for CATCH_UP_MS, which gives them
+// time to repair each other.
 //
 // Nothing is persisted. A node that starts sees all other nodes come up, so it keeps tombstones until the next repair.
 import { minOf } from "../../data/arrays.ts"
@@ -89,7 +89,8 @@ export class PurgeGuard {
 
 /**
  * The longest that a node may be absent and still return. After that, other replicas may have purged tombstones that it
- * missed. Infinity if no table has more than one replica.
+ * missed. It is a fraction of the smallest gc_grace_seconds among the replicated tables that are repaired
+ * automatically, or of MAX_HOLD_SECONDS if that is longer. Infinity if there is no such table.
  */
 export function maxAbsenceSeconds(snapshot: Snapshot): number {
   const graces = scheduledTables(snapshot)

@@ -3,7 +3,8 @@
 // 1. The coordinator requests the Merkle tree leaf digests of the range from every replica (digest-exchange.ts).
 // 2. A leaf that differs and has many rows is split and compared again.
 // 3. The remaining differing ranges are read from all replicas and merged, as in a read repair at ALL, and each replica
-//    receives what it lacks as mutations. The mutations carry the epoch of the read, so a later TRUNCATE discards them.
+//    receives what it lacks as mutations. The mutations carry the metadata epoch of the read, so a TRUNCATE between the
+//    read and the write discards them.
 //    Replicas apply them like any write, which also updates their views.
 //
 // Tombstones that are too old to be included in the digests are still sent for leaves that differ for another reason,

@@ -3,14 +3,16 @@
 // (digest-exchange.ts).
 //
 // 1. A range is due when its last repair is older than the interval, a quarter of gc_grace_seconds, and should be
-//    repaired within half of gc_grace_seconds. A range that was never repaired is due an hour after the node starts.
+//    repaired within half of gc_grace_seconds. A range that was never repaired is due an hour after the node starts, or
+//    after one interval if that is shorter.
 //    Its first live replica coordinates the repair.
 // 2. The other replicas take over half an interval later, since the first may be up and yet unable to repair.
-// 3. A range is due immediately after a member has left or a replica has returned (replica-changes.ts).
+// 3. A range is due immediately after a member has left or a replica has returned from a long absence
+//    (replica-changes.ts).
 // 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
-// System keyspaces and tables with gc_grace_seconds = 0 are skipped.
+// Views, tables with gc_grace_seconds = 0, and the keyspaces `system` and `system_*` are skipped.
 import { maxOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"

@@ -5,7 +5,7 @@
 // are kept in memory, so after any replica restarts, the range is compared in full.
 //
 // Views are not repaired directly. A replica that receives a repaired base row updates the views (coordinator/views/),
-// and two replicas of a view may legitimately differ in entries that are invisible to reads.
+// and two replicas of a view may legitimately differ in stored rows that are invisible to reads.
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { toBigInt } from "../../data/timestamp.ts"
@@ -107,8 +107,8 @@ export class Repairs {
     // Get the counts before reading rows, so that a write that this repair misses changes them for the next one.
     const answers = await digests.askAll(replicas, { table, range, leaves: 0, isSlow })
     const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
-    // If this node's clock is ahead of all other replicas, repair without recording it. Such a clock treats live data
-    // as expired, and would record a time in the future.
+    // If this node's clock is ahead of all other replicas, repair without recording it, which is what `isPartial`
+    // achieves. Such a clock treats live data as expired, and would record a time in the future.
     const isClockAhead = answers.every((answer, index) => replicas[index] === self || isAhead(answer))
     if (isClockAhead) return this.run({ ...session, isPartial: true }, isSlow)
     if (!isFull && this.#writes.get(name) === counts.join()) {

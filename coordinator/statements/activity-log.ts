@@ -12,7 +12,10 @@ export const MAX_ACTIVITY = 100_000
 /** The log may take this many bytes for each entry of its capacity, and at least MIN_BUDGET_BYTES in all. */
 const BUDGET_BYTES_PER_ENTRY = 4096
 const MIN_BUDGET_BYTES = 16 * 1024 * 1024
-/** Matches reads of system tables, which are not logged: the drivers' own queries, and queries of this log. */
+/**
+ * Matches the reads of system tables that are not logged: the drivers' own queries, reads of traces, and queries of
+ * this log.
+ */
 const SYSTEM_READ = /^\s*select\s[^']*?\bfrom\s+"?system(_schema|_views|_virtual_schema|_traces)?"?\./i
 
 export interface NodeEvent {
@@ -22,6 +25,7 @@ export interface NodeEvent {
 
 /** The part of a TraceSession that the log uses. */
 export interface LoggedSession {
+  /** The trace session id. */
   readonly session: Buffer
   readonly coordinator: NodeId
   readonly description: { readonly parameters: ReadonlyMap<string, string>; readonly startedAtMicros: number }
@@ -31,6 +35,7 @@ export interface LoggedSession {
   /** Zero while the request is still running. */
   readonly durationMicros: number
   readonly error: string | null
+  /** Whether the trace is also written to system_traces. */
   readonly isForTables: boolean
   /** An estimate of the memory that it holds. */
   readonly sizeBytes: number

@@ -6,7 +6,10 @@ import type { ClientState } from "../../cql/request.ts"
 export const AUDIT_CATEGORIES = ["AUTH", "DCL", "DDL", "DML", "QUERY", "OTHER"] as const
 export type AuditCategory = (typeof AUDIT_CATEGORIES)[number]
 
-/** Called before the request runs, even if it is then rejected. */
+/**
+ * Called after a statement has been compiled and before it is authorized, so it also sees statements that are then
+ * rejected.
+ */
 export type Audit = (
   category: AuditCategory,
   client: Pick<ClientState, "role" | "remote" | "keyspace">,

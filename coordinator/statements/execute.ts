@@ -127,6 +127,10 @@ export class StatementExecutor implements Executor {
     })
   }
 
+  /**
+   * Called before the requests from one socket read are handled; it is unrelated to SELECT. Returns the monotonic time
+   * in milliseconds.
+   */
   readBegins(): number {
     this.#requestClock.readBegins()
     return this.latencies.readBegins()
@@ -136,7 +140,7 @@ export class StatementExecutor implements Executor {
     this.latencies.readEnds()
   }
 
-  /** For system.prepared_statements. */
+  /** The cached prepared statements. Only fault injection uses this. */
   preparedStatements(): Iterable<Prepared> {
     return this.#prepared.values()
   }
@@ -386,7 +390,10 @@ export class StatementExecutor implements Executor {
     this.#read(ofView ?? shown, options, reply, isChanged, session)
   }
 
-  /** A method of its own, because a closure in `#run` would make every request allocate its context. */
+  /**
+   * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `#run` would make V8
+   * allocate the captured variables for every request.
+   */
   #laterSelect(statement: CachedStatement, plan: ReadPlan, id: string | null, session: TraceSession | null): PlainRead {
     return (options, reply) => this.#select(statement, plan, options, reply, id, session)
   }

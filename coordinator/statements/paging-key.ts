@@ -1,6 +1,7 @@
-// The cluster's key for sealed paging states. It is stored with the roles, so every coordinator has it, also after a
-// restart. A new cluster gets it with its first role; an upgraded one as soon as its last node is upgraded, so
-// that reads do not depend on a metadata majority later. A read that comes sooner creates the key itself.
+// The cluster's key for sealed (encrypted) paging states; see masked-paging.ts. It is stored with the roles, so every
+// coordinator has it, also after a restart. A new cluster gets it with its first role; an upgraded one as soon as its
+// last node is upgraded, so that reads do not depend on a metadata majority later. A read that comes sooner creates the
+// key itself.
 import { type PagingKey, rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"

@@ -7,8 +7,8 @@
 //    used.
 // 3. The first client that prepares again makes the id valid for the whole node, while other clients still have the old
 //    metadata. They would silently read values under the wrong names or send them with the wrong types. An id whose
-//    columns have changed is therefore accepted only from connections that have prepared it since. Cassandra accepts it
-//    from all.
+//    columns have changed is therefore accepted only from connections that have prepared it since, or that received
+//    UNPREPARED for it at least UNPREPARED_WAIT_MS ago. Cassandra accepts it from all.
 //
 // | id        | history                                  | EXECUTE                                                |
 // |-----------|------------------------------------------|--------------------------------------------------------|

@@ -4,8 +4,8 @@
 // Two concurrent writes of this kind may both start from the same list. As in Cassandra, only conditional updates
 // prevent that.
 //
-// The write carries the metadata epoch at which the reads began, so a later TRUNCATE discards it. If a TRUNCATE happens
-// during the reads, they are repeated.
+// The write carries the metadata epoch at which the reads began, so a TRUNCATE between the reads and the write discards
+// it. If a TRUNCATE happens during the reads, they are repeated.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { PriorRows } from "../../cql/plan.ts"
@@ -33,7 +33,9 @@ export interface FoundRows {
   readonly readAt: Epoch
 }
 
-/** Runs the reads that `start` returns. `start` is called again for each attempt. Rejects with RequestErrors. */
+/**
+ * Runs the reads that `planReads` returns. `planReads` is called again for each attempt. Rejects with RequestErrors.
+ */
 export async function runPriorReads(
   coordinator: NodeCoordinator,
   metadata: ClusterMetadata,

@@ -2,7 +2,8 @@
 //
 // 1. For a client that may not see the real values of masked columns, the statement is compiled with the masks applied.
 // 2. A paged read continues in the table that its first page came from. If a view has been rebuilt since, that table is
-//    a hidden copy (cql/schema/view-copies.ts), whose row order may differ from that of the visible view.
+//    the view's old copy, which is hidden from CQL and kept briefly for such reads (cql/schema/view-copies.ts), and
+//    whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/paging-state.ts"
@@ -62,7 +63,7 @@ export class ReadPlans {
   #schemaOfCopy({ schema, schemaDescriptor }: Snapshot, pagingState: Uint8Array): Schema | null {
     const copy = schema.tableById(tableOfPagingState(pagingState) ?? 0)
     if (copy === null || copy.view?.copy === undefined) return null
-    // Clients never read the right side of a join directly.
+    // The copy belongs to the internal view that stores the right side of a join. Clients never read that directly.
     if (copy.view.join === undefined && schema.tableById(copy.view.partOf ?? 0)?.view?.join !== undefined) return null
     let shown = this.#schemasOfCopies.get(copy)
     if (shown === undefined) {

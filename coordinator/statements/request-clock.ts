@@ -1,4 +1,5 @@
-// The current time for statements. All requests from one socket read share one reading of the clock.
+// The current time for statements. All requests that arrive in one socket read, between `readBegins` and `readEnds`,
+// share one reading of the clock.
 import type { QueryOptions } from "../../cql/request.ts"
 import type { Clock } from "../../runtime/clock.ts"
 

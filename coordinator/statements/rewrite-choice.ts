@@ -56,8 +56,10 @@ function obstacleOf(
 }
 
 /**
- * Above ONE, a client expects to see acknowledged writes, so the view must be updated synchronously. Even that is not
- * enough if its key and WHERE use two non-key base columns: it is possible that no base replica has both new cells.
+ * The reason why the view cannot serve this consistency level, or null if it can. Above ONE, a client expects to see
+ * acknowledged writes, so the view must be updated synchronously. Even that is not enough if its key and WHERE clause
+ * use two or more non-key base columns (`view.context`): separate writes to them may reach different base replicas, so
+ * that no replica can derive the view row yet.
  */
 function levelObstacle(view: TableSchema, consistency: Consistency): string | null {
   if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne) return null

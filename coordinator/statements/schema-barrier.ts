@@ -1,8 +1,8 @@
-// Sits between client connections and the executor, and ensures that no request runs against a schema that is older
+// Sits between client connections and the executor, and keeps requests from running against a schema that is older
 // than one the client may already have seen on another node.
 //
 // 1. While this node's metadata may be stale (cluster-metadata.ts), requests wait until it has caught up or has found
-//    that it cannot. Batches and unprepared writes without conditions do not wait.
+//    that it cannot. BATCH messages and unprepared writes without conditions do not wait.
 // 2. A request that is rejected as invalid may be valid under a newer schema, for example if another node has just
 //    created the table. The node catches up, and retries the request if the schema has changed.
 import { InvalidRequestError } from "../../cql/errors.ts"
@@ -36,8 +36,8 @@ export class SchemaBarrier implements RequestHandler {
   }
 
   /**
-   * Checks the lease against the clock at every socket read. A timer would not do: a process that was paused reads its
-   * sockets before its timers run.
+   * Checks the metadata lease (this node's time-limited permission to trust its schema) against the clock at every
+   * socket read. A timer would not do: a process that was paused reads its sockets before its timers run.
    */
   readBegins(): void {
     this.#onClientActivity()

@@ -1,5 +1,5 @@
-// Runs CREATE, ALTER, DROP and TRUNCATE. Each is proposed to the metadata log, and the response waits until every live
-// node has applied it.
+// Runs CREATE, ALTER, DROP and TRUNCATE. Each is proposed to the metadata log, and the response waits, up to a timeout,
+// until every live node has applied it.
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"

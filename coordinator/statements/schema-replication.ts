@@ -1,6 +1,6 @@
 // Coordinates ALTER KEYSPACE with moves (range movements). A change of replication is rejected if it would leave the
-// keyspace with no replica. If it reverses a change whose data is still being streamed, it aborts that move. It waits
-// for any other move to end.
+// keyspace with no replica. If it reverses a change whose data is still being streamed, it aborts that move. It waits a
+// limited time for any other move to end, and is then rejected.
 import { ConfigurationError } from "../../cql/errors.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"

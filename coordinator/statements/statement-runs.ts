@@ -79,13 +79,19 @@ export class ReadRun implements Completion {
   warnings: readonly string[] = []
   session: TraceSession | null = null
   consistency: Consistency = 1
-  /** Set for a SELECT WITH CHECK, whose commands it runs instead of the coordinator. */
+  /**
+   * Set for a SELECT WITH CHECK, which verifies view rows against the base table. The read commands then go through it
+   * rather than straight to the coordinator.
+   */
   checked: CheckedRead | null = null
   skipMetadata = false
   metadataChanged = false
   #isStarting = false
   #isDone = false
-  /** Whether at least one command has completed, so that the request already holds part of its result. */
+  /**
+   * Whether at least one command has completed, so that the request already holds part of its result. Admission control
+   * (reads/read-admission.ts) serves such reads first.
+   */
   holdsPart = false
   #serialKey: Buffer | null = null
   readonly #resume = (): void => this.run()
@@ -176,6 +182,7 @@ export class ReadRun implements Completion {
     else this.run()
   }
 
+  /** Whether the client can no longer receive the response, so that a queued read may be dropped. */
   get isUnwanted(): boolean {
     return this.reply?.client.acceptsResponses === false
   }

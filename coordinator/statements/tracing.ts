@@ -303,6 +303,7 @@ export class TraceSession implements Trace {
     this.#own.add(activity)
     if (this.#own.all.length > length) this.#count(activity)
   }
+  /** Records that a request was sent to `node`, which will report its own events. */
   asked(node: NodeId, message: string, size: number): void {
     this.#missing++
     this.event(sendingText(message, this.#parts.addressOf(node), size))

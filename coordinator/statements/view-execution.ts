@@ -1,6 +1,6 @@
-// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, and return one
-// row with its status when it has ended or the statement times out. The job continues even if the client disconnects or
-// this node stops.
+// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job (a cluster-wide
+// operation on the view), and return one row with its status when it has ended or the statement times out. The job
+// continues even if the client disconnects or this node stops.
 import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"

@@ -26,7 +26,10 @@ export class ViewReads {
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
   #snapshot: Snapshot | null = null
-  /** The state of each view that is not fully built, or that is refreshed by jobs rather than by each write. */
+  /**
+   * The state of each view that is not fully built, or that is refreshed on demand or on a schedule rather than by each
+   * write.
+   */
   readonly #caveats = new Map<TableId, Caveat>()
   /** For each view that is being built, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
@@ -55,7 +58,7 @@ export class ViewReads {
 
   /**
    * Adds any warning to the reply, and returns the time, in seconds, as of which the view is read. That is the time of
-   * its last refresh if the view is not immediate, and `nowSeconds` otherwise.
+   * its last refresh, or `nowSeconds` for a view that every write updates.
    */
   begin(view: TableSchema, nowSeconds: number, reply: Reply): number {
     const caveat = this.#caveatOf(view)

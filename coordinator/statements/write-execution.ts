@@ -170,7 +170,10 @@ export class WriteExecution {
     checkDerivedKeys(mutations, count, schema)
   }
 
-  /** The context for one request, with an empty writer. */
+  /**
+   * Resets the shared buffer, and returns the writer and timestamp with which to encode one request. The object is
+   * reused by the next call.
+   */
   encodeContext(options: QueryOptions): EncodeContext {
     const context = this.#context
     if (this.#writer.out.buffer.length > MAX_KEPT_BYTES) {

@@ -1,5 +1,5 @@
-// Tracks which metadata epoch each node has applied, and lets callers wait until this node or all live nodes have
-// applied an epoch.
+// Tracks which epoch (position in the metadata log) each node has applied, and lets callers wait until this node or all
+// live nodes have applied an epoch.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"

@@ -1,9 +1,10 @@
 // Detects whether two nodes have applied the same metadata log.
 //
 // Raft assumes that a disk never goes back in time. When nodes are restored from copies of different moments, or after
-// a forced recovery, two nodes can hold different entries under the same epoch, and even under the same term. Each
-// leader therefore draws a random timeline id for its first entry, and the metadata state lists where each timeline
-// began. Two logs have diverged if they assign one epoch to different timelines.
+// a forced recovery (an operator appoints a leader because the majority is lost), two nodes can hold different entries
+// under the same epoch (log index), and even under the same term. Each leader therefore draws a random timeline id for
+// its first entry, and the metadata state lists where each timeline began. Two logs have diverged if they assign one
+// epoch to different timelines.
 //
 // Older releases neither draw nor record timelines, and the list is bounded, so it can have gaps. A comparison that
 // falls into a gap reports no divergence.

@@ -1,5 +1,5 @@
 // The payload of a metadata log entry (Raft's `data`), and the function that applies an entry to the metadata state.
-// Every entry consumes an epoch, even if it is empty, rejected or cancelled.
+// Every entry consumes an epoch (its log index), even if it is empty, rejected or cancelled.
 //
 // A proposal can reach the log more than once, because the proposer resends it until it sees the outcome, also across
 // changes of leader. Only the first occurrence takes effect.

@@ -69,7 +69,7 @@ export class MetadataLease {
   #waitsSinceMs = Infinity
   /** The send time of each request that may still be answered, by request id. */
   readonly #askedMs = new Map<number, number>()
-  /** Only a response to this request or a later one counts for the current catch-up. It sets `#newest`. */
+  /** Only a response to this request or a later one counts for the current catch-up. It sets `#leaderEpoch`. */
   #firstCatchUpRequestId = 0
   #newest: Epoch | null = null
   #wake: () => void = () => undefined
@@ -105,8 +105,8 @@ export class MetadataLease {
   }
 
   /**
-   * Whether a renewal is overdue, because links are slow or lose messages. The node must not quiesce then, since
-   * heartbeats trigger the retries.
+   * Whether a renewal is overdue, because links are slow or lose messages. The node must not quiesce (slow down its
+   * heartbeats while idle) then, since heartbeats trigger the retries.
    */
   get isRenewalOverdue(): boolean {
     return this.#deps.clock.monotonicMs() - this.#waitsSinceMs > OVERDUE_MS

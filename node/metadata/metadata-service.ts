@@ -4,9 +4,10 @@
 //   committed   a majority has saved it. This node saves the commit index, so a restart applies the entry too
 //   applied     dropped or truncated data is deleted, the new snapshot is published, and waiters are woken
 //
-// Only an applied epoch appears in this node's messages. The whole state is saved to a separate file after data was
-// deleted, so that no restart deletes it again, and when the log has grown long. A node that needs entries which others
-// have compacted away receives their whole state. Reads and writes of data never wait for any of this.
+// An epoch is an entry's index. Only an applied epoch appears in this node's messages. The whole state is saved to a
+// separate file after data was deleted, so that no restart deletes it again, and when the log has grown long. A node
+// that needs entries which others have compacted away receives their whole state. Reads and writes of data do not go
+// through the log.
 import {
   type Change,
   type ClusterMetadata,
@@ -48,7 +49,7 @@ const BEHIND_MS = 1500
 const ASK_AGAIN_MS = 300
 const LEADER_RESPONSE_TIMEOUT_MS = 5000
 const SETTLE_AGAIN_MS = 20
-/** How long a user's change waits for pending changes of the voters. */
+/** How long a schema change or TRUNCATE waits for pending changes of the voters. */
 const VOTERS_MS = 1000
 /** The applied entries that log compaction keeps, so that slightly lagging nodes do not need the whole state. */
 const KEPT_ENTRIES = 100
@@ -215,7 +216,7 @@ export class MetadataService implements ClusterMetadata {
   waitFor(epoch: Epoch, deadlineMs: number): MaybePromise<void> {
     return this.#epochs.waitFor(epoch, deadlineMs)
   }
-  /** Also waits for the leases of down nodes to expire, because those nodes may still be serving clients. */
+  /** Also waits for the leases (metadata-lease.ts) of down nodes to expire, since they may still serve clients. */
   async waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { clock } = this.#options
     while (await this.#epochs.waitForAll(epoch, deadlineMs)) {
@@ -249,7 +250,7 @@ export class MetadataService implements ClusterMetadata {
     return this.#replica.raft.raftHeartbeat
   }
 
-  /** Whether a move is in progress or this node's lease renewal is overdue. Either keeps the node from quiescing. */
+  /** Whether a range movement is running or a lease renewal is overdue. Either keeps heartbeats at their full rate. */
   get isUnsettled(): boolean {
     return this.#snapshot.move !== null || this.#lease.isRenewalOverdue
   }
@@ -360,7 +361,7 @@ export class MetadataService implements ClusterMetadata {
     else this.#send(from, question, ["newest", commit])
   }
 
-  /** Confirms leadership with a majority. A user's change first waits briefly for pending changes of the voters. */
+  /** Confirms leadership with a majority. A schema change or TRUNCATE first waits briefly for voter changes. */
   async #acceptsChanges(isForUsers: boolean): Promise<boolean> {
     const { clock } = this.#options
     const { raft } = this.#replica

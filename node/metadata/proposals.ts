@@ -73,8 +73,8 @@ export class Proposals {
   applied({ proposers }: MetadataState): void {
     const own = proposers[this.#options.self]
     if (own === undefined) return
-    // A restored disk has forgotten starts that the log knows of. Skip past them, or the log would ignore new proposals
-    // as duplicates.
+    // After a restore from backup, the node's start count (`run`) may be one that the log has already seen. Skip past
+    // it, or the log would ignore new proposals as duplicates.
     if (own.run > this.#run || (own.run === this.#run && this.#next === 1)) this.#run = own.run + 1
     if (own.run !== this.#run) return
     for (const [number, { resolve, reject }] of this.#open) {

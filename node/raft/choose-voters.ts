@@ -5,7 +5,8 @@
 // voters tolerates no more failures than one voter fewer, so it occurs only between two steps.
 //
 // Among equally good sets the best is the one closest to the current voters. Every step therefore gets closer to it,
-// and the voters stop changing when the members do. The leader keeps its own vote, so rebalancing causes no election.
+// and the voters stop changing when the members do. Unless it is leaving the cluster, the leader keeps its own vote, so
+// rebalancing causes no election.
 import type { NodeDescriptor } from "../../data/topology.ts"
 
 const MAX_VOTERS = 5

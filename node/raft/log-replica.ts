@@ -1,7 +1,8 @@
 // Drives the pure Raft state machine (raft.ts) with a clock, the log file and the messages between nodes.
 //
-// After each step, Raft's output is processed: first saved, then sent. While the disk rejects writes, the node gives up
-// leadership, sends nothing that depends on the unsaved state, and keeps retrying.
+// After each step, Raft's output is processed: state is saved first, and the messages that depend on it are sent
+// afterwards. While the disk rejects writes, the node gives up leadership, sends nothing that depends on the unsaved
+// state, and keeps retrying.
 import { kindOfError } from "../../runtime/bugs.ts"
 import { CLOCK_TICK_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"

@@ -24,7 +24,10 @@ export interface LogEntry<Data> {
   readonly voters: readonly number[] | null
   /** The payload, or null for an entry without one, such as a leader's first entry or a change of voters. */
   readonly data: Data | null
-  /** On a leader's first entry: a random id, never 0 (metadata/history.ts). Older releases leave it out. */
+  /**
+   * On a leader's first entry: a random id, never 0, by which nodes detect that their logs have diverged
+   * (metadata/history.ts). Older releases leave it out.
+   */
   readonly timeline?: number
   /**
    * Set if the leader was not elected but forced by an operator's recovery. It lists the nodes that were declared lost.

@@ -345,8 +345,8 @@ export class Raft<Data> {
   }
 
   /**
-   * A voter that is being removed may campaign until the removal is committed, because no other node may have that
-   * entry.
+   * A voter that is being removed may campaign until the removal is committed. It may be the only node that has that
+   * entry, in which case no other node could win an election.
    */
   get #mayCampaign(): boolean {
     return this.#isVoter || this.log.votersAt(this.#commit).includes(this.self)
@@ -435,8 +435,8 @@ export class Raft<Data> {
     this.#candidacies = 0
     this.#followers.clear()
     this.#updateFollowers()
-    // Append an empty entry: entries of earlier terms commit only together with one of this term (the paper's figure
-    // 8).
+    // Append an empty entry: entries of earlier terms commit only together with one of this term (figure 8 of the Raft
+    // paper).
     const timeline = 1 + this.#timelineIds.below(2 ** 31)
     this.log.append({ ...first, index: this.log.lastIndex + 1, term: this.#term, data: null, timeline })
     this.#followers.sendAll()
@@ -473,7 +473,8 @@ export class Raft<Data> {
       this.#send(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })
       return
     }
-    // The logs have diverged. Appending the leader's later entries would splice two histories together.
+    // If the leader contradicts an entry that this node has committed, the logs have diverged. Ignore the message,
+    // since appending the leader's later entries would splice two histories together.
     if ([{ index: previousIndex, term: previousTerm }, ...entries].some((entry) => this.#conflicts(entry))) return
     this.#hearLeader(from)
     // Entries up to the commit index need no consistency check, because the leader has them too.
