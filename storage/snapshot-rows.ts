@@ -29,7 +29,8 @@ export function* mutationsOf(
   limitBytes: number,
   ranges: readonly TokenRange[] = [FULL_RANGE],
 ): Generator<RowMutation> {
-  // When importing into another table, omit dropped columns, because their ids may belong to other columns there.
+  // When importing into another table, omit the cells of dropped columns, because their ids may belong to other columns
+  // there.
   const hidden = info.table.id === table.id ? null : (resolveTable(info.table).dropped?.hidden ?? null)
   const mutations = new RowMutations(table.id, limitBytes, hidden)
   for (const { number } of info.sstables) {

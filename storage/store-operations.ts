@@ -29,7 +29,10 @@ import { TurnBudget } from "../runtime/turn-budget.ts"
 /** The number of rows that an import applies before it yields to the event loop. */
 const ROWS_PER_TURN = 200
 
-/** How long a snapshot waits for deferred deletions to complete. */
+/**
+ * How long a snapshot waits for deferred deletions: large deletions that enter the memtable, and so can be flushed,
+ * only after their view updates have been derived (tables/deferred-deletions.ts).
+ */
 const SNAPSHOT_WAIT_MS = 30_000
 
 export interface SnapshotTable {

@@ -2,11 +2,14 @@
 //
 // A write validates the mutation, derives view updates if one of its tables has views, appends one commit log record,
 // and applies it to the memtables. Everything from reading the existing rows to updating the memtables is synchronous,
-// so rows need no locks. Uncached blocks are prefetched beforehand. Changes during the prefetch do no harm, because the
-// synchronous part reads everything again.
+// so rows need no locks. While the disk is slow, uncached blocks are first prefetched asynchronously. Changes during
+// the prefetch do no harm, because the synchronous part reads everything again.
 //
-// A read merges memtables and SSTables, newest first. It also prefetches missing blocks and then runs synchronously,
-// unless it is long enough to be split into chunks (read/read-run.ts).
+// A read merges memtables and SSTables, newest first. It prefetches in the same way and then runs synchronously, unless
+// it is long enough to be split into chunks (read/read-run.ts).
+//
+// An entry is a stored view row, and an obligation is a pending view update, which the outbox delivers to other nodes.
+// See docs/reference/glossary.md.
 import { escalateIfBug } from "../runtime/bugs.ts"
 import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type MaybePromise } from "../runtime/pure.ts"
@@ -172,7 +175,7 @@ export class Store implements LocalStore {
     return this.#logAndApply(copy)
   }
 
-  /** Copies a mutation that has to wait, and records its tables' generations in order to detect a truncation. */
+  /** Copies a mutation that has to wait, and records its tables' generations, which TRUNCATE and DROP increment. */
   #copyForWait(bytes: Buffer): WaitingMutation {
     const copy = Buffer.from(bytes.subarray(0, bytes.readUInt32BE(0)))
     return { copy, generations: new Map(tablesOf(copy).map((id) => [id, this.#tables.get(id)?.generation])) }

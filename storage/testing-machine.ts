@@ -36,7 +36,7 @@ export class Machine {
     await this.simulation.run(() => done)
     return settled
   }
-  /** Keeps jobs from starting until `resume` is called or they are aborted. */
+  /** Keeps worker jobs from starting until `resume` is called or they are aborted. */
   hangJobs(): { resume(): void } {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#hanging = promise

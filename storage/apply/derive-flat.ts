@@ -3,6 +3,9 @@
 // without range or partition tombstones, in a table whose views all support FlatDerive. Any other row falls back to
 // derive-rows.ts.
 //
+// A FlatRow is a row decoded into reusable arrays. The mutation itself stays encoded: `update` is the offset of one
+// table's part of it, and `item` the offset of one row or range tombstone (data/mutation.ts).
+//
 // INVARIANT: nothing is written between reading a row and deriving from it, because a FlatRow points at the stored
 // bytes instead of copying them.
 import type { Buffer } from "../../runtime/pure.ts"
@@ -113,7 +116,9 @@ export class FlatDerivation {
     }
   }
 
-  /** Looks up the existing row without a merge. Nearly always it is a single fragment in the memtable, or absent. */
+  /**
+   * Looks up the existing row without a merge. It is nearly always absent, or has just one version, in the memtable.
+   */
   #findInMemtable(bytes: Buffer, item: number, table: TableStore): Found {
     const { active, flushing, sstables } = table
     const tokenHigh = readInt32(bytes, MUTATION_TOKEN_AT)

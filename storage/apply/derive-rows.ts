@@ -46,8 +46,8 @@ import type { DeferredDeletion } from "../tables/deferred-deletions.ts"
 const MAX_RETAINED_BYTES = 1 << 20
 
 /**
- * Collects what a `Derive` adds to a mutation's commit log record: view entries that this node stores itself, and
- * obligations (pending view updates for other nodes). One instance is reused for all mutations.
+ * Collects what a `Derive` adds to a mutation's commit log record: view entries (stored view rows) for this node
+ * itself, and obligations (pending view updates for other nodes). One instance is reused for all mutations.
  */
 export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExtras {
   readonly #entryWriter = new MutationWriter(64)
@@ -404,7 +404,10 @@ class UpdateDerivation {
     return withDeletion(stored, this.#merge.covering(clustering, 0, clustering.length), clustering)
   }
 
-  /** Derives a partial entry from the row's cached context and the written cells only. See row-contexts.ts. */
+  /**
+   * Derives view updates without reading the stored row: from the written cells and the row's cached context, which is
+   * its cells in the columns that a view's key or filter uses. See row-contexts.ts.
+   */
   #callPartial(context: Row, written: Row): void {
     const merged = mergeRows([context, written], null)
     if (merged === null) return
@@ -415,7 +418,8 @@ class UpdateDerivation {
   #call(clustering: Uint8Array, existing: Row | null, written: Row | null): void {
     const schema = this.#table.schema
     const cover = strongerDeletion(this.#incomingCover(clustering), this.#deferredCover(clustering))
-    // Do not drop shadowed cells from the incoming row: the view key of a losing write must be notified too.
+    // Keep the incoming row's cells even if the deletion shadows them. Another base replica may have put the row at the
+    // view key that they name, so that key's replicas must be notified too.
     const incoming =
       written === null
         ? withDeletion(null, cover, clustering)

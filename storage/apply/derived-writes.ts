@@ -1,5 +1,6 @@
 // The local write path for tables with views. View updates are derived first and go into the same commit log record as
-// the mutation, so that a crash cannot keep one without the other.
+// the mutation, so that a crash cannot keep one without the other. They are entries (view rows that this node stores
+// itself) and obligations (pending view updates for other nodes).
 import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { escalateIfBug } from "../../runtime/bugs.ts"
 import type { Buffer, MaybePromise } from "../../runtime/pure.ts"

@@ -1,8 +1,9 @@
-// Detects a view entry that is already in the memtable, byte for byte.
+// Detects a view entry (a stored view row) that is already in the memtable, byte for byte.
 //
 // Every base replica sends the same entry to every view replica (docs/internals/views.md, 4.6). At replication factor
-// 3, two of three messages are therefore duplicates, which need neither a commit log record nor memtable space. Merging
-// is idempotent (law L1 in that document), so an entry that equals any stored fragment of the row adds nothing to it.
+// 3, two of three messages are therefore duplicates, which need neither a commit log record nor memtable space. The
+// memtable keeps a row as a list of versions, called fragments. Merging is idempotent (law L1 in that document), so an
+// entry that equals any of them adds nothing to the row.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"

@@ -28,7 +28,7 @@ import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import type { DeferredDeletion } from "../tables/deferred-deletions.ts"
 
-/** Half of the time that clients wait for a write. */
+/** Half of the default write timeout. */
 const ACKNOWLEDGE_AFTER_MS = 1000
 /** The pause between two chunks. It lets other requests run, however many deletions are in progress. */
 const PAUSE_MS = 1
@@ -75,8 +75,8 @@ export class LargeDeletions {
   }
 
   /**
-   * Starts processing every deferred deletion that is not in progress yet. Resolves when they are complete, or after
-   * ACKNOWLEDGE_AFTER_MS.
+   * Starts processing every deferred deletion (one that is not in the memtable until step 3 above) that is not in
+   * progress yet. Resolves when they are complete, or after ACKNOWLEDGE_AFTER_MS.
    */
   startPending(derive: Derive): Promise<void> {
     const { clock, tables } = this.#state

@@ -1,5 +1,6 @@
 // Validates an encoded mutation and applies it to memtables. This is the hot path of writes, so the bytes are read in
-// place. data/mutation.ts describes the layout.
+// place. A mutation has one update per table, and an update consists of items: rows and range tombstones. Variables
+// with those names are offsets. data/mutation.ts describes the layout.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint16, readUint32 } from "../../data/bytes.ts"
 import { itemClusteringSize } from "../../data/clustering-size.ts"
@@ -94,8 +95,8 @@ export function applyMutation(
     if (table !== undefined) {
       if (!(replayed && isBefore(position, table.replayFrom)))
         applyUpdate(bytes, at, update, table, position, defersDeletions, PART.all)
-      // The record's rows were flushed, but its deletion was still deferred. Replay the deletion only if the manifest
-      // lists this record: the deletions of other records may have been purged since.
+      // The record's rows were flushed, but its deletion may still have been deferred then. Replay the deletion only if
+      // the manifest says so. Otherwise it was flushed too and may have been purged since.
       else if (defersDeletions && table.deferred.isUnflushed(position))
         applyUpdate(bytes, at, update, table, position, defersDeletions, PART.deletions)
       // Indexes are flushed separately, so an index may lack entries for data that its table has already flushed.

@@ -5,8 +5,8 @@
 // view, so the view needs only the row's deletion and context, which are cached here, and the written cells. A RowWatch
 // invalidates the cached row on any other write to it, a purge or a truncation.
 //
-// The write that caches a row sends the full view entry. Otherwise a view that lacks the row would show only the
-// additions.
+// The write that puts a row into this cache sends the whole view row, not only the added cells. Otherwise a view that
+// lacks the row would show only the additions.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
@@ -132,7 +132,7 @@ export class RowContexts {
     }
   }
 
-  /** Empties the cache, so that the next write to each row sends the full view entry. */
+  /** Empties the cache, so that the next write to each row sends the whole view row. */
   clear(): void {
     for (const name of this.#rows.keys()) this.#forget(name)
   }

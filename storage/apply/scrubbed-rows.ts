@@ -1,4 +1,6 @@
-// The storage operations with which a view scrub watches and repairs view rows (docs/internals/views.md, section 6).
+// The storage operations of the view scrub, the background comparison of views with their base tables
+// (docs/internals/views.md, section 6). It watches stored view rows, called entries, to learn whether a write or purge
+// has touched them since they were read, and repairs those that were not touched.
 //
 // An entry that is merely out of date is repaired by merging the newer data into it, like any view update. That does
 // not work for an entry with data that no base replica has, because the wrong data would survive every merge. Such an
@@ -113,7 +115,10 @@ export class ScrubbedRows implements ScrubStore {
       end: tokenFromBigInt(last),
     }))
   }
-  /** Clears the late-write marks in the range. This becomes durable with the table's next manifest change. */
+  /**
+   * Forgets the range's late writes (tables/late-writes.ts), once the scrub has checked it. This becomes durable with
+   * the table's next manifest change.
+   */
   forgetLate(table: TableId, range: TokenRange): void {
     const { late } = this.#table(table)
     for (const { start, end } of unwrap(range))

@@ -35,8 +35,8 @@ export interface ChoiceContext {
   /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
   /**
-   * Retractions (view entries that only record that the row is not at this key) may be purged if they arrived before
-   * this time, in seconds. Null if the table is not a view.
+   * Retractions (stored view rows that only record that the base row is not at this view key) may be purged if they
+   * arrived before this time, in seconds. Null if the table is not a view.
    */
   readonly retractionsBefore: number | null
   /** The lowest timestamp in the table's memtables, or null if they are empty. */
@@ -64,9 +64,9 @@ export interface Choice {
   readonly boundaries: readonly bigint[]
   /** Set for a cleanup: partitions outside these ranges are dropped. */
   readonly owned?: readonly TokenRange[]
-  /** The input is rewritten even though the node owns all of it. */
+  /** Set with `owned` to rewrite the input even though no partition is dropped, for example to change its format. */
   readonly isRewrite?: boolean
-  /** Set for a view scrub: rows to omit from the output. */
+  /** Set by the view scrub (the background repair of views): wrong view rows to omit from the output. */
   readonly forgotten?: readonly ForgottenRow[]
 }
 

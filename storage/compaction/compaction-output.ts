@@ -184,7 +184,7 @@ export class CompactionOutput {
     return true
   }
 
-  /** Waits for the disk to catch up with the writer. Call periodically. */
+  /** Syncs the current output if enough has been written since its last sync. Call periodically. */
   drain(): Promise<void> {
     return this.#writer === null ? Promise.resolve() : this.#writer.drain()
   }

@@ -1,5 +1,5 @@
-// Limits the throughput of a compaction so that it does not saturate the disk. The job counts the bytes that it reads
-// and pauses while it is ahead of its rate.
+// Limits the throughput of a compaction so that it does not saturate the disk. The compaction runs as a worker job,
+// which counts the bytes that it reads and pauses while it is ahead of its rate.
 //
 // The count, which also serves as the progress report, is in memory shared with the main thread. The main thread uses
 // the same memory to adjust the rate as compactions start and end, and to request a stop, because a busy worker thread

@@ -1,5 +1,6 @@
-// "Forgotten" rows are incorrect view rows that a compaction omits from its output, because a view scrub has replaced
-// them (docs/internals/views.md, section 6).
+// "Forgotten" rows are incorrect view rows that a compaction omits from its output. The view scrub, which compares
+// views with their base tables, has written correct replacements for them (docs/internals/views.md, section 6). Merging
+// would not help, because the wrong data would win.
 import type { Buffer } from "../../runtime/pure.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"

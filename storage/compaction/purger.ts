@@ -28,13 +28,19 @@ import { TokenList, TokenSet } from "./token-set.ts"
 export interface PurgeSpec {
   /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
-  /** Whether view entries that readers never see may be purged, regardless of their contents. See PurgeRules. */
+  /**
+   * Whether to purge retractions: stored view rows (entries) that readers never see, because they only state that the
+   * base row is not at this view key. They are purged even though their cells are live. See PurgeRules.
+   */
   readonly purgesRetractions: boolean
   /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
   /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
   readonly others: readonly string[]
-  /** The memtables that may hold such data: the lowest timestamp of each, and its tokens as index slot arrays. */
+  /**
+   * The memtables that may hold such data: the lowest timestamp of each, and its tokens, as copies of the hash tables
+   * of memtable/partition-index.ts.
+   */
   readonly memtables: readonly { readonly high: number; readonly low: number; readonly slots: readonly Int32Array[] }[]
 }
 
@@ -187,8 +193,9 @@ export class Purger implements PurgeRules {
   }
 
   /**
-   * Whether a view entry may have something to purge. An entry in the simple row encoding has no dead cells, so it
-   * qualifies only if it is a retraction, that is, if it lacks the witness column.
+   * Whether a view entry may have something to purge. An entry in the simple row encoding (data/row-format.ts) has no
+   * dead cells, so it qualifies only if it is a retraction. A retraction lacks the witness column, the flag which
+   * states that a base replica had this row.
    */
   #mayEntryBeDead(bytes: Buffer, at: number): boolean {
     if ((itemFlags(bytes, at) & FLAG.simple) === 0) return true

@@ -4,7 +4,8 @@
 // 1. Fully expired SSTables are dropped without being read.
 // 2. The strategy makes its own choice.
 // 3. An SSTable with many droppable tombstones (tombstone_threshold) is compacted by itself. So is a view's SSTable,
-//    once, when all its data has become old enough for its retractions to be purged.
+//    once, when all its data has become old enough for its retractions to be purged. A retraction is a stored view row
+//    that only states that the base row is not at this view key.
 //
 // This is a pure function. Called again with the chosen SSTables marked `busy`, it returns another compaction that can
 // run concurrently.
@@ -69,7 +70,8 @@ function chooseExpired(
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
-  // View entries have cells that never expire.
+  // Skip views (only they have `retractionsBefore`), whose stored rows have cells that never expire. Also skip tables
+  // that may purge only repaired data, because this check does not know what was repaired.
   if (context.retractionsBefore !== null || options.onlyPurgeRepairedTombstones) return null
   const isExpired = ({ lasting, maxLocalDeletionTime }: SSTableInfo): boolean =>
     lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore

@@ -1,6 +1,6 @@
 // A sorted set of tokens packed into an Int32Array. Each token is a (low, high) pair, which is the layout of a
-// little-endian 64-bit integer. Jobs receive and return tokens in this form because it is cheap to clone and can be
-// searched without allocating.
+// little-endian 64-bit integer. Worker jobs receive and return tokens in this form because it is cheap to clone and can
+// be searched without allocating.
 
 export class TokenSet {
   readonly #pairs: Int32Array

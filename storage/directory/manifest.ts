@@ -52,8 +52,8 @@ export interface ManifestTable {
   /** Commit log records before this position have been flushed or truncated, and are not replayed. */
   readonly replayFrom: LogPosition
   /**
-   * Records before `replayFrom` whose deletions were still deferred at the flush, and so must be replayed
-   * (tables/deferred-deletions.ts). Absent if there are none.
+   * Commit log records before `replayFrom` that must be replayed anyway, because they hold a large deletion that had
+   * not entered the memtable when it was flushed (tables/deferred-deletions.ts). Absent if there are none.
    */
   readonly withheld?: readonly LogPosition[]
   /** The live SSTables, newest data first. */

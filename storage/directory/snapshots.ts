@@ -6,8 +6,8 @@
 //
 // All links are created in one turn of the event loop, so they represent one point in time. While a folder is being
 // filled or emptied, it has snapshot.json.tmp instead of snapshot.json. If a crash leaves it in that state, it is not
-// listed, taking the snapshot again replaces it, and clearing removes it. Any other file in these directories belongs
-// to the user, and is never listed or removed.
+// listed, taking the snapshot again replaces it, and clearing removes it. A file with any other name in these
+// directories belongs to the user, and is never listed or removed.
 //
 // Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
 import { type Disk, DiskError } from "../../runtime/disk.ts"

@@ -37,7 +37,7 @@ export interface CompactSpec {
   readonly purge: PurgeSpec | null
   /** Set for a cleanup: only partitions in these ranges are kept. */
   readonly owned?: readonly TokenRange[]
-  /** Set for a view scrub: rows to omit from the output. */
+  /** Set by the view scrub (the background repair of views): wrong view rows to omit from the output. */
   readonly forgotten?: readonly ForgottenRow[]
   /** The shared memory of a CompactionControl. */
   readonly control: SharedArrayBuffer

@@ -1,4 +1,5 @@
-// The flush job. It writes a frozen memtable to an SSTable, reading directly from the memtable's shared memory.
+// The worker job that writes a frozen memtable to an SSTable. It reads directly from the memtable's shared memory: the
+// slabs that hold the rows, and the shards of the partition index, which are hash tables for consecutive token ranges.
 import type { Disk } from "../../runtime/disk.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"

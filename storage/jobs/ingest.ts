@@ -1,4 +1,4 @@
-// The ingest job. It writes rows that were streamed from other nodes to an SSTable. They arrive as mutations, in any
+// The worker job that writes rows that were streamed from other nodes to an SSTable. They arrive as mutations, in any
 // order and possibly duplicated, so the job merges them in a private memtable and flushes that.
 import { readUint32 } from "../../data/bytes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"

@@ -1,5 +1,5 @@
-// The verify job. It reads every byte of the given SSTables and checks their headers, footers, section and block
-// checksums, and the order of partitions and rows. It changes nothing.
+// The worker job that verifies SSTables. It reads every byte of the given SSTables and checks their headers, footers,
+// section and block checksums, and the order of partitions and rows. It changes nothing.
 import type { Disk } from "../../runtime/disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"

@@ -28,7 +28,7 @@
 //   record
 //   0       u32  size            of the record, including this field
 //   4       u8   kind            1: mutation; 2: mutation with a deferred deletion (tables/deferred-deletions.ts)
-//   5       u24  entries         the number of further mutations, which are view entries that this node stores itself
+//   5       u24  entries         the number of further mutations, which are view rows that this node stores itself
 //   8       u32  obligations     the number of pending view updates for other nodes
 //   12      mutation             see data/mutation.ts; begins with its own size
 //           mutation             × entries

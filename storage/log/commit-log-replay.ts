@@ -17,7 +17,10 @@ import {
 import { LogReader, type ScannedLog, type ScannedSegment } from "./commit-log-scan.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 
-/** Receives replayed records. The bytes are valid only during the call. A mutation begins with its own size. */
+/**
+ * Receives the parts of replayed records: mutations, each of which begins with its own size, and obligations (pending
+ * view updates for other nodes). The bytes are valid only during the call.
+ */
 export interface RecordVisitor {
   mutation(bytes: Buffer, at: number, position: LogPosition, kind: RecordKind): void
   obligation(bytes: Buffer, position: LogPosition): void
@@ -76,7 +79,7 @@ export function replayChunk(
     const entries = reader.uint8("entries") * 0x10000 + reader.uint16("entries")
     const obligations = reader.uint32("obligations")
     if (size < RECORD_HEADER_BYTES || size > end - at) reader.fail(`a record size, found ${size}`)
-    // Replay the mutation and then its local view entries.
+    // Replay the mutation, and then the view rows that it caused this node to store, which are mutations too.
     for (let left = 1 + entries; left > 0; left--) {
       const mutation = reader.at
       reader.skip(bytes.readUInt32BE(mutation), "mutation")

@@ -182,7 +182,7 @@ function findTear(found: readonly SegmentScan[], synced: LogPosition, durableSeg
 
 /**
  * Removes the segments that are not kept, newest first, so that a crash midway leaves a log with the same end. Then
- * truncates and syncs the kept segments.
+ * syncs the kept segments, after truncating those in `toTruncate` to their last valid chunk.
  */
 async function truncateLog(
   disk: Disk,

@@ -34,6 +34,7 @@ export class Segment {
   /** The number of bytes that have been synced. */
   syncedBytes = 0
   nameIsDurable = false
+  /** The number of open holds (CommitLog.hold), each of which keeps the segment from being released. */
   holds = 0
   /** Whether the end marker (an empty chunk) has been written. */
   isEnded = false

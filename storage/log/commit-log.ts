@@ -10,8 +10,9 @@
 // 4. A full segment is followed by a new one. `recycle` removes segments that are no longer needed, or keeps them as
 //    spares for reuse (commit-log-segments.ts).
 //
-// INVARIANT: nothing is written after a failed write in the same segment. After an error, every call throws
-// CommitLogError: acknowledged data is in the memtable and possibly in the log, and only a restart can determine which.
+// INVARIANT: nothing is written after a failed write in the same segment. After a disk error other than a full disk,
+// every further write throws CommitLogError, because the memtables may hold data that the log lacks, and only a restart
+// can tell.
 // With `ignoreFailures`, a chunk that could not be written is instead retried once in a new segment. If that fails too,
 // the writes in that chunk fail, and later writes are attempted as usual.
 import { Buffer, type MaybePromise, assert } from "../../runtime/pure.ts"
@@ -61,7 +62,7 @@ export interface CommitLogOptions {
 /** The view updates that follow the mutation in a record. */
 export interface RecordExtras {
   readonly entryCount: number
-  /** The view entries that this node stores itself, as concatenated mutations. */
+  /** The view rows (entries) that this node stores itself, as concatenated mutations. */
   readonly entries: ByteWriter
   readonly obligationCount: number
   /** The pending view updates for other nodes, each encoded as { u32 size, bytes }. */

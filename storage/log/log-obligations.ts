@@ -1,6 +1,6 @@
-// Reads the obligations (pending view updates) of one commit log segment while the store is running. The outbox needs
-// this when it has evicted some of them from memory. The segment is read in pieces, so that requests are still served.
-// REQUIRES: the caller holds the segment.
+// Reads the obligations (pending view updates) of one commit log segment while the store is running. The outbox, which
+// delivers them, needs this when it has evicted some from memory. The segment is read in pieces, so that requests are
+// still served. REQUIRES: the caller keeps the segment from being recycled, with CommitLog.hold.
 import { Buffer } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"

@@ -50,6 +50,7 @@ export class LowestTimestamp {
     }
   }
 
+  /** Adds the timestamp of an encoded range tombstone, whose last 12 bytes are its deletion. */
   rangeTombstone(bytes: Buffer, at: number): void {
     this.#at(bytes, at + itemSize(bytes, at) - 12)
   }

@@ -58,5 +58,8 @@ export const EXTRAS = {
 export const CHUNK_ROWS = 255
 /** A row's fragments are merged when a write would bring their number to this. */
 export const MAX_FRAGMENTS = 4
-/** A fragment up to this size always takes part in a merge, so a small row never has MAX_FRAGMENTS fragments. */
+/**
+ * A merge leaves out a much larger, older fragment only if it exceeds this size, so a small row never has MAX_FRAGMENTS
+ * fragments.
+ */
 export const SMALL_FRAGMENT_BYTES = 1024

@@ -1,5 +1,6 @@
 // Reads a memtable: MemtableSource iterates over the rows of one partition, and MemtableCursor over the partitions in
-// token order. Nothing is copied; the returned bytes point into the memtable's slabs.
+// token order. Nothing is copied; the returned bytes point into the memtable's slabs (its blocks of memory). A
+// partition or row is identified by its address there (slab.ts).
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"

@@ -10,9 +10,10 @@
 // memory and, through better locality, a third less time than allocating for each overwrite. All other obsolete bytes
 // stay in the slabs until the flush, and count towards the memtable's size.
 //
-// INVARIANT: rows in the slabs are canonical (see data/row-format.ts).
+// INVARIANT: rows in the slabs are in the canonical encoding (data/row-format.ts), and none is empty or holds data that
+// its own deletions shadow.
 // INVARIANT: nothing in the slabs changes after `freeze`. Before that, rows may be overwritten in place, so readers
-// must not keep views of them from one event to the next.
+// must copy any bytes that they keep across an `await` or callback.
 //
 // The memtable knows nothing about the commit log, or about merging with other memtables and SSTables
 // (partition-merge.ts).
@@ -69,8 +70,8 @@ export class Memtable {
   }
 
   /**
-   * Switches to a new schema and its comparator. ALTER TYPE can add a field to the terms of an index, and later entries
-   * may differ only in that field.
+   * Switches to a new schema and its comparator. The comparator can change: ALTER TYPE can add a field to a type that a
+   * secondary index's table clusters by, and later rows may differ only in that field.
    */
   setTable(table: TableSchema): void {
     this.table = table
@@ -387,7 +388,7 @@ export function addFragments(arena: SlabArena, row: number, into: Fragments): vo
   }
 }
 
-/** A view of the partition's key. */
+/** Returns the partition's key, without copying it. */
 export function partitionKey(arena: SlabArena, partition: number): Buffer {
   const slab = slabOf(partition)
   const size = ((arena.ints[slab] as Int32Array)[intOf(partition) + PARTITION.key] as number) & PARTITION.keyMask

@@ -157,8 +157,8 @@ export class CellMerge {
    * Merges the rows at offset `at[i]` of `buffers[i]`, drops what `covering` shadows, and appends the result to `out`.
    * REQUIRES: `count` > 0, and the rows have equal clusterings and do not belong to a view.
    *
-   * Set `forValues` if the reader needs only values. Cell tombstones are then omitted, and a row of plain cells gets
-   * the simple form even if their timestamps differ. That form is ten times faster to read.
+   * Set `forValues` if the reader needs only values, and not their timestamps. Cell tombstones are then omitted, and a
+   * row of plain cells gets the simple form even if their timestamps differ. That form is ten times faster to read.
    */
   merge(
     buffers: readonly Buffer[],
@@ -171,7 +171,8 @@ export class CellMerge {
     const bytes = buffers[0] as Buffer
     const start = at[0] as number
     for (let index = 0; index < count; index++) {
-      // Equal clusterings can have different encodings (1.5 and 1.50). Only `mergeRows` knows which one to keep.
+      // Equal clusterings can have different encodings, such as the decimals 1.5 and 1.50. Only `mergeRows` knows which
+      // one to keep.
       if (index > 0 && !haveSameClusteringBytes(bytes, start, buffers[index] as Buffer, at[index] as number))
         return MERGED.elsewhere
       const cursor = (this.#cursors[index] ??= new CellCursor())

@@ -1,4 +1,5 @@
-// Offsets within an encoded mutation, for code that reads it without decoding. data/mutation.ts describes the layout.
+// Offsets within an encoded mutation, for code that reads it without decoding. A mutation has a partition key and one
+// update per table. data/mutation.ts describes the layout.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readUint16, readUint32 } from "../../data/bytes.ts"
 

@@ -1,5 +1,8 @@
-// Merges one partition from several memtables and SSTables into a stream of canonical rows. A row that exists as a
-// single fragment in a single source, and that no deletion covers, is returned in place without a copy.
+// Merges one partition from several memtables and SSTables (its sources) into a stream of rows without shadowed data. A
+// source has one or more versions of a row, called fragments. A row that exists as a single fragment in a single
+// source, and that no deletion covers, is returned in place without a copy.
+//
+// In this file, "hidden" cells are those of dropped columns.
 import { Buffer } from "../../runtime/pure.ts"
 import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -87,7 +90,8 @@ export class PartitionMerge {
   ): void {
     this.#table = table
     this.#hidden = hidden
-    // `forValues` loses timestamps, which are needed to decide which cells are hidden and which view rows are visible.
+    // `forValues` loses timestamps, which are needed to decide whether a cell predates its column's DROP, and which
+    // view rows are visible.
     this.#forValues = forValues && hidden === null && table.kind !== "view"
     this.#allCount = 0
     this.#count = 0

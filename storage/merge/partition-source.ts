@@ -1,5 +1,6 @@
 // The interfaces through which the merge reads memtables and SSTables. A PartitionSource is one memtable's or SSTable's
-// part of a partition: its deletion, range tombstones, static row, and rows in the requested order.
+// part of a partition: its deletion, range tombstones, static row, and rows in the requested order. A memtable may hold
+// several unmerged versions of a row, called fragments.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -35,7 +36,8 @@ export interface PartitionSource {
   /** Starts iterating over the rows of the slices, which must be in clustering order. `reversed` iterates backwards. */
   openRows(slices: readonly ClusteringSlice[], reversed: boolean): void
   /**
-   * Advances to the next row. Returns false at the end and on all later calls. Earlier rows stay valid until `close`.
+   * Advances to the next row. Returns false at the end and on all later calls. Earlier rows stay valid until `close`,
+   * but on the main thread not beyond the current turn of the event loop, after which their memory may be reused.
    */
   nextRow(): boolean
   /** The newest fragment of the current row, encoded at offset `at` of `bytes`. */

@@ -73,7 +73,7 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
     return this.newest.key
   }
 
-  /** Opens the current partition's sources in `merge`. `hidden` is passed to PartitionMerge.open. */
+  /** Opens the current partition's sources in `merge`. Pass null as `hidden` to keep the cells of dropped columns. */
   open(merge: PartitionMerge, table: TableSchema, hidden?: null): void {
     merge.open(table, hidden)
     const current = this.#current

@@ -1,5 +1,7 @@
-// Merges the encoded fragments of one row, that is, its versions from different writes, memtables or SSTables. View
-// rows are merged by the rules for view entries (`mergeEntries`), and all other rows by ordinary cell reconciliation.
+// Merges the encoded fragments of one row, that is, its versions from different writes, memtables or SSTables. Stored
+// view rows, called entries, have their own rules (`mergeEntries`). All other rows use ordinary cell reconciliation.
+//
+// A row is "simple" if it has the short encoding of data/row-format.ts: one timestamp, and no deletion or TTL.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { mergeRows } from "../../data/reconcile.ts"
@@ -136,10 +138,13 @@ function replacesWholly(newer: Buffer, newerAt: number, older: Buffer, olderAt: 
 }
 
 /**
- * Whether a view entry completely supersedes an older one: both are simple, and the newer one has every context cell at
- * a higher timestamp. The older entry's context then loses, and its other cells are discarded with it (views.md, 3.3).
- * A row deletion would survive, but an entry that has one is not simple. By this rule a retraction also replaces the
- * entry that it retracts. REQUIRES: their clusterings are equal.
+ * Whether a view entry completely supersedes an older one. An entry carries a context: a copy of the base cells that
+ * determine its view key and filter. If both entries are simple and the newer one has every context cell at a higher
+ * timestamp, the older context loses, and the older entry's other cells are discarded with it (docs/internals/views.md,
+ * 3.3). A row deletion would survive, but an entry that has one is not simple.
+ *
+ * By this rule a retraction, an entry which states that the base row is not at this view key, also replaces the entry
+ * that it retracts. REQUIRES: their clusterings are equal.
  */
 export function replacesEntry(
   view: TableSchema,

@@ -22,6 +22,7 @@ export interface DigestSpec {
   readonly table: TableDescriptor
   /** The paths of the SSTables, newest first. */
   readonly paths: readonly string[]
+  /** The token range to digest, and how it is divided into leaves. */
   readonly order: RangeDigestSpec
   readonly timeoutMs: number
 }

@@ -7,7 +7,8 @@
 //    source, or whose newest version supersedes the others, is passed on without a copy.
 // 3. The caller must fall back to the general read path (read-run.ts) if the partition has a static row, which can be a
 //    result row by itself. It must also fall back if the read meets very many rows or bytes, because only the general
-//    path yields to other requests. This may be discovered after rows were passed on, and the caller then discards
+//    path yields to other requests. The same holds for a partition with a deferred deletion
+//    (tables/deferred-deletions.ts). The need may be discovered after rows were passed on, and the caller then discards
 //    them.
 //
 // This reader never waits. While blocks should be read asynchronously (blocking-read-policy.ts), the caller uses the
@@ -43,7 +44,8 @@ export class DirectReader {
     if (deferred.memtable !== null && deferred.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
       return false
     if (read.isOneRow && readNewest(store, read, sink)) return true
-    // An exact read cannot use the merge, which omits covering deletions and the data that they shadow.
+    // An exact read wants the stored state of the row, including the deletions that cover it. The merge omits those, so
+    // such a read falls back to the general path.
     return read.isExact !== true && this.#merged(store, read, sink)
   }
 
@@ -143,7 +145,8 @@ function readRow(
  */
 function hasHiddenCells({ schema: { dropped } }: TableStore, bytes: Buffer, at: number): boolean {
   if (dropped === null) return false
-  // A row with a marker exists regardless of its cells, so only columns that were dropped and added again matter.
+  // A row with a row marker (primary key liveness) exists regardless of its cells, and a query cannot select a dropped
+  // column. So only columns that were dropped and added again matter.
   const isMarked = (itemFlags(bytes, at) & (FLAG.simple | FLAG.marker)) === (FLAG.simple | FLAG.marker)
   const filter = isMarked ? dropped.again : dropped.hidden
   return filter !== null && filter.touches(bytes, at)

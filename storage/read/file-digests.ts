@@ -28,7 +28,8 @@ export async function digestFiles(
 ): ReturnType<FileDigests["digestFiles"]> {
   try {
     files.closing.throwIfAborted()
-    // Deferred deletions are not in any SSTable, so the job would miss them.
+    // Large deletions that are still deferred (tables/deferred-deletions.ts) are not flushed, so the job would miss
+    // them.
     if (
       table.deferred.all.length > 0 ||
       table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes

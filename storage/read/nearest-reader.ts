@@ -21,8 +21,8 @@ export class NearestReader {
   readonly #tables = new Set<TableStore>()
   readonly #filling = new Map<VectorCache, Promise<void>>()
   /**
-   * For each table whose vectors could not be cached, the table's generation at that time. It is not retried until that
-   * changes.
+   * For each table whose vectors could not be cached, the table's generation at that time. Caching is not retried until
+   * the generation changes, which happens on TRUNCATE.
    */
   readonly #refused = new WeakMap<TableStore, number>()
 
@@ -52,8 +52,8 @@ export class NearestReader {
   }
 
   /**
-   * Called before the table's schema changes. Drops its caches if its indexes change, because a cache is maintained
-   * only while the table has an index, and is useless without its own.
+   * Call before the table's schema changes. Drops the table's caches if its indexes change: writes update a cache only
+   * while the table has an index, and a cache is useless once its column's index is gone.
    */
   altered(table: TableStore, schema: TableSchema): void {
     if (table.vectors.length > 0 && indexesText(table.schema) !== indexesText(schema)) this.forget(table)

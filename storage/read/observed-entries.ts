@@ -1,6 +1,7 @@
-// Gives the cache of partial aggregates (data/view-groups.ts) access to a view's entries. It provides synchronous
-// scans, and reports each written entry's state before and after the write, so that the aggregates can be updated
-// incrementally.
+// Gives the cache of partial aggregates (data/view-groups.ts) access to the entries, or stored rows, of an aggregate
+// view. A partial aggregate is the state of the view's aggregate functions over part of a group. This file provides
+// synchronous scans, and reports each written entry's state before and after the write, so that the aggregates can be
+// updated incrementally.
 import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
@@ -21,8 +22,8 @@ import type { StoreState } from "../tables/store-state.ts"
 import type { Observation, TableStore } from "../tables/table-store.ts"
 
 /**
- * An entry of this size is not read back for a much smaller write. The change is reported as unknown instead, and the
- * next read of the entry's group aggregates it again.
+ * An entry of at least this size is not read back for a write below SMALL_WRITE_BYTES. The change is reported as
+ * unknown instead, and the next read of the entry's group aggregates it again.
  */
 const LARGE_ENTRY_BYTES = 16 << 10
 const SMALL_WRITE_BYTES = 2 << 10

@@ -340,7 +340,7 @@ export class ReadRun {
     return isLive
   }
 
-  /** Whether the current row counts towards the limits. A view entry counts only if it is visible to clients. */
+  /** Whether the current row counts towards the limits. A stored view row counts only if it is visible to clients. */
   #rowIsLive(key: Uint8Array): boolean {
     const { bytes, at } = this.#merge
     const { nowSeconds } = this.#command as ReadCommand

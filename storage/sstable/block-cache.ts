@@ -9,7 +9,7 @@
 //
 // An evicted slab is reused only in a later turn of the event loop. A block's bytes are therefore valid until the end
 // of the current turn, no matter what else is read, but no longer. A cache without a clock never reuses slabs and
-// leaves them to the garbage collector. Jobs use such a cache, because they hold blocks across turns.
+// leaves them to the garbage collector. Worker jobs use such a cache, because they hold blocks across turns.
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -76,7 +76,10 @@ const SLABS = 16
  */
 const FREE_BYTES = 8 << 20
 const FREE_SLABS = 2
-/** The minimum size of a cache. With too small an index cache, every read would have to load index blocks again. */
+/**
+ * The minimum size of the index and filter caches, and the size below which the data cache cedes no memory to them.
+ * With too small an index cache, every read would have to load index blocks again.
+ */
 const MIN_INDEX_CACHE_BYTES = 1 << 20
 /**
  * The index and filter caches each start at the data cache's size divided by this. Rows of 200 bytes need twice as much

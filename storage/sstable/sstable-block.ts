@@ -161,7 +161,7 @@ export class SSTableBlock implements CachedBlock {
     return true
   }
 
-  /** A view of the partition header's key. */
+  /** Returns the partition header's key, without copying it. */
   key(entry: number): Buffer {
     const at = this.at(entry)
     const from = keyAt(this.bytes, at)

@@ -112,8 +112,8 @@ export class SSTableFilter {
   }
 
   /**
-   * Returns false if the token is outside the file's token range, as it is for all but one file of a level or of a set
-   * of shards.
+   * Returns false if the token is certainly outside the file's token range, as it is for nearly all files of a level or
+   * of a set of shards. It compares only the upper 32 bits, so it may return true just outside the range.
    */
   spans(tokenHigh: number): boolean {
     return tokenHigh >= this.#firstHigh && tokenHigh <= this.#lastHigh

@@ -94,8 +94,8 @@ export interface SSTableStatistics {
   readonly tombstones: number
   readonly expiringCells: number
   /**
-   * The number of simple rows, cells and markers that are not tombstones and never expire. If it is 0, the whole file
-   * eventually becomes purgeable.
+   * The number of things that are not tombstones and never expire: cells, row markers, and rows in the simple encoding,
+   * which count once each. If it is 0, the whole file eventually becomes purgeable.
    */
   readonly lasting: number
   readonly minTimestamp: string
@@ -111,8 +111,8 @@ export interface SSTableStatistics {
   readonly minTtl: number | null
   readonly maxTtl: number | null
   /**
-   * A histogram of deletion and expiry times: ascending pairs of [start of the bucket in seconds, count]. Empty buckets
-   * are omitted.
+   * A histogram of deletion and expiry times: ascending pairs of [start of the bucket in seconds, count]. `spanSeconds`
+   * is the bucket width. Empty buckets are omitted.
    */
   readonly tombstoneTimes: { readonly spanSeconds: number; readonly counts: readonly (readonly [number, number])[] }
   /**

@@ -1,4 +1,5 @@
-// Writes merged partitions to an SSTable. Flush and compaction share this code.
+// Writes the merged partitions of a flush to an SSTable. Compaction uses only `writerOptions` from here, and writes
+// through compaction/compaction-output.ts.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
@@ -10,7 +11,8 @@ import { compressionOf } from "./sstable-codec.ts"
 import type { SSTableSummary, SSTableWriter, SSTableWriterOptions } from "./sstable-writer.ts"
 
 /**
- * The result of a flush or compaction. `written` is null if there was nothing to write, in which case no file exists.
+ * The result of a worker job that writes one SSTable, for a flush or for streamed rows. `written` is null if there was
+ * nothing to write, in which case no file exists.
  */
 export interface SSTableJobResult {
   readonly written: SSTableSummary | null

@@ -1,9 +1,10 @@
-// Collects an SSTable's statistics while it is written, without decoding the rows. They later determine which SSTables
-// a read can skip and which are worth compacting.
+// Collects an SSTable's statistics while it is written. They later determine which SSTables a read can skip and which
+// are worth compacting. Rows are not decoded: the numeric offsets in this file follow the layout in data/row-format.ts.
+// SSTableStatistics (sstable-format.ts) describes each result.
 //
 // For the lowest and highest clustering, only the first and last row of each partition are compared, because rows
-// arrive in order. The tombstone histogram counts deletion and expiry times in buckets ("spans") of equal width, which
-// doubles whenever there are too many buckets.
+// arrive in order. The tombstone histogram counts deletion and expiry times in buckets of equal width, which doubles
+// whenever there are too many buckets.
 import { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
@@ -30,6 +31,7 @@ export class StatisticsCollector {
   rows = 0
   #tombstones = 0
   #expiringCells = 0
+  /** The number of cells, row markers and simple-encoded rows that are not tombstones and never expire. */
   #lasting = 0
   #minHigh = 0x7fffffff
   #minLow = 0xffffffff
@@ -111,6 +113,7 @@ export class StatisticsCollector {
     this.#cells(bytes, to)
   }
 
+  /** Returns the statistics. `plainBytes` is the total size of the data blocks before compression. */
   finish(firstToken: string, lastToken: string, plainBytes: number): SSTableStatistics {
     const hasTimes = this.#maxDeletionTime >= this.#minDeletionTime
     return {

@@ -1,4 +1,4 @@
-// Writes one SSTable (sstable-format.ts). It runs in flush and compaction jobs.
+// Writes one SSTable (sstable-format.ts). It runs in worker jobs, such as flushes and compactions.
 //
 // For each partition in token order, call `beginPartition`, and then `item` for its static row, range tombstones and
 // rows, in that order. Finally call `finish` or `abandon`.

@@ -1,4 +1,4 @@
-// Tracks a store's background work, such as flushes and compactions. No request waits for this work, so failures are
+// Tracks a store's background work, such as flushes and compactions. No caller awaits this work, so failures are
 // reported through StoreEvents. The work is aborted when the store closes.
 import type { StoreEvents } from "../../data/local-store.ts"
 

@@ -1,7 +1,7 @@
 // Runs one compaction that the Compactor has chosen: a merge, a drop of expired SSTables, or a move to another level.
 //
 // 1. The limits on purging, called the purge fence, are fixed when the compaction starts (purge-fence.ts).
-// 2. A job on a worker thread writes the outputs.
+// 2. A worker job writes the outputs.
 // 3. The purge is validated again. The outputs are discarded, and the table is compacted without purging for a while,
 //    if a write has arrived that a purged tombstone would have shadowed (purge-conflicts.ts), or if a purged partition
 //    has view updates that stay pending (rule F2 in docs/internals/views.md).
@@ -93,6 +93,7 @@ export class CompactionRunner {
       const opened: SSTable[] = []
       const { changes } = table
       // A write that arrives after the check for purge conflicts may become visible when the purge is installed.
+      // `#install` must then invalidate the cached partial aggregates of an aggregate view (`table.observed`).
       const mayUncover = (purged: PurgeResult): boolean =>
         table.changes !== changes && mayHavePurgeConflicts(table, purged, known)
       let isLive = false
@@ -173,7 +174,8 @@ export class CompactionRunner {
    */
   async #revalidatePurge(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
     const { clock, events } = this.#state
-    // Raise the horizon before the check, so that every old write is either found below or marked as late.
+    // Raise the highest purged timestamp before the check, so that every write at or below it is either found by the
+    // check or recorded as a late write (late-writes.ts).
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
     let isRight = table.activeStreams === 0 && !(await hasPurgeConflicts(table, purged, known, () => clock.sleep(0)))
     for (let left = MAX_PENDING_WAITS; isRight && hasPendingViewUpdates(table, purged, events); left--) {

@@ -2,8 +2,9 @@
 // which handles purging and the manifest change (compaction-runner.ts).
 //
 // A table is checked when it gets a new SSTable, when one of its compactions ends, and once a minute, because data
-// becomes droppable with time alone. At most `concurrentCompactors` compactions run at once across all tables. If all
-// of them are far larger than one that a table needs, that one starts as well, because the large ones may take hours.
+// becomes droppable with time alone. At most `concurrentCompactors` compactions run at once across all tables. If a
+// table has a backlog and all of them are far larger than the one that it needs, that one starts as well, because the
+// large ones may take hours.
 //
 // Small compactions get most of the throughput, which minimizes the number of SSTables. This is the greedy scheduler of
 // Luo and Carey, "On Performance Stability in LSM-based Storage Systems", 2019.
@@ -51,7 +52,7 @@ export class Compactor {
   readonly #running = new Set<CompactionTask>()
   /** The queue of tables to check for compaction work. */
   readonly #wanted = new Set<TableStore>()
-  /** Tables with a major compaction, cleanup or view scrub in progress. No automatic compaction starts in them. */
+  /** Tables with a major compaction, a cleanup or `removeRows` in progress. No automatic compaction starts in them. */
   readonly #reserved = new Set<TableStore>()
   /** For each table, the monotonic time of the last check for fully expired SSTables. */
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
@@ -114,7 +115,7 @@ export class Compactor {
 
   /**
    * Stops the compaction with this id, or all if it is null, and returns how many were stopped. Their inputs stay live.
-   * Cleanups and view scrubs are not stopped.
+   * Cleanups and the compactions of `removeRows` are not stopped.
    */
   interrupt(id: string | null): number {
     const chosen = [...this.#running].filter(
@@ -217,8 +218,9 @@ export class Compactor {
   }
 
   /**
-   * Removes rows from the table's current SSTables, in one manifest change, for a view scrub. `begin` is called when no
-   * other compaction of the table is running, and returns the rows. Later writes, even to the same rows, are kept.
+   * Removes rows from the table's current SSTables, in one manifest change, for the view scrub (the background repair
+   * of views). `begin` is called when no other compaction of the table is running, and returns the rows. Later writes,
+   * even to the same rows, are kept.
    * Nothing is removed until `ready` has resolved.
    */
   async removeRows(

@@ -22,7 +22,7 @@ export class DeferredDeletion {
   readonly update: number
   /** The position of the mutation's commit log record. */
   readonly position: LogPosition
-  /** Whether LargeDeletions has started to derive its view updates. */
+  /** Whether LargeDeletions (apply/large-deletions.ts) has queued it for deriving its view updates. */
   isTaken = false
   readonly #ended = Promise.withResolvers<void>()
 
@@ -117,8 +117,8 @@ export class DeferredDeletions {
     this.#unflushed = positions
   }
   isUnflushed({ segment, offset }: LogPosition): boolean {
-    // With commit_failure_policy "ignore", a chunk that could not be written moves to the start of a later segment, but
-    // keeps its original position in the manifest.
+    // With commit_failure_policy "ignore", a commit log chunk that could not be written moves to the start of a later
+    // segment, but keeps its original position in the manifest.
     return this.#unflushed.some((position) =>
       position.segment === segment
         ? position.offset === offset

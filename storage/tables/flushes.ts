@@ -1,7 +1,7 @@
 // Flushes memtables to SSTables. A flush has these steps (see also sstable-files.ts):
 //
 // 1. Freeze the memtable at a chunk boundary P of the commit log.
-// 2. Write the SSTable in a job.
+// 2. Write the SSTable in a worker job.
 // 3. Sync the commit log up to P. A record may update several tables, and no part of it may become durable without the
 //    others.
 // 4. Add the SSTable to the manifest, together with "replay from P".
@@ -36,7 +36,10 @@ const MAX_FLUSHES_AT_ONCE = 16
 interface FlushTask {
   readonly table: TableStore
   readonly memtable: Memtable
-  /** All records before this position are in this memtable or already flushed, except for deferred deletions. */
+  /**
+   * All commit log records before this position are in this memtable or already flushed. The exceptions are listed in
+   * `deferred`: large deletions that have not entered a memtable yet (deferred-deletions.ts).
+   */
   readonly position: LogPosition
   readonly deferred: readonly LogPosition[]
   /** When the memtable was frozen, in seconds. All its writes had arrived by then. */

@@ -20,7 +20,7 @@ const TRUNCATION_WAIT_MS = 10
 /** Streamed rows, as complete mutations for one table, concatenated. */
 export interface CopiedRows {
   readonly memory: Uint8Array<SharedArrayBuffer>
-  /** Whether the table has been truncated since the rows were read. */
+  /** Whether the table has been truncated or dropped since the rows were read. */
   isTruncatedOrDropped(): boolean
 }
 
@@ -28,7 +28,7 @@ export class Ingests {
   readonly #state: StoreState
   readonly #files: SSTableFiles
   readonly #background: Background
-  /** Shared memory that one ingest job passes on to the next. */
+  /** Shared memory that one ingest worker job passes on to the next, for reuse. */
   #spare: SharedArrayBuffer[] = []
 
   constructor(state: StoreState, files: SSTableFiles, background: Background) {
@@ -81,7 +81,8 @@ export class Ingests {
   }
 
   async #install(table: TableStore, generation: number, sstable: SSTable): Promise<boolean> {
-    // Wait until a pending truncation is in the manifest, because only it knows the table's new replay position.
+    // If the table was truncated, wait until the manifest records that. The first manifest change after a truncation
+    // must set the table's new replay position, which an ingest does not know.
     while (!table.isTruncationDurable && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
     if (this.#background.isClosed) throw this.#background.signal.reason as Error
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)

@@ -35,7 +35,8 @@ interface NewerSource {
 }
 
 /**
- * Whether any purged partition has a conflicting write. `known` are the SSTables that the purge fence covered, and
+ * Whether any purged partition has a conflicting write. `sstablesAtStart` existed when the compaction began, so it has
+ * already taken them into account.
  * `pause` yields to the event loop. Throws CorruptFileError or DiskError.
  */
 export async function hasPurgeConflicts(

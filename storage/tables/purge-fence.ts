@@ -14,7 +14,11 @@ import { TokenSet } from "../compaction/token-set.ts"
 
 const NO_TOKENS = new Int32Array(0)
 
-/** Returns the cutoff times, in seconds, for purging tombstones and, in a view, retractions. */
+/**
+ * Returns the cutoff times, in seconds, for purging tombstones and, in a view, retractions (stored view rows that only
+ * state that the base row is not at this view key). A view that is refreshed on demand or on a schedule is read as of
+ * its last refresh, so its gc_grace_seconds count back from then.
+ */
 export function purgeTimes(
   table: TableStore,
   nowSeconds: number,
@@ -33,8 +37,8 @@ export function purgeTimes(
 }
 
 /**
- * Returns the current time for a view's purge delays. It is held back as much as tombstone purging is, for example when
- * this node's clock is ahead.
+ * Returns the time from which a view's purge delays are counted back. It is earlier than `nowSeconds` while
+ * `purgeableBefore` holds back the purging of tombstones, for example because this node's clock is ahead.
  */
 function trustedNow(table: TableStore, nowSeconds: number, events: StoreEvents): number {
   const { gcGraceSeconds } = table.schema.descriptor.options

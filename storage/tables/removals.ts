@@ -1,8 +1,8 @@
 // Removes obsolete files: SSTables that are no longer live, outputs of failed flushes and compactions, and the
 // directories of dropped tables.
 //
-// INVARIANT: a file is removed only when no restart can look for it (Manifest.mayReference) and no job is reading it
-// (`pin`).
+// INVARIANT: a file is removed only when no restart can look for it (Manifest.mayReference) and no worker job is
+// reading it (`pin`).
 //
 // Removal comes after the manifest change and does not affect reads. A failed removal is reported, and retried after
 // the next manifest change and once a minute. The next start removes anything that remains.

@@ -1,7 +1,7 @@
-// Row watches detect whether a row has been touched since it was read. The view scrub uses them on view rows
-// (docs/internals/views.md, section 6), and apply/row-contexts.ts on base rows. A write that changes nothing counts as
-// a touch, and so does a purge. Comparing contents would not work, because a row that changed and changed back would
-// look untouched.
+// Row watches detect whether a row has been touched since it was read. The view scrub, which repairs views in the
+// background, uses them on view rows (docs/internals/views.md, section 6), and apply/row-contexts.ts on base rows. A
+// write that changes nothing counts as a touch, and so does a purge. Comparing contents would not work, because a row
+// that changed and changed back would look untouched.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
@@ -51,7 +51,10 @@ export class RowWatches {
     return watch
   }
 
-  /** Marks the watched rows that this update of the mutation touches. REQUIRES: checkMutation has passed. */
+  /**
+   * Marks the watched rows that this update of the mutation touches. A partition or range deletion counts as touching
+   * every row of its partition. REQUIRES: checkMutation has passed.
+   */
   reached(table: TableSchema, bytes: Buffer, mutation: number, update: number): void {
     const watches = this.#byToken.get(readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4))
     if (watches === undefined) return

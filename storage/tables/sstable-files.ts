@@ -21,7 +21,10 @@ import type { TableStore } from "./table-store.ts"
 export interface TableChange {
   readonly sstables: (old: readonly ManifestSSTable[]) => readonly ManifestSSTable[]
   readonly replayFrom?: LogPosition
-  /** Records before `replayFrom` whose deletions are still deferred, and therefore in no SSTable. */
+  /**
+   * Commit log records before `replayFrom` that hold a large deletion which is in no SSTable yet
+   * (deferred-deletions.ts).
+   */
   readonly deferred?: readonly LogPosition[]
   /** The highest timestamp that was purged, if anything was. */
   readonly purgedUpTo?: bigint | null
@@ -62,7 +65,10 @@ export class SSTableFiles {
     return path
   }
 
-  /** Changes the table's manifest entry. Returns false if the table was truncated or dropped since `generation`. */
+  /**
+   * Changes the table's manifest entry. Returns false if the table was truncated or dropped since the caller read
+   * `generation` from it.
+   */
   async commit(table: TableStore, generation: number, change: TableChange): Promise<boolean> {
     await this.#commit(table, () => (table.generation === generation ? change : null))
     return table.generation === generation

@@ -25,7 +25,10 @@ export interface StoreOptions extends StoreSizes {
    * one more than the highest id in `tables`.
    */
   readonly nextTableId: TableId | null
-  /** Memtables are flushed when their total size exceeds this. At twice this size, writes wait. */
+  /**
+   * Memtables are flushed when the active ones together exceed this size. Writes wait when all memtables, including
+   * those being flushed, exceed twice this size.
+   */
   readonly memtableSpaceBytes: number
   /**
    * A write that waits for memtable space is rejected after `waitingWriteMs`, or immediately if the waiting writes
@@ -43,7 +46,10 @@ export interface StoreOptions extends StoreSizes {
   readonly commitlogTotalBytes: number
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
-  /** The number of compactions that run at once. */
+  /**
+   * The number of automatic compactions that run at once. One much smaller compaction may run in addition
+   * (compactor.ts).
+   */
   readonly concurrentCompactors: number
   /**
    * The combined read rate of all compactions, in bytes per second. 0 means no limit, and null adapts the rate to the
@@ -51,7 +57,8 @@ export interface StoreOptions extends StoreSizes {
    */
   readonly compactionThroughputBytes: number | null
   /**
-   * The cache size for decompressed SSTable blocks. Index blocks and Bloom filters each get half as much in addition.
+   * The cache size for decompressed SSTable data blocks. Index blocks and Bloom filters each start with half as much in
+   * addition, and memory then moves between the three caches (sstable/cache-budget.ts).
    */
   readonly blockCacheBytes: number
   /** The cache size, across all tables, for the decoded range tombstones of partitions that have very many. */
@@ -104,8 +111,8 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
 }
 
 /**
- * Returns the number of threads for long jobs: one per concurrent compactor, one for a small compaction that overtakes
- * the others (compactor.ts), and one for repairs.
+ * Returns the number of threads for long worker jobs: one per concurrent compactor, one for a small compaction that
+ * overtakes the others (compactor.ts), and one for repairs.
  */
 export function backgroundThreads({ concurrentCompactors }: Pick<StoreOptions, "concurrentCompactors">): number {
   return concurrentCompactors + 2

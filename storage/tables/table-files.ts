@@ -67,7 +67,7 @@ export class TableFiles {
   async compact(table: TableStore): Promise<void> {
     await this.#compactor.major(table)
   }
-  /** Removes rows from the table's SSTables for a view scrub. See Compactor.removeRows. */
+  /** Removes wrong rows from a view's SSTables for the view scrub, which repairs views. See Compactor.removeRows. */
   removeRows(table: TableStore, begin: Parameters<Compactor["removeRows"]>[1]): Promise<void> {
     return this.#compactor.removeRows(table, begin)
   }

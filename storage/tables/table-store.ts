@@ -26,7 +26,7 @@ import type { WriteMarks } from "./write-marks.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
 
-/** Notifies an observer of changes to a view's entries (read/observed-entries.ts). */
+/** Notifies the cache of an aggregate view's partial results when its stored rows change (read/observed-entries.ts). */
 export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
   /** Called instead of `putUpdate` to write to the active memtable. */
   put(bytes: Buffer, mutation: number, update: number, part: Part): void
@@ -68,11 +68,11 @@ export class TableStore {
   readonly manifestEntries = new Map<number, ManifestSSTable>()
   /** Tracks writes that are no newer than what compaction has purged. */
   readonly late = new LateWrites()
-  /** Watches on individual rows, for the view scrub and the row context cache. */
+  /** Detect whether individual rows are written or purged, for the view scrub and apply/row-contexts.ts. */
   readonly watches = new RowWatches()
   /**
    * Set for an aggregate view with cached partial aggregates. Code that changes the table's contents other than by a
-   * write must call `lost`.
+   * write must call `lost`, which invalidates them.
    */
   observed: Observation | null = null
   /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
@@ -115,7 +115,7 @@ export class TableStore {
     return old
   }
 
-  /** Frees a memtable that has been flushed. REQUIRES: the job that read it has ended. */
+  /** Frees a memtable that has been flushed. REQUIRES: the worker job that read it has ended. */
   releaseMemtable(memtable: Memtable): void {
     // Freeing it twice would hand the same memory to two other memtables.
     assert(this.flushing.includes(memtable), "a memtable is released once")

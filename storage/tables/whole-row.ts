@@ -1,9 +1,10 @@
-// An optimization for single-row reads: if the newest source has the complete row, older SSTables are skipped.
+// An optimization for single-row reads: if the newest source (memtable or SSTable) has the complete row, older SSTables
+// are skipped.
 //
 // Replicas compare digests, so the result must be byte for byte what a full merge would give. The row must therefore
-// use the SIMPLE encoding, have a row marker and every column of the table, and be newer than anything in the remaining
-// SSTables. Those must have no tombstones, because a merge keeps a row's deletion however old it is, and no dropped
-// columns.
+// use the simple encoding (one timestamp, no deletion or TTL), have a row marker (primary key liveness) and every
+// column of the table, and be newer than anything in the remaining SSTables. Those must have no tombstones, because a
+// merge keeps a row's deletion however old it is. The table must be an ordinary one, without static or dropped columns.
 import { Buffer } from "../../runtime/pure.ts"
 import { readUint16 } from "../../data/bytes.ts"
 import { componentCount } from "../../data/comparator.ts"

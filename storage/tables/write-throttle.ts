@@ -1,10 +1,11 @@
 // Back pressure for when compaction falls behind (compaction/backlog.ts). First the compaction throughput is raised,
 // unless an operator has set it. If the backlog keeps growing, writes are throttled.
 //
-// All throttled tables use one leaky bucket. It drains at the base compaction throughput when the worst table is
-// SLOW_FROM SSTables behind, and the rate halves for every two more. The backlog therefore settles where writes arrive
-// as fast as compaction can process them, without that rate having to be known. A write waits until the writes before
-// it have drained. One that would wait too long is rejected immediately and has changed nothing.
+// All throttled tables use one leaky bucket. It drains at the operator's compaction throughput limit, or else at
+// BASE_THROUGHPUT_BYTES, when the worst table is SLOW_FROM SSTables behind, and the rate halves for every two more. The
+// backlog therefore settles where writes arrive as fast as compaction can process them, without that rate having to be
+// known. A write waits until the writes before it have drained. One that would wait too long is rejected immediately
+// and has changed nothing.
 //
 // Writes are never stopped altogether, because a compaction may run for hours, or fail permanently on a corrupt file.
 import { maxOf } from "../../data/arrays.ts"
@@ -82,7 +83,10 @@ export class WriteThrottle {
     return waitMs < BURST_MS ? null : clock.sleep(Math.floor(waitMs))
   }
 
-  /** Whether the table, or one of its views or indexes, is far behind. Those are throttled through their base table. */
+  /**
+   * Whether the table, or one of its views or indexes, is far behind. Writes to views and indexes are never throttled
+   * themselves, so the writes to their base table are.
+   */
   #isSlowed(id: TableId): boolean {
     const { views, indexes } = (this.#state.tables.get(id) as TableStore).schema
     return (

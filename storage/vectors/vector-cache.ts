@@ -24,7 +24,10 @@ import {
 } from "../../data/vector-similarity.ts"
 import { NearestVectors } from "./nearest-vectors.ts"
 
-/** The exact search limit corresponds to this many chunks. One chunk is scanned per turn of the event loop. */
+/**
+ * The vectors that are searched exactly (`exactFloats`) are divided into this many chunks. One chunk is scanned per
+ * turn of the event loop.
+ */
 const EXACT_CHUNKS = 4
 /** The fixed cost of comparing a vector, expressed as a number of floats. */
 const OVERHEAD_FLOATS = 32
@@ -67,6 +70,7 @@ export class VectorCache {
   #chunks: readonly Chunk[] = []
   #graph: VectorGraph | null = null
   #isMoving = false
+  /** The encoded location (token, key and clustering) of each vector's row. `#placeAt` has the offset of each. */
   readonly #places = new ByteWriter(1 << 12)
   readonly #placeAt: number[] = []
   #bytes = 0
