@@ -1,6 +1,6 @@
-// One rate limit shared by this node's background sending: hints and pending view updates for nodes that were down, the
-// repair of token ranges in which a view may be wrong, and view builds. It applies only while this node has other work,
-// so that an idle cluster catches up as fast as it can.
+// One rate limit shared by the backlog that this node sends to nodes that were down: hints, pending view updates, and
+// the repair of token ranges in which a view may be wrong. It applies only while this node has other work, so that an
+// idle cluster catches up as fast as it can.
 import type { Clock } from "../../runtime/clock.ts"
 
 /** The request rate from which the node counts as busy. It is above zero because a node always has background work. */
