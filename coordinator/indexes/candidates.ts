@@ -1,4 +1,5 @@
-// Groups index entries by base partition, and works out which rows of each partition have to be read.
+// Groups the entries of a secondary index (each maps an indexed value to a base row) by base partition, and works out
+// which rows of each partition have to be read.
 //
 // Entries arrive in token order, but within a partition they are ordered by the bytes of their clusterings. That
 // differs from the table's order for DESC columns, texts of different lengths and negative numbers. The rows of a
@@ -66,7 +67,7 @@ export class Candidate {
     if (this.#points.length > 2 * indexSortedEntries || this.#bytes > 2 * indexSortedBytes) this.#keepFirstHalf()
   }
 
-  /** Discards the points, so that the whole partition is scanned. */
+  /** Notes that any row may match. It discards the points, so that the whole partition is scanned. */
   anyRow(): void {
     this.isPartial = true
     this.#points = []

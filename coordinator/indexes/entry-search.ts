@@ -1,5 +1,7 @@
-// The first phase of an index read: reads the matching entries from the index's hidden table, either locally or from
-// several replicas. With several replicas, the result is the union of their live entries.
+// The first phase of an index read: reads the matching entries, each of which maps an indexed value (a term) to a base
+// row. They are stored in a hidden table, which CQL cannot name and whose partitions (shards) each cover one slice of
+// the ring. The search runs either locally or on several replicas. With several replicas, the result is the union of
+// their live entries.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
 import {
@@ -155,8 +157,8 @@ export class EntrySearch {
 }
 
 /**
- * Drops deleted entries before the merge. Each replica sweeps its own index, so a deletion on one replica must not
- * shadow another replica's entry.
+ * Drops deleted entries before the merge. Each replica deletes the entries that are stale for its own copy of the row
+ * (index-sweeper.ts), so a deletion on one replica must not shadow another replica's entry.
  */
 function withoutDead(partition: ResponsePartition): ResponsePartition {
   return { ...partition, rows: partition.rows.filter(({ live }) => live) }

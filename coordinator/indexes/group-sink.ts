@@ -1,5 +1,5 @@
 // A row sink that joins the rows of several consecutive reads into what looks like a single read. Consecutive reads of
-// the same partition reach the underlying sink as one partition.
+// the same partition reach the underlying sink as one partition. It is unrelated to GROUP BY.
 import type { RowSink } from "../../data/local-store.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
@@ -49,7 +49,9 @@ export class GroupSink implements RowSink {
   }
   partitionEnd(): void {}
 
-  /** Ends the last partition. */
+  /**
+   * Ends the current partition. The caller must call it after the last read, because `partitionEnd` is not forwarded.
+   */
   close(): void {
     if (this.#key === null) return
     this.#key = null

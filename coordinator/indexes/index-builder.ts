@@ -1,5 +1,6 @@
-// Builds a secondary index on a table that already has data. Concurrent writes add their own entries, because the store
-// knows the index before the scan begins.
+// Builds a secondary index on a table that already has data. An index entry maps an indexed value to a base row, and is
+// stored in a hidden table, which CQL cannot name. Concurrent writes add their own entries, because the store knows the
+// index before the scan begins.
 //
 // 1. Every node scans all of its local rows and writes their entries to the index's hidden table, through the commit
 //    log.

@@ -1,4 +1,5 @@
-// Coordinates a read that uses a secondary index, with correct results at every consistency level.
+// Coordinates a read that uses a secondary index, with correct results at every consistency level. An index is a hidden
+// table (CQL cannot name it) of entries, each of which maps an indexed value, or term, to a base row.
 //
 // 1. The coordinator reads the index's hidden table on as many replicas as the level requires (entry-search.ts). It
 //    takes the union of their entries, so it finds a match even if only one replica has it.
@@ -248,9 +249,9 @@ export class IndexReads {
   }
 
   /**
-   * Runs after each round of entries. While the entries of one partition (`open`) fill whole rounds, it also scans the
-   * same number of that partition's rows. Either the scan or the entry search finishes first, so a page costs at most
-   * about twice the cheaper of the two.
+   * Runs after each round of entries. `open` is the partition whose entries are still arriving. While its entries fill
+   * whole rounds, it also scans the same number of that partition's rows. Either the scan or the entry search finishes
+   * first, so a page costs at most about twice the cheaper of the two.
    */
   async #afterRound(read: IndexRead, positions: readonly EntryPosition[], open: Candidate | undefined): Promise<void> {
     const count = positions.length

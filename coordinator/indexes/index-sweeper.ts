@@ -1,10 +1,11 @@
-// Periodically deletes stale entries from this node's secondary indexes. Writes never remove index entries, so without
-// the sweep the index of a frequently overwritten column would grow without bound.
+// Periodically deletes stale entries from this node's secondary indexes. An entry maps an indexed value (a term) to a
+// base row, and is stale once the row no longer has that value. Writes never remove index entries, so without the sweep
+// the index of a frequently overwritten column would grow without bound.
 //
 // 1. Every SWEEP_MS, the sweeper scans each index that has grown enough since its last sweep. Entries are ordered by
 //    term, so those of one large collection are scattered. The sweeper groups them by base row, up to `indexSweepBytes`
-//    or the end of a shard, and then reads each row once. It must read the row after its entries, because an entry that
-//    is newer than the row as read would look stale.
+//    or the end of a shard (one partition of the index), and then reads each row once. It must read the row after its
+//    entries, because an entry that is newer than the row as read would look stale.
 // 2. If the local row no longer produces an entry, the sweeper deletes the entry with the entry's own timestamp. This
 //    is safe: a value that lost to a newer cell or a deletion never wins again, and a later write of the same value
 //    produces an entry with a later timestamp (data/index-terms.ts).

@@ -152,8 +152,10 @@ function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): Nea
  * Buffers the rows of one candidate's read while the memory quota lasts, and counts those above the similarity bound.
  */
 class NearRows extends ResponseWriter {
+  /** The number of live rows whose similarity is above the bound. */
   near = 0
   bytes = 0
+  /** False if the memory quota ran out. The rows must then be read again for the result. */
   isKept = true
   readonly command: ReadCommand
   /** The remaining memory quota, shared by all candidates of a round. */

@@ -1,4 +1,5 @@
-// Derives the index entries of a stored base row. Used by index builds and sweeps.
+// Derives the secondary index entries of a stored base row. An entry maps one indexed value to the row. Index builds
+// (index-builder.ts) and the deletion of stale entries (index-sweeper.ts) use this.
 import { ByteReader } from "../../data/bytes.ts"
 import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
 import type { RowSink } from "../../data/local-store.ts"

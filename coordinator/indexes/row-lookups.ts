@@ -1,7 +1,8 @@
-// The second phase of an index read: reads the candidate rows from the base table and forwards them in order.
+// The second phase of an index read: reads the candidate rows from the base table and forwards them in order. A
+// candidate is a partition to which matching index entries point, and its points are their clusterings (candidates.ts).
 //
-// INVARIANT: no row that may match is skipped before a row that is forwarded. The caller resumes after the last row
-// that it received, so once a command has been cut short by its limit, nothing else is read.
+// INVARIANT: if a row is forwarded, so is every earlier row that may match. The caller resumes after the last row that
+// it received, and would otherwise miss rows. So once a command has been cut short by its limit, nothing else is read.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"

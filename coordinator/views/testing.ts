@@ -147,6 +147,7 @@ export class FakeStore implements LocalStore {
   /** If set, reads wait for this promise, and fail if it rejects. */
   reading: Promise<void> | null = null
   failure: Error | null = null
+  /** Whether `obligationsTaken` has been called. */
   isTaken = false
   readonly held = new Map<number, number>()
   #last: LogPosition = { segment: 1, offset: 0 }
@@ -224,7 +225,7 @@ export class FakeStore implements LocalStore {
   obligationsTaken(): void {
     this.isTaken = true
   }
-  /** The obligations that the test has placed in each log segment. */
+  /** The obligations (pending view updates) that the test has placed in each log segment. */
   readonly obligationsBySegment = new Map<number, Buffer[]>()
   async obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     if (this.reading !== null) await this.reading

@@ -1,5 +1,6 @@
 // Wires up materialized view maintenance on one node: deriving view updates from base writes (entries/), delivering and
-// receiving them (outbox/), and backfilling new views (backfill/). A pending view update is called an obligation. See
+// receiving them (outbox/), and backfilling new views (backfill/). A pending view update is called an obligation, and
+// the outbox is the component that holds and delivers them. See docs/reference/glossary.md for other terms, and
 // docs/internals/views.md for the design.
 //
 // It also runs the builder and the sweeper of secondary indexes, which are likewise derived from existing rows.
@@ -54,7 +55,8 @@ export interface ViewManagerOptions {
   /** The limit on obligations in memory. The default is MAX_OPEN in outbox.ts. */
   readonly maxOpen?: number
   /**
-   * The number of commit log segments kept for replicas that are down. Older segments are converted to dirty ranges.
+   * The number of commit log segments kept for replicas that are down. Older segments are converted to dirty ranges,
+   * which are token ranges marked for a later repair.
    */
   readonly maxSegments: number
   readonly dirtyFile: DirtyFile
@@ -64,7 +66,10 @@ export interface ViewManagerOptions {
 }
 
 export class ViewManager {
-  /** The callback that derives view updates from a write. It must be passed to every `LocalStore.apply`. */
+  /**
+   * The callback that derives view updates from a write. A write to a base table updates its views only if the caller
+   * passes this to `LocalStore.apply`.
+   */
   readonly derive: Derive
   readonly dirty: DirtyRanges
   readonly gaps: KnownGaps
@@ -195,8 +200,8 @@ export class ViewManager {
 
   /**
    * Returns the tokens of the base partitions whose tombstones compaction must not purge, because view updates for them
-   * are pending (rule F2 in docs/internals/views.md). It returns "all" while a view is being built, and before `start`,
-   * when the obligations are not known yet.
+   * are pending (rule F2 in docs/internals/views.md). It returns "all" while this node has yet to build one of the
+   * views that the table's writes update, and before `start`, when the obligations are not known yet.
    */
   pendingTokens(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options

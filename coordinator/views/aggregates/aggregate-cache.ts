@@ -1,5 +1,7 @@
 // A replica's cache of partial aggregates for the groups of GROUP BY views that have been read
-// (docs/reference/aggregates.md). The cache is in memory and has a size limit.
+// (docs/reference/aggregates.md). Such a view stores one row, called an entry, for each base row. A partial aggregate
+// is the state of the aggregate functions over a span, which is a run of consecutive entries of one group. Spans form
+// levels, from short ones up to the whole group (spans.ts). The cache is in memory and has a size limit.
 //
 // Each write to a view entry updates the cached spans synchronously, so the cache is never stale. If a change cannot be
 // applied incrementally, the spans that it may have affected are dropped, and the next read recomputes them.
@@ -18,8 +20,8 @@ import { SpanWalk } from "./span-walk.ts"
 import { DEFAULT_AGGREGATE_SIZES, GroupSpans, rankOf } from "./spans.ts"
 
 /**
- * A write of a larger entry causes its spans' memory use to be estimated again. Smaller entries cannot change it by
- * much.
+ * After a write of an entry larger than this, the memory use of its spans is estimated again. Smaller entries cannot
+ * change it by much.
  */
 const LARGE_ENTRY_BYTES = 256
 
@@ -136,8 +138,8 @@ export class AggregateCache {
       clustering,
       (aggregate, level) => {
         if (level < rank || !aggregate.holdsAt(spans.nowSeconds)) return false
-        // Add before subtracting. Otherwise a maximum that stays the same or rises would be removed, and the span
-        // dropped.
+        // Add before subtracting. Subtracting an entry that holds the span's maximum forces the span to be dropped,
+        // which is unnecessary if the entry's new value is at least as high.
         if (added !== null) aggregate.merge(added, 1)
         return removed === null || aggregate.merge(removed, -1)
       },

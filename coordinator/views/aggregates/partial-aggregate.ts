@@ -1,9 +1,12 @@
-// Partial aggregates for views with GROUP BY. A partial aggregate summarizes a set of view entries: it holds the state
-// of each aggregate function (sum, max, ...) over the visible entries, and a fingerprint of those entries.
+// Partial aggregates for views with GROUP BY. Such a view stores one row, called an entry, for each base row. Some
+// entries are invisible to readers, for example a retraction, which only records that its base row has left that key. A
+// partial aggregate summarizes a set of entries: it holds the state of each aggregate function (sum, max, ...) over the
+// visible entries, and a fingerprint of those entries.
 //
-// The fingerprint lets a coordinator compare replicas without reading their entries. This relies on law L8: two
-// invisible entries never merge into a visible one, and entries with the same live part merge to that part. So if
-// replicas have equal fingerprints, the partial aggregate of any of them equals that of their merged entries.
+// The fingerprint lets a coordinator compare replicas without reading their entries. This relies on law L8 of
+// docs/internals/views.md: two invisible entries never merge into a visible one, and entries with the same live part
+// (what remains without dead cells) merge to that part. So if replicas have equal fingerprints, the partial aggregate
+// of any of them equals that of their merged entries.
 import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
 import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
 import { RowReader } from "../../../cql/select/select-row-reader.ts"

@@ -1,5 +1,7 @@
-// Serves one request for the partial aggregates of a range of entries, on a replica. Cached spans (spans.ts) are used
-// as they are. A missing span is summed from the level below, or on level 0 computed from the stored entries.
+// Serves one request for the partial aggregates of a range of entries (stored rows of a GROUP BY view), on a replica. A
+// span is a run of consecutive entries with the state of the aggregate functions over them, and higher levels have
+// longer spans (spans.ts). A cached span is reused if it fits the range and is valid at the time of the read. Any other
+// span is summed from the level below, or on level 0 computed from the stored entries.
 //
 // The walk is synchronous, so that no write can arrive between computing a span and caching it.
 import { unpooledCopy } from "../../../data/bytes.ts"
@@ -88,7 +90,7 @@ export class SpanWalk {
     return { start, end, aggregate }
   }
 
-  /** Whether `place` is a boundary between spans of `level`. */
+  /** Whether `position` is a boundary between spans of `level`. */
   #isBoundary(place: Boundary, level: number): boolean {
     return place === null || rankOf(place, this.#sizes) > level
   }

@@ -1,5 +1,6 @@
-// The partial aggregates that a replica caches for one group of a GROUP BY view. Each covers a span, which is a run of
-// consecutive entries. Spans form four levels, like the lanes of a skip list:
+// The partial aggregates that a replica caches for one group of a GROUP BY view. A partial aggregate is the state of
+// the aggregate functions over some entries (stored view rows). Each covers a span, which is a run of consecutive
+// entries. Spans form four levels, like the lanes of a skip list:
 //
 //   level 3   |-----------------------------------------------|    the whole group
 //   level 2   |---------------------|-------------------------|    131,072 entries on average
@@ -85,7 +86,7 @@ export class GroupSpans {
   }
 
   /**
-   * Calls `follow` for each span that contains the entry, and drops the spans for which it returns false. If `mayGrow`
+   * Calls `update` for each span that contains the entry, and drops the spans for which it returns false. If `mayGrow`
    * is set, the memory use of the remaining ones is estimated again.
    */
   change(
@@ -118,8 +119,8 @@ export class GroupSpans {
   }
 
   /**
-   * Returns the index of the first span that ends after `place`, or also at it if `orAt` is set. A null `place` is the
-   * start of the group.
+   * Returns the index of the first span that ends after `position`, or also at it if `orAt` is set. A null `position`
+   * is the start of the group.
    */
   #firstEnding(spans: readonly Span[], place: Boundary, orAt: boolean): number {
     let low = 0

@@ -1,12 +1,12 @@
-// The fast path of a view backfill. Entries that the scan has already built are sent to their view replicas in batches,
-// with one wait for each batch. This bypasses the outbox, which would keep an object for each entry and read its base
-// row a second time.
+// The fast path of a view backfill. Entries (view rows) that the scan has already built are sent to their view replicas
+// in batches, and acknowledgements are tracked per batch. This bypasses the outbox, the node's queue of obligations
+// (pending view updates), which would keep an object for each entry and read its base row a second time.
 //
 // There are no retries here. Unless every replica acknowledges the whole batch in time and range ownership is
 // unchanged, the caller hands the batch's obligations to the outbox (in-flight-updates.ts).
 //
-// The messages have the outbox's format (delivery.ts) and follow its rule: they are sent only after the base data that
-// they were built from is durable.
+// The messages have the outbox's format (outbox/delivery.ts) and follow its rule: they are sent only after the base
+// data that they were built from is durable.
 import { ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"

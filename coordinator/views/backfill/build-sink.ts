@@ -1,6 +1,6 @@
 // Turns the stored rows of a base table into updates for one view, during a backfill. For each row it produces the
 // obligation (pending view update) that a write of the row would create. For simple rows it also produces the finished
-// view entry, which saves reading the row a second time.
+// entry (the view row to store), which saves reading the row a second time.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
@@ -70,7 +70,7 @@ export class BuildSink implements RowSink {
   }
   /**
    * The tombstone need not be kept to derive view keys: those come from the merged cells, which exclude the covered
-   * ones.
+   * ones. An entry would have to carry the deletion, though, so the rest of this partition produces only obligations.
    */
   rangeTombstone(): void {
     this.#isPlain = false

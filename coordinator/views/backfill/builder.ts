@@ -3,14 +3,14 @@
 // the view is in the schema before the scan begins.
 //
 // 1. The node scans the token ranges for which it is the primary replica. A range is built once all of its obligations
-//    are complete.
+//    are complete, which means that the view replicas have acknowledged them.
 // 2. For each other range that it replicates (base-replicas.ts), it asks the primary replica whether that has built the
 //    range from identical rows (build-agreement.ts). If not, this node scans the range too.
 // 3. The node records in the metadata log that it has built the view.
 //
 // A view whose refresh mode is not `immediate` receives no updates from writes. If its table was written during the
-// build, or the base replicas differ, a row may end up at two view keys or at none. A repair job therefore follows, and
-// the view counts as building until that job ends.
+// build, or the base replicas differ, a row may end up at two view keys or at none. A cluster-wide repair (a view job,
+// called the catch-up) therefore follows, and the view counts as building until that job ends.
 //
 // Every few seconds the scan waits until all of its obligations are complete and writes a checkpoint. After a restart
 // it resumes from there, unless the view or range ownership has changed. Operators can pause and throttle the build as
@@ -40,8 +40,8 @@ import type { BackfillSender } from "./backfill-sender.ts"
 import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
 
 /**
- * The scan waits while more obligations than this are pending. The limit is low enough that the outbox can serve all
- * view replicas from one read of each row.
+ * The scan waits while more obligations than this are pending. The limit is low enough that the outbox, which delivers
+ * them, can serve all view replicas from one read of each row.
  */
 const MAX_OPEN = 2000
 const RETRY_MS = 1000
@@ -138,16 +138,17 @@ export class ViewBuilder {
   }
 
   /**
-   * Builds this node's part of the view. Resolves with false if the view is dropped or deferred meanwhile, or if this
-   * node stops. REQUIRES: `#isWanted` holds for the view.
+   * Builds this node's part of the view. Resolves with false if the view is dropped or its build is deferred (postponed
+   * until a REFRESH) meanwhile, or if this node stops. REQUIRES: `#isWanted` holds for the view.
    */
   async #build(viewId: number, throttle: JobThrottle): Promise<boolean> {
     const { self, metadata, agreement, clock, log } = this.#options
     // Once false, `shouldContinue` stays false, because a range has been left unfinished.
     let isWhole = true
     const shouldContinue = (): boolean => (isWhole &&= this.#isWanted(viewId))
-    // The view has been refreshed before, so this node joined after it was built. Its base rows are newer than that
-    // refresh, so it does not build from them. It receives the view's entries by streaming instead.
+    // A non-immediate view shows its table as of the last refresh. This one has been refreshed before, so this node
+    // joined after it was built. The node's base rows are newer than that refresh, so it does not build from them. It
+    // receives the view's rows by streaming instead.
     if (metadata.current().viewJobs.refreshed[viewId] !== undefined) return true
     await this.#report(viewId, "STARTED")
     const snapshot = metadata.current()
@@ -209,8 +210,9 @@ export class ViewBuilder {
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return
     const jobs = viewJobs.jobs.filter((job) => job.view === id && job.state === "running")
     const whole = jobs.filter(({ isByRow, kind, scope }) => isByRow === true && kind !== "prune" && scope === undefined)
-    // After a range movement the metadata log starts an entry-by-entry catch-up. Only another catch-up supersedes that
-    // one (jobs/job-task.ts), so an ordinary repair is not enough in that case.
+    // After a range movement the metadata log starts a catch-up that compares each view row on its own. Only a catch-up
+    // that works by base row (`isByRow`) supersedes that one (jobs/job-task.ts), so an ordinary repair is not enough in
+    // that case.
     if (whole.some(({ isCatchUp }) => isCatchUp === true || !hasMoved)) return
     const startedAtMs = Math.floor(clock.nowMicros() / 1000)
     const order: JobOrder = { kind: "repair", view: id, isDryRun: false, isCatchUp: true, isByRow: true, startedAtMs }
@@ -218,8 +220,8 @@ export class ViewBuilder {
   }
 
   /**
-   * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all of them
-   * are acknowledged, and with false if it was stopped.
+   * Sends the view updates for all local base rows in these token buckets (equal slices of the ring) again. Resolves
+   * with true once all of them are acknowledged, and with false if it was stopped.
    */
   async resend(
     view: TableSchema,

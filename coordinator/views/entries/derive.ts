@@ -1,8 +1,10 @@
 // Derives view updates from a write on a base replica (docs/internals/views.md, section 2). It runs under the row lock,
-// before the write is appended to the commit log, and finds the view keys that the write affects in each view.
+// before the write is appended to the commit log. It finds the view keys that the write affects in each immediate view,
+// that is, each view that is updated by every write and not by refreshes.
 //
-// If this node is a replica of such a key, the view entry goes into the same commit log record as the write. For the
-// key's other replicas the record carries an obligation (a pending view update), which the outbox delivers later.
+// If this node is a replica of such a key, the entry (the view row to store) goes into the same commit log record as
+// the write. For the key's other replicas the record carries an obligation (a pending view update), which the outbox
+// (outbox/outbox.ts) delivers later.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
@@ -33,8 +35,8 @@ export class ObligationCounter {
 }
 
 /**
- * Receives the partial entries of writes that only add to a large row (outbox/partial-entries.ts). It must copy both
- * buffers.
+ * Receives the partial entries of writes that only add to a large row. Such an entry omits the row's unchanged data
+ * (outbox/partial-entries.ts). `record` is the encoded obligation. The sink must copy both buffers.
  */
 export interface PartialEntrySink {
   derived(record: Buffer, mutation: Buffer): void

@@ -1,4 +1,5 @@
-// Encodes a view entry as a mutation, which a base replica sends to a view replica or applies locally.
+// Encodes a view entry (a stored view row, with its bookkeeping cells) as a mutation, which a base replica sends to a
+// view replica or applies locally.
 import { MutationWriter } from "../../../data/mutation.ts"
 import { serializePartitionKey } from "../../../data/partition-key.ts"
 import type { RowView } from "../../../data/local-store.ts"

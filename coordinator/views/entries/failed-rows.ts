@@ -12,7 +12,10 @@ export class FailedRows {
     return this.#byView.get(view) ?? 0
   }
 
-  /** Calls the `keysToNotify` function, and counts the row if an expression failed for its merged state. */
+  /**
+   * Returns the view keys that a write affects, from the function `keysToNotify`, and counts the row if an expression
+   * failed for its merged state.
+   */
   keysToNotify(
     base: TableSchema,
     view: TableSchema,

@@ -2,13 +2,13 @@
 // send the current state of one base row to the replicas of one view key (docs/internals/views.md, section 4).
 //
 // It is written to the commit log in the same record as the mutation that caused it, and is read back on replay. The
-// outbox keeps it in this encoded form until it is sent. Big-endian:
+// outbox (outbox/outbox.ts) keeps it in this encoded form until it is sent. Big-endian:
 //
 //   offset  field
 //   0       u8   version          2
 //   1       u8   flags            1: this node's own view entry was written in the same record
 //   2       u32  base             table id
-//   6       u32  incarnation      of the node that wrote it
+//   6       u32  incarnation      of the node that wrote it; increases with each start of the node
 //   10      u32  counter          with the incarnation, unique among all obligations that the node has written
 //   14      i32  tokenHigh        of the view partition, stored to avoid hashing the key again
 //   18      u32  tokenLow
@@ -20,8 +20,8 @@
 //           viewKey               to the end: the view row's full primary key, each value as [bytes]
 //
 // The view id and the view key are adjacent and come last, because together they form the key by which the outbox
-// coalesces obligations. An obligation holds no cell values or timestamps: the entry is built from the base row as it
-// is at the time of sending.
+// coalesces obligations. An obligation holds no cell values or timestamps: the entry (the view row to store) is built
+// from the base row as it is at the time of sending.
 //
 // Versions: this is version 2. Version 1 had the view id further up and no token, and was never released. The enclosing
 // commit log record provides the length and the CRC. testdata/obligation.hex is an annotated example.

@@ -1,4 +1,6 @@
-// Reads one base row together with the partition and range deletions that cover it. View entries are built from this.
+// Reads one base row together with the partition and range deletions that cover it. The rows of materialized views are
+// built from the result. A `RowView` is a row with its partition key and token; despite the name, it need not belong to
+// a view.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"

@@ -1,5 +1,6 @@
 // Paged scans over this node's rows of a table in a token range. The view builder uses one scan to produce view
-// entries, and another to compute a digest that it compares with another replica's.
+// updates, and another to compute a digest that it compares with another replica's. A `RowView` is a row with its
+// partition key and token; despite the name, it need not belong to a view.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
 import { copyTombstone } from "../../../data/range-tombstones.ts"

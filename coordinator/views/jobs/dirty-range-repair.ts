@@ -1,14 +1,16 @@
-// Repairs this node's dirty ranges: the base token buckets in which a view may differ from its table
-// (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range movement is in
-// progress.
+// Repairs this node's dirty ranges: the base token buckets (equal slices of the ring) in which a view may differ from
+// its table (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range
+// movement is in progress.
 //
-// 1. For buckets whose obligations were dropped, every row is sent again to its current view key. These are ordinary
-//    view messages, so their maximum age and the purge delay apply (rules F1 and F3 in docs/internals/views.md).
-// 2. All nodes scrub the dirty buckets (scrub/dirty-scrubs.ts). Only this step finds ghost rows at keys that a row has
-//    left, so only this step clears the marks.
+// 1. For buckets whose obligations (pending view updates) were dropped, every row is sent again to its current view
+//    key. These are ordinary view messages, so their maximum age and the purge delay apply (rules F1 and F3 in
+//    docs/internals/views.md).
+// 2. All nodes scrub the dirty buckets, that is, compare the view with its table there (scrub/dirty-scrubs.ts). Only
+//    this step finds ghost rows, which remain at view keys that a row has left, so only this step clears the marks.
 //
 // A failed attempt is retried with exponential backoff, so that a row that never stops changing does not keep the
-// cluster scrubbing. For the same reason, late writes (scrub/known-gaps.ts) trigger a repair at most once a minute.
+// cluster scrubbing. For the same reason, late writes (older than data that compaction has purged; see
+// scrub/known-gaps.ts) trigger a repair at most once a minute.
 // WAIT FOR VIEW skips both delays.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -25,8 +27,8 @@ const POLL_MS = 5000
 const MAX_PAUSE_MS = 3_600_000
 const LATE_PAUSE_MS = 60_000
 /**
- * The pause after a repair, as a multiple of the repair's duration. A steady stream of late writes thus keeps the
- * cluster scrubbing for at most a tenth of the time.
+ * The minimum pause before late writes may trigger another repair, as a multiple of the last repair's duration. A
+ * steady stream of late writes thus keeps the cluster scrubbing for at most a tenth of the time.
  */
 const LATE_PAUSE_PER_WORK = 9
 

@@ -1,5 +1,7 @@
 // Builds the status of view jobs for operators, by combining each job's metadata with the progress that the nodes
-// report.
+// report. A view job is a cluster-wide operation on a view, such as a verify or a refresh, and a task is one node's
+// part of it. A view's build and its background scrub (the continuous comparison with the base table) are listed as
+// jobs too.
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -33,9 +35,15 @@ export interface JobStatus extends Partial<JobCounts> {
 const NOT_BEGUN: TaskReport = { fraction: 0, remainingSeconds: null }
 const FINISHED: TaskReport = { fraction: 1, remainingSeconds: 0 }
 
-/** Lists the jobs of every view: its build, its background scrub, and the jobs that were started on it. */
+/**
+ * Lists the jobs of every view: its build, its background scrub if every write updates the view, and the jobs that were
+ * started on it.
+ */
 export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>): JobStatus[] {
-  /** Returns every node's task in the job. `known` supplies a task whose state is known without a progress report. */
+  /**
+   * Returns every node's task in the job. `inferTask` supplies a task whose state is known without a progress report.
+   * `shares` is the serialized name for tasks.
+   */
   const tasksOf = (id: string, known: (node: number) => TaskReport | null): TaskReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
       const silent =
@@ -82,7 +90,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
   ])
 }
 
-/** Whether the job may still do work. */
+/** Whether the job has begun and not ended. An idle scrub counts, because it is only between two passes. */
 export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
   return state === "running" || state === "paused" || state === "idle"
 }

@@ -1,13 +1,15 @@
-// This node's task in one view job (verify, repair, prune or refresh). The task checks the view entries stored on this
-// node, and then the base rows for which this node is the primary replica (scrub/scrub-walk.ts). A job that updates a
-// non-immediate view scans only the base rows, and updates all entries of each row together (scrub/row-refresh.ts).
+// This node's task (its part of the work) in one view job: a verify, repair, prune or refresh. The task checks the view
+// entries (stored view rows) on this node. Unless it prunes, it then checks the base rows for which this node is the
+// primary replica (scrub/scrub-walk.ts). A job that updates a non-immediate view, which writes do not update, scans
+// only the base rows and updates all entries of each row together (scrub/row-refresh.ts).
 //
 // 1. The task is a list of steps, each of them a token range. The list depends only on the job and on range ownership.
 //    If ownership changes, the task restarts.
 // 2. The task waits while a node is down, ranges are moving or the view is being built. After an error it resumes from
 //    the last page.
-// 3. A step may leave entries unsettled: they could not be compared, or are held until they can be replaced
-//    (scrub/entry-scrub.ts). Such steps are repeated in another round, after the held entries have been replaced.
+// 3. A step may leave entries unsettled: they could not be compared, or are held, which means that they must wait
+//    before they can be replaced safely (scrub/entry-scrub.ts). Such steps are repeated in another round, after the
+//    held entries have been replaced.
 // 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
@@ -32,7 +34,10 @@ import { baseTableOf, isUnchanged, storedViews } from "../state/view-state.ts"
 
 const RETRY_MS = 250
 const AFTER_ERROR_MS = 1000
-/** The task gives up after this many rounds without progress, because a row may never stop changing. */
+/**
+ * A task gives up after this many rounds without progress, because a row may never stop changing. Catch-up jobs, the
+ * automatic repairs of a view that has missed updates, are exempt.
+ */
 const MAX_IDLE_ROUNDS = 2
 
 export interface TaskDeps {

@@ -1,5 +1,7 @@
-// The view state that only each node knows about itself (its backlog, its scrub results and the progress of its job
-// tasks), and the broadcast request by which any node collects that state from the whole cluster.
+// The view state that only each node knows about itself, and the broadcast request by which any node collects that
+// state from the whole cluster. The state consists of the node's undelivered view updates, the results of its view
+// scrubs (comparisons of views with their base tables), and the progress of its tasks (its parts of cluster-wide view
+// jobs).
 import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
@@ -15,15 +17,18 @@ const REQUEST_TIMEOUT_MS = 2000
 export interface ViewReport extends ViewBacklog {
   /** When the background scrub last finished a full pass over the base table's views, or 0 if it never has. */
   readonly scrubbedAtMicros: number
-  /** The mismatches that scrubs and repairing jobs have found in this node's entries since it started. */
+  /**
+   * The mismatches that scrubs and repairing jobs have found in this node's entries (stored view rows) since it
+   * started.
+   */
   readonly mismatches: Readonly<Record<Mismatch, number>>
   /** The number of wrong entries that are waiting to be replaced. */
   readonly held: number
   /** The number of rows that this node left out of the view because an expression failed. Older releases omit it. */
   readonly failedRows?: number
   /**
-   * Whether this node has quarantined an SSTable of the view since the last refresh began. Relevant to non-immediate
-   * views only.
+   * Whether this node has quarantined an SSTable of the view since the last refresh began. It matters only for views
+   * that are updated by refreshes and not by every write.
    */
   readonly hasLostFiles?: boolean
 }
@@ -31,7 +36,7 @@ export interface ViewReport extends ViewBacklog {
 /** One node's report on all views. Serialized as JSON; property names are part of the format. */
 export interface NodeReport {
   readonly incarnation: number
-  /** The latest version that the node's outbox has assigned to an obligation (`Outbox.lastVersion`). */
+  /** The latest version that the node's outbox has assigned to a pending view update (`Outbox.lastVersion`). */
   readonly lastVersion: number
   readonly views: Readonly<Record<TableId, ViewReport>>
   /** The progress of the node's task in each job, by job id. */

@@ -55,6 +55,7 @@ interface KeyspaceStep {
 
 /**
  * A view that is outdated or still has a successor or predecessor. `wanted` is its definition under the current rules.
+ * `Parts` lists the descriptors that make up one view: the view itself and, for a join, its hidden right side.
  */
 export interface Rebuild {
   readonly keyspace: KeyspaceDescriptor
@@ -114,7 +115,7 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   // Also wait for a range movement to end. `buildState` ignores a joining node, but that node must build the successor
   // while it still receives every write.
   if (state === "building" || snapshot.move !== null) return null
-  // The successor has received every write, so the switch counts as a refresh.
+  // The successor has received every write, so for a view that is updated by refreshes, the switch counts as a refresh.
   const dated = maintenanceOf(view).refresh === "immediate" ? wanted : maintained(wanted, { sinceSeconds: nowSeconds })
   const next = renumbered(
     dated,
@@ -141,8 +142,8 @@ function maintained(parts: Parts, changes: Partial<ViewMaintenance>): TableDescr
 }
 
 /**
- * Returns a text that is equal for views that store the same entries at the same time. It ignores names, column masks
- * and storage options.
+ * Returns a text that is equal for two views if they store the same rows and agree on whether they are deferred and
+ * synchronous. It ignores names, column masks and storage options.
  */
 function layoutOf(parts: Parts): string {
   return canonicalJson(

@@ -1,6 +1,6 @@
 // The entry point for view jobs (verify, repair, prune and refresh) on one node. It starts, pauses and cancels jobs
-// through the metadata log (cluster/view-jobs.ts), and runs this node's task in each of them (job-task.ts). Any node
-// can report on any job.
+// through the metadata log (cluster/view-jobs.ts), and runs this node's task, or part of the work, in each of them
+// (job-task.ts). Any node can report on any job.
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isHiddenView } from "../../../data/shown-table.ts"
@@ -32,7 +32,10 @@ export interface ViewJobsDeps extends ReportDeps {
 }
 
 export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "refresh" | "isCatchUp" | "isByRow"> {
-  /** For a refresh: treat every token bucket as dirty (REFRESH ... COMPLETE). */
+  /**
+   * For a refresh: treat every token bucket (slice of the ring) as changed, and not only those written since the last
+   * refresh (REFRESH ... COMPLETE).
+   */
   readonly isComplete?: boolean
   readonly rowsPerSecond?: number
 }
@@ -41,8 +44,8 @@ export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "ref
 export type KnownFindings = Readonly<Record<string, number>>
 
 /**
- * Asks a node which token buckets of a base table were written since its mark in `marks`. Serialized as JSON; property
- * names are part of the format.
+ * Asks a node which token buckets of a base table were written since its write mark in `marks`. A write mark is a
+ * position in one node's sequence of writes. Serialized as JSON; property names are part of the format.
  */
 interface WrittenSinceRequest {
   readonly base: TableId
@@ -69,8 +72,8 @@ export class ViewJobs {
   readonly #findings: Broadcast<{ readonly id: string; readonly known: KnownFindings }, string[]>
   readonly #written: Broadcast<WrittenSinceRequest, WrittenSinceResponse | null>
   /**
-   * By view: the number of its quarantined SSTables, and the write mark of the first refresh that began after the last
-   * of them was quarantined.
+   * By view: the number of its quarantined (unreadable) SSTables, and the write mark of the first refresh that began
+   * after the last of them was quarantined.
    */
   readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #schedule: RefreshSchedule
@@ -143,8 +146,8 @@ export class ViewJobs {
   }
 
   /**
-   * Cancels a job. The repairs that it has made remain. Cancelling a build turns the view into a deferred one. Rejects
-   * with InvalidRequestError or MetadataUnavailableError.
+   * Cancels a job. The repairs that it has made remain. Cancelling a build turns the view into a deferred one, which a
+   * later REFRESH must fill. Rejects with InvalidRequestError or MetadataUnavailableError.
    */
   async cancel(id: string): Promise<void> {
     const job = await this.#known(id)
@@ -283,8 +286,8 @@ export class ViewJobs {
   }
 
   /**
-   * Whether this node has quarantined an SSTable of a non-immediate view, and no refresh that began after that has
-   * finished.
+   * Whether this node has quarantined an SSTable of a view that is updated by refreshes, and no refresh that began
+   * after that has finished.
    */
   #hasLostFiles(view: TableId): boolean {
     const { self, incarnation, metadata, store } = this.#deps

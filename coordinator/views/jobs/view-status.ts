@@ -1,5 +1,5 @@
-// Computes a view's cluster-wide health (backlog, staleness and mismatches) from the metadata and the reports of all
-// nodes.
+// Computes a view's cluster-wide health (backlog, staleness and mismatches with the base table) from the metadata and
+// the reports of all nodes (node-reports.ts). docs/reference/glossary.md defines the terms in the column names.
 import { secondsText } from "../../../cql/schema/view-maintenance.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -34,6 +34,7 @@ export function viewStatus(
     ),
   )
   const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
+  // The age of the oldest pending update bounds the staleness only if the view cannot be wrong for any other reason.
   const isBounded =
     state === "built" &&
     silent === 0 &&

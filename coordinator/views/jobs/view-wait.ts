@@ -1,8 +1,11 @@
-// Implements WAIT FOR VIEW. It polls all nodes until the view is built and every base replica has delivered the view
-// updates that were pending when the wait began. Later writes are not waited for, so the wait also ends under load.
+// Implements WAIT FOR VIEW. It polls all nodes until the view is built and every base replica has delivered the
+// obligations (pending view updates) that it had when the wait began. Later writes are not waited for, so the wait also
+// ends under load. It also waits for the view jobs, such as a repair or refresh, that were running when it began, and
+// for any automatic catch-up repair.
 //
-// Dirty ranges (outbox/dirty-ranges.ts) are waited for in the same way, and the nodes that have them are asked to
-// repair them immediately.
+// Dirty ranges are token ranges in which the view may be wrong although no obligation records that
+// (outbox/dirty-ranges.ts). They are waited for like obligations, and the nodes that have them are asked to repair them
+// immediately.
 import { CONSISTENCY, InvalidRequestError, ReadTimeoutError } from "../../../cql/errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -112,8 +115,8 @@ class ViewWait {
     this.#first.set(node, first)
     const isDrained = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
     if (!isDrained) return false
-    // The obligations may have been converted to dirty ranges instead of being delivered. So only a repair whose claim
-    // was made after they disappeared counts.
+    // The obligations may have been converted to dirty ranges instead of being delivered. So only a repair that began
+    // after they disappeared counts. Each repair begins with a numbered claim on the dirty ranges.
     if (this.#drained.get(node)?.incarnation !== report.incarnation) this.#drained.set(node, report)
     const claimBefore = this.#drained.get(node)?.views[this.#view.id]?.lastClaim ?? Infinity
     return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > claimBefore

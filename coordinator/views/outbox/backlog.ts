@@ -1,4 +1,5 @@
-// Statistics on the view updates that one node has not delivered yet, for status reports and WAIT FOR VIEW.
+// Statistics on the obligations (pending view updates) that one node has not delivered yet, for status reports and WAIT
+// FOR VIEW. The node's outbox (outbox.ts) holds them, and numbers them with increasing versions.
 import type { TableId } from "../../../data/schema.ts"
 import type { ClaimCounts } from "./dirty-ranges.ts"
 import { viewOf } from "../entries/obligation.ts"
@@ -13,8 +14,8 @@ export interface InMemoryBacklog {
 }
 
 /**
- * One node's backlog for one view. Older releases omit the claim counts. Serialized as JSON; property names are part of
- * the format.
+ * One node's backlog for one view. Older releases omit the claim counts, which track the repairs of dirty ranges
+ * (dirty-ranges.ts). Serialized as JSON; property names are part of the format.
  */
 export interface ViewBacklog extends Readonly<InMemoryBacklog>, Partial<ClaimCounts> {
   readonly oldestAgeMs: number
@@ -28,7 +29,10 @@ export interface ViewBacklog extends Readonly<InMemoryBacklog>, Partial<ClaimCou
    * until they are read back.
    */
   readonly inLog: number
-  /** How many of the 4,096 token buckets are dirty, including those that scrub/known-gaps.ts reports. */
+  /**
+   * How many of the 4,096 token buckets are dirty (the view may be wrong there although no obligation records that),
+   * including those that scrub/known-gaps.ts reports.
+   */
   readonly dirtyBuckets: number
 }
 

@@ -1,5 +1,5 @@
-// The messages that carry view entries from base replicas to view replicas, and the receiver that applies them. Both
-// messages are big-endian and use the envelope of coordinator/requests/messages.ts.
+// The messages that carry view entries (view rows to store) from base replicas to view replicas, and the receiver that
+// applies them. Both messages are big-endian and use the envelope of coordinator/requests/messages.ts.
 //
 // VERB.view: one batch of entries
 //   offset  field
@@ -25,10 +25,11 @@
 //
 // The sender builds a rejected entry again and resends it. The receiver rejects entries that
 //
-// - are older than VIEW_MESSAGE_MAX_AGE_MS, because the tombstones that supersede them may be purged (rule F1);
+// - are older than VIEW_MESSAGE_MAX_AGE_MS, because the tombstones that supersede them may be purged (rule F1 in
+//   docs/internals/views.md);
 // - were built before the sender knew of the last TRUNCATE, or under an older ownership of the range
 //   (docs/internals/views.md, section 8);
-// - its store cannot apply.
+// - belong to a view that is being truncated, predate a fence (`refuseBuiltUntil`), or cannot be applied by its store.
 //
 // Entries of a dropped view are acknowledged without being applied.
 //
@@ -102,7 +103,8 @@ export class ViewMessenger implements Delivery {
 
   /**
    * Sets a fence: this node rejects the batches that `node` built at or before `micros` on its own clock, and `node`
-   * then rebuilds their entries. A view scrub uses this to rule out old messages that are still in flight.
+   * then rebuilds their entries. A view scrub (scrub/dirty-scrubs.ts) does this before it replaces a wrong entry, so
+   * that no old message still in flight can undo the repair.
    */
   refuseBuiltUntil(node: number, micros: number): void {
     const latest = this.#isFenced(node, micros) ? (this.#fences.get(node)?.micros ?? micros) : micros

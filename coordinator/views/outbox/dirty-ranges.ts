@@ -10,7 +10,8 @@
 //   needs scrub   the rows were sent again, but ghost rows may remain at      `Claim.resent`, `updateOwners`
 //                 their old keys; or the view is otherwise known to differ    `suspect`
 //
-// A bucket becomes clean when a scrub in both directions, begun after the last mark, leaves nothing unresolved.
+// A bucket becomes clean when a view scrub (a comparison of the view with its table, in both directions), begun after
+// the last mark, leaves nothing unresolved. A ghost row is a view row that has no matching base row.
 //
 // INVARIANT: if a bucket is marked while it is being repaired, that repair does not clear the new mark.
 import type { Epoch, TableId } from "../../../data/schema.ts"
@@ -112,9 +113,9 @@ export class DirtyRanges {
   }
 
   /**
-   * Takes all existing views, each with the epoch of its last change of range ownership. A view whose ownership has
-   * changed becomes dirty everywhere, because a node that left or gave up base rows took its obligations and marks with
-   * it.
+   * Takes all views that are updated by every write, each with the epoch of its last change of range ownership, and
+   * forgets any others. A view whose ownership has changed becomes dirty everywhere, because a node that left or gave
+   * up base rows took its obligations and marks with it.
    */
   updateOwners(views: ReadonlyMap<TableId, Epoch>): Promise<void> {
     for (const view of this.#views.keys()) if (!views.has(view)) this.#views.delete(view)

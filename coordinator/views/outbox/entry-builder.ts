@@ -1,6 +1,6 @@
-// Builds the view entry for an obligation (pending view update) from the current state of its base row. A row's
-// obligations usually arrive consecutively (the old key and the new key, for each view), so the fast path reads the row
-// once for all of them.
+// Builds the view entry (the view row to store) for an obligation (pending view update) from the current state of its
+// base row. A row's obligations usually arrive consecutively (the old key and the new key, for each view), so the fast
+// path reads the row once for all of them.
 //
 // 1. The fast path reads and projects simple rows of simple views without allocating objects (flat-entry.ts).
 // 2. The general path decodes the row into objects. It handles collections, rows covered by a deletion, and reads that
@@ -47,7 +47,7 @@ export class EntryBuilder {
   /** The view key in the form that flat-entry.ts expects: a row with a single cell. */
   readonly #key = new FlatRow()
   readonly #reader = new DirectRowReader()
-  /** The obligation whose base row is loaded in `#row` in this round, or null. */
+  /** The obligation whose base row is cached in `#row`, or null after `newRound`. */
   #rowOf: Buffer | null = null
 
   constructor(store: () => LocalStore) {

@@ -1,4 +1,4 @@
-// Prevents the deletion of commit log segments that contain pending obligations (view updates), so that the obligations
+// Prevents the deletion of commit log segments that contain obligations (pending view updates), so that the obligations
 // survive a restart.
 //
 // Each obligation holds one segment, at first the one with its first record. When a newer record replaces it, the hold
@@ -41,7 +41,7 @@ export class LogHolds {
     else if (hold.segment !== position.segment) this.#move(obligation, position)
   }
 
-  /** Releases the hold of an obligation that has left the outbox. */
+  /** Releases the hold of an obligation that the outbox (outbox.ts) no longer keeps in memory. */
   releaseFor(obligation: Obligation): void {
     if (obligation.hold !== null) this.#release(obligation.hold)
     obligation.hold = null

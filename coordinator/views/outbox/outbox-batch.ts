@@ -1,5 +1,6 @@
-// A batch of view entries for one view replica, sent as one message. It records the obligation and version behind each
-// entry, so that the acknowledgement can be matched to them.
+// A batch of view entries (view rows to store) for one view replica, sent as one message. It records the obligation
+// (pending view update) behind each entry and that obligation's version, so that the acknowledgement can be matched to
+// them.
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { TracePart } from "../../requests/trace.ts"
@@ -8,8 +9,8 @@ import type { Obligation } from "./outbox-obligation.ts"
 /** An entry that is not acknowledged within this time is built and sent again. */
 export const RESEND_AFTER_MS = 2000
 /**
- * A batch that exceeds this size is sealed even if more entries are ready. This bounds the receiver's work in one event
- * loop iteration.
+ * A batch that exceeds this size is sealed (closed to further entries) even if more entries are ready. This bounds the
+ * receiver's work in one event loop iteration.
  */
 export const MAX_BATCH_BYTES = 256 * 1024
 /** Limits on the buffer pool. It can be small, because a batch needs its buffer only until it is sent. */
@@ -33,6 +34,7 @@ export class OutboxBatch {
   bytes: ByteWriter | null
   /** The total size of the entries in bytes. */
   size = 0
+  /** When the batch was sealed, which starts its timeout. It is transmitted later, after a log sync. */
   sentMs = 0
   /** The trace of one of the batch's traced obligations, if there is any. */
   trace: TracePart | null = null

@@ -1,5 +1,6 @@
-// The outbox's in-memory state for one obligation (a pending view update). The states, with the methods that lead to
-// them:
+// The in-memory state of one obligation in the outbox (outbox.ts). An obligation is a pending view update: this node
+// must send one base row's current state to the replicas (owners) of one view key. The states, with the methods that
+// lead to them:
 //
 //   unresolved  it has a new record; its view replicas are looked up at the end of the event loop iteration (`renew`)
 //   pending     the replicas in `missing` have not acknowledged `version` (`resolve`, `changeOwners`)
@@ -74,7 +75,7 @@ export class Obligation {
     if (this.#earlier === null) return this.#firstVersion
     return Math.max(this.#firstVersion, 1 + minOf(this.owners.map((owner) => this.versionAt(owner))))
   }
-  /** Records that the target has acknowledged an outdated version. That does not complete the obligation. */
+  /** Records that the target has acknowledged an outdated version of the row. That does not complete the obligation. */
   noteEarlier(target: number, version: number): void {
     if (version > (this.#earlier?.get(target) ?? 0)) (this.#earlier ??= new Map()).set(target, version)
   }

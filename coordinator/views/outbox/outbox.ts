@@ -5,9 +5,9 @@
 // 1. `add` takes an obligation from a commit log record, and `addBuilt` from the view builder. There is at most one per
 //    view, base row and view key. A newer one replaces the older one, gets a new version, and must reach all replicas
 //    again.
-// 2. At the end of the event loop iteration, the entry is built once from the current base row and added to the open
-//    batch of each replica. Little is built while a log sync is awaited, so a row that changes often is sent once per
-//    sync.
+// 2. At the end of the event loop iteration, the entry (the view row to store) is built once from the current base row
+//    and added to the open batch of each replica. Little is built while a log sync is awaited, so a row that changes
+//    often is sent once per sync.
 // 3. The batches are then sealed. They are sent once everything that they were built from is durable: the records of
 //    their obligations and any other writes to those rows. One sync serves all batches.
 // 4. A replica acknowledges a batch once it is durable there. The ack counts for each obligation that still has the
@@ -18,8 +18,8 @@
 // outbox-obligation.ts describes an obligation's states, target-queue.ts the queues, and outbox-sender.ts steps 2 and
 // 3. The order of sending does not matter, because view entries merge commutatively.
 //
-// INVARIANT: every obligation is here or in a dirty range, unless all replicas of its view key have acknowledged a row
-// state at least as new as the one that caused it.
+// INVARIANT: every obligation is here or in a dirty range (a token range marked for repair; see dirty-ranges.ts),
+// unless all replicas of its view key have acknowledged a row state at least as new as the one that caused it.
 //
 // INVARIANT: for every obligation here that was logged, a held segment contains one of its records, and a durable one
 // if any of its records is durable.
@@ -94,7 +94,7 @@ export interface OutboxOptions {
   readonly maxOpen: number
   readonly backlog: BacklogPolicy
   readonly sizes?: InternalSizes
-  /** The partial entries that the write path produces (partial-entries.ts). */
+  /** The partial entries from the write path, which omit a large row's unchanged data (partial-entries.ts). */
   readonly partials?: PartialEntries
 }
 
@@ -180,7 +180,8 @@ export class Outbox {
 
   /**
    * Returns the tokens of the base partitions that have pending view updates, or "all" if they are unknown or too many
-   * to list. Compaction must not purge their tombstones, which the views still have to receive (rule F2).
+   * to list. Compaction must not purge their tombstones, which the views still have to receive (rule F2 in
+   * docs/internals/views.md).
    */
   pendingTokensOf(base: TableId): readonly Token[] | "all" {
     if (this.#overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
@@ -276,8 +277,8 @@ export class Outbox {
   }
 
   /**
-   * Evicts obligations that wait only for replicas that are down, until the load is at most `kept`. They remain in the
-   * commit log.
+   * Evicts obligations that wait only for replicas that are down, until the load is at most `maxLoad` or
+   * MAX_PARKED_PER_TURN have been examined. They remain in the commit log.
    */
   #park(kept: number): void {
     let left = MAX_PARKED_PER_TURN
@@ -420,9 +421,9 @@ export class Outbox {
   }
 
   /**
-   * Builds entries for the unresolved obligations, then for those queued for replicas whose window has room. It builds
-   * a bounded number per event loop iteration and reschedules itself for the rest. Finally it seals and sends the
-   * batches.
+   * Builds entries for the unresolved obligations, then for those queued for replicas whose flow-control window has
+   * room. It builds a bounded number per event loop iteration and reschedules itself for the rest. Finally it seals and
+   * sends the batches.
    */
   #pump(): void {
     this.#sender.newRound()

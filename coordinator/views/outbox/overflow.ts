@@ -1,5 +1,5 @@
-// Tracks the obligations (pending view updates) that the outbox does not keep in memory. They are already in the commit
-// log, so only their segment numbers are recorded, and those segments are held. There are two kinds:
+// Tracks the obligations (pending view updates) that the outbox (outbox.ts) does not keep in memory. They are already
+// in the commit log, so only their segment numbers are recorded, and those segments are held. There are two kinds:
 //
 //   unsent   the outbox was full when they arrived, so no replica has received them
 //   parked   all live replicas have acknowledged them; the others are down, possibly for a long time
@@ -9,7 +9,7 @@
 // harmless, because view updates are idempotent. Parked obligations are read back at the rate limit for catching up.
 //
 // When too many segments are held, one that has only parked obligations is collapsed: the token buckets of its base
-// rows are marked dirty (dirty-ranges.ts), and the segment is released.
+// rows are marked dirty, so that they are repaired later (dirty-ranges.ts), and the segment is released.
 //
 // INVARIANT: a segment is registered and held here if it has an obligation that is not in memory, not complete, and not
 // covered by a durable dirty range.
@@ -37,6 +37,7 @@ interface SpilledSegment {
   readonly hold: SegmentHold
   count: number
   unsentCount: number
+  /** Whether the segment must be read even if all `targets` are down. A change of range ownership sets it too. */
   hasUnsent: boolean
   /** The replicas that the segment's parked obligations are waiting for. */
   readonly targets: Set<number>
@@ -45,7 +46,10 @@ interface SpilledSegment {
 export class Overflow {
   readonly #store: () => LocalStore
   readonly #backlog: BacklogPolicy
-  /** The held segments by number, in insertion order. */
+  /**
+   * The held segments by number, in the order in which they were registered. "Oldest" in this file refers to that
+   * order.
+   */
   readonly #segments = new Map<number, SpilledSegment>()
   #count = 0
   #isReading = false
@@ -93,8 +97,8 @@ export class Overflow {
 
   /**
    * Reads back the oldest segment that has something to send, and passes each of its obligations to `take`. It then
-   * releases the segment and calls `taken`. If the read fails, the segment stays registered. Does nothing while another
-   * segment is being read.
+   * releases the segment and calls `onDone`. If the read fails, the segment stays registered. Does nothing while
+   * another segment is being read.
    */
   readNext(
     isAlive: (node: number) => boolean,

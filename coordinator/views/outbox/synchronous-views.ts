@@ -1,6 +1,6 @@
 // Implements views with synchronous_updates (docs/internals/views.md, 4.7). A base replica acknowledges a client's
-// write only when, for each affected view key, enough view replicas have the entry to satisfy the write's consistency
-// level.
+// write only when, for each affected view key, enough view replicas have the entry (the updated view row) to satisfy
+// the write's consistency level.
 //
 // 1. Before the write is applied, a waiter is registered under its partition key. The waiter collects the obligations
 //    (pending view updates) that are created for that key.
@@ -28,7 +28,10 @@ const POLL_MS = 50
 
 interface Awaited {
   readonly bytes: Buffer
-  /** Null if the outbox was full. The delivery then cannot be tracked, and only this node's own entry counts. */
+  /**
+   * Null if the outbox, which delivers obligations, was full. The delivery then cannot be tracked, and only this node's
+   * own entry counts.
+   */
   readonly obligation: Obligation | null
   readonly version: number
 }
@@ -55,7 +58,10 @@ export class SynchronousViews implements ViewWaits {
   readonly #byKey = new Map<string, Set<Waiter>>()
   #isTicking = false
 
-  /** `isDeleting` returns true while a deferred deletion of many rows has not yet created all of its obligations. */
+  /**
+   * `isDeleting` returns true while a deferred deletion is in progress. That is a deletion of many rows which creates
+   * its obligations gradually, after the write has returned.
+   */
   constructor(cluster: ClusterView, clock: Clock, isDeleting: () => boolean) {
     this.#cluster = cluster
     this.#clock = clock

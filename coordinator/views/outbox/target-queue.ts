@@ -1,7 +1,7 @@
-// The outbox's send queue and flow-control window for one view replica. The window limits the entries in flight, and
-// with that the work that one event loop iteration causes on either side.
+// The outbox's send queue and flow-control window for one view replica. The window limits the entries (view rows) in
+// flight, and with that the work that one event loop iteration causes on either side.
 //
-// An obligation that is pending for this replica is always in one of these stages:
+// An obligation (a pending view update) that this replica has not acknowledged is always in one of these stages:
 //
 //   stage       meaning                                                       methods
 //   waiting     queued until the window has room and the replica is up        wait, take
@@ -117,8 +117,8 @@ export class TargetQueue {
   }
 
   /**
-   * Notes that a waiting obligation was completed or parked. Compacts the queue once many such obligations have
-   * accumulated.
+   * Notes that a waiting obligation was completed or parked (left only in the commit log). Compacts the queue once many
+   * such obligations have accumulated.
    */
   noteEnded(): void {
     this.#gone++

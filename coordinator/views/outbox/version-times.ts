@@ -1,5 +1,6 @@
-// Estimates the age of the outbox's obligations from their version numbers. The outbox samples its latest version
-// periodically, which avoids reading the clock for every obligation.
+// Estimates the age of the obligations (pending view updates) in the outbox from their version numbers, which one
+// increasing counter assigns. The outbox samples its latest version periodically, which avoids reading the clock for
+// every obligation.
 
 const MAX_SAMPLES = 1024
 
@@ -26,8 +27,8 @@ export class VersionTimes {
   }
 
   /**
-   * Estimates the age of the oldest pending version, `oldest`, which is null if nothing is pending. A known age errs on
-   * the high side.
+   * Estimates the age of the oldest pending version, `oldest`, which is null if nothing is pending. If `isAgeKnown` is
+   * true, the estimate is an upper bound. Otherwise the true age may be higher.
    */
   ageOf(
     oldest: number | null,

@@ -1,6 +1,7 @@
-// Reads a base row on which all of its replicas agree, for the view scrub. Only such a row may be written to a view
-// (docs/internals/views.md, section 0). A merge of differing responses may never have been the row of any replica, so
-// no replica would retract its view entry later.
+// Reads a base row on which all of its replicas agree, for the view scrub, which compares views with their base tables
+// and repairs them. Only such a row may be written to a view that base writes keep up to date (docs/internals/views.md,
+// section 0). A merge of differing responses may never have been the row of any replica, so no replica would remove the
+// resulting view row later.
 //
 // A read at ALL repairs stale replicas and waits for the repair. If two consecutive reads return the same row, every
 // replica has held exactly that row: all of them had the first result, and the second read found nothing newer. Between
@@ -37,7 +38,10 @@ export interface AgreedRowsOptions {
   readonly clock: Clock
 }
 
-/** The replicas cannot be brought to agree at the moment, because one is down or the row keeps changing. */
+/**
+ * A comparison cannot be completed at the moment, typically because a replica is down or the row keeps changing. Other
+ * files also throw it for a dropped view and for a refresh that has to start over.
+ */
 export class NotAgreedError extends Error {
   override name = "NotAgreedError"
 }

@@ -75,7 +75,10 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
     return rows
   }
 
-  /** Returns the entry that the base row produces at this view key, or null if the view row is a ghost. */
+  /**
+   * Returns the entry (stored view row) that the base row produces at this view key, or null if the view row is a
+   * ghost.
+   */
   async #fromBase(found: FoundEntry, nowSeconds: number, consistency: Consistency): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(this.#base, found)
     const sink = new OneRowSink(this.#base, key, tokenOf(key), clustering)

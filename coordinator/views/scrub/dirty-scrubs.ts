@@ -1,14 +1,16 @@
-// The cluster-wide view scrub of dirty ranges (outbox/dirty-ranges.ts). Ghost rows that stem from a base range can be
-// on any node. The node that has the dirty mark therefore asks every node to scrub its part, and polls under one ticket
-// until all are done. A node serves all waiting tickets for a view with one pass over the union of their buckets,
-// because the replicas of a range tend to have the same marks at the same time.
+// The cluster-wide view scrub (a comparison with the base table that repairs differences) of dirty ranges, which are
+// the base token buckets in which a view may be wrong (outbox/dirty-ranges.ts). Ghost rows (view rows without a
+// matching base row) that stem from a base range can be on any node. The node that has the dirty mark therefore asks
+// every node to scrub its part, and polls under one ticket (a request id) until all are done. A node serves all waiting
+// tickets for a view with one pass over the union of their buckets, because the replicas of a range tend to have the
+// same marks at the same time.
 //
-// An entry that must be replaced normally waits until all older view messages have expired (rule F3 in
-// docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
+// An entry (stored view row) that must be replaced is normally held until all older view messages have expired (rule F3
+// in docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
 // that node's batches that were built up to that time.
 //
-// INVARIANT: a ticket is completed only by a pass that began after the ticket arrived, left no entry unresolved, and
-// made its repairs durable.
+// INVARIANT: a ticket is reported as done only by a pass that began after the ticket arrived, left no entry unresolved,
+// and made its repairs durable.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import type { Clock } from "../../../runtime/clock.ts"

@@ -1,9 +1,9 @@
-// Finds the view keys at which base rows have entries, for a refresh (row-refresh.ts). A view has no index by base key,
-// so every view replica scans its own entries. It returns the keys of those entries whose base row has the requester as
-// its primary replica.
+// Finds the view keys at which base rows have entries (stored view rows), for a refresh (row-refresh.ts). A view has no
+// index by base key, so every view replica scans its own entries. It returns the keys of those entries whose base row
+// has the requester as its primary replica.
 //
-// The request, SCRUB_REQUEST.locate, is a `LocateRequest` as JSON. The requester repeats it under one ticket until the
-// scan has ended. The response is big-endian:
+// The request, SCRUB_REQUEST.locate, is a `LocateRequest` as JSON. The requester repeats it under one ticket (the
+// scan's id) until the scan has ended. The response is big-endian:
 //
 //   0   u8   state                                 see STATE
 //   1   { u32 size, key, u32 size, clustering }    for each entry, to the end
@@ -34,7 +34,7 @@ const STATE = { more: 0, ended: 1, unknown: 2 } as const
 
 /**
  * One step of a scan. Serialized as JSON; property names are part of the format. `skipsMasks` leaves out retractions,
- * which are entries that only record that the row is not at their key.
+ * which are entries that only record that the row is not at their key. `isWitnessed` is false for them.
  */
 interface LocateRequest {
   readonly ticket: string

@@ -1,4 +1,4 @@
-// Checks one local view entry against its base row, and repairs it safely under concurrent writes
+// Checks one local view entry (a stored view row) against its base row, and repairs it safely under concurrent writes
 // (docs/internals/views.md, section 6). The order of the steps matters:
 //
 // 1. Put a watch on the entry, which detects any later write or purge, and read the entry. Then read the base row from
@@ -8,8 +8,9 @@
 //    has seen nothing. Otherwise the merged data could resurrect something whose deletion arrived and was purged in the
 //    meantime.
 // 3. If the entry has data that the base row lacks, merging cannot repair it. The entry is held for twice the maximum
-//    age of a view message (rule F3). If the watch has seen nothing by then, no older message can still be in flight,
-//    and the entry is replaced from a fresh read of the base row. A fence (dirty-scrubs.ts) ends the wait early.
+//    age of a view message (rule F3 in that document). If the watch has seen nothing by then, no older message can
+//    still be in flight, and the entry is replaced from a fresh read of the base row. A fence (dirty-scrubs.ts) ends
+//    the wait early.
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { normalizeViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
@@ -50,7 +51,7 @@ export interface EntryKey {
  *
  * - `right`: it matches the base row.
  * - `mended`: it was behind, and has been repaired.
- * - `held`: it must be replaced, and is waiting for that.
+ * - `held`: it must be replaced, and waits for that unless too many entries are held already.
  * - `wrong`: it differs, and the caller did not ask for a repair.
  * - `unsure`: a concurrent change interfered, or a replica did not respond.
  */
@@ -69,7 +70,7 @@ export interface EntryScrubOptions {
   readonly metadata: ClusterMetadata
   readonly truncationBarrier: TruncationBarrier
   readonly clock: Clock
-  /** Called when an entry of an immediate view is found that merging cannot repair. */
+  /** Called when merging cannot repair an entry of an immediate view, which is a view that every base write updates. */
   readonly foundAhead: (place: EntryKey) => void
 }
 
@@ -106,8 +107,8 @@ export class EntryScrub {
   purgeableBefore(base: TableSchema): number {
     const { rows, metadata } = this.#options
     let before = rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
-    // A view that is being refreshed will be read as of the start of the refresh, so data that was live then still
-    // counts.
+    // A non-immediate view, which only refreshes update, will be read as of the start of its refresh, so data that was
+    // live then still counts.
     for (const { view, refresh } of metadata.current().viewJobs.jobs) {
       if (refresh !== undefined && base.views.some(({ id }) => id === view))
         before = Math.min(before, refresh.atSeconds)
@@ -117,7 +118,7 @@ export class EntryScrub {
 
   /**
    * Checks one entry, and repairs it if `shouldRepair` is set. A refresh (row-refresh.ts) passes the expected entry as
-   * `given`; otherwise it is derived from the current base row. Rejects with a RequestError if a read fails.
+   * `expectedEntry`; otherwise it is derived from the current base row. Rejects with a RequestError if a read fails.
    */
   async check(place: EntryKey, shouldRepair: boolean, given: Row | null = null): Promise<CheckResult> {
     const { view, key, clustering } = place
@@ -150,7 +151,7 @@ export class EntryScrub {
     const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
     const verdict = judge(wanted)
     if (verdict === "right") return { outcome: "right", entry, wanted }
-    // The given entry was derived before the local one was read, so the local one may simply be newer.
+    // The expected entry was derived before the local one was read, so the local one may simply be newer.
     if (verdict === "ahead" && given !== null && judge(await this.#wanted(place, base)) !== "ahead") return UNSURE
     if (!this.#isUnchangedSince(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!shouldRepair) return { outcome: "wrong", entry, wanted }
@@ -251,8 +252,9 @@ export class EntryScrub {
   /** Returns the entry that the base row produces at this view key, or null if no replica has any trace of the row. */
   async #wanted(place: EntryKey, base: TableSchema): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(base, place)
-    // A non-immediate view does not need an agreed row, because the next refresh retracts its entries, not a base
-    // replica. Using the merged row also lets constantly changing rows be refreshed.
+    // A non-immediate view does not need a row that all base replicas agree on. Its outdated entries are removed by the
+    // next refresh, so it does not matter whether any base replica ever held this exact row. Using the merged row also
+    // lets constantly changing rows be refreshed.
     const { rows } = this.#options
     const row = await (isImmediate(place.view)
       ? rows.agreed(base, key, clustering)

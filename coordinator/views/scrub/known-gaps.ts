@@ -4,8 +4,9 @@
 //   late writes   a write is older than a deletion that the table has purged but the view may still have
 //   lost files    an SSTable of the view was quarantined because it cannot be read
 //
-// Both count as dirty immediately. They are recorded as dirty ranges (outbox/dirty-ranges.ts) when a repair of the view
-// begins. Late writes are the subject of rule F6 in docs/internals/views.md.
+// Both count as dirty immediately. They are recorded as dirty ranges (token ranges that need repair; see
+// outbox/dirty-ranges.ts) when a repair of the view begins. Late writes are the subject of rule F6 in
+// docs/internals/views.md.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -23,7 +24,10 @@ export class KnownGaps {
     this.#dirty = dirty
   }
 
-  /** Returns the base token buckets in which the view has known gaps. A non-immediate view has none. */
+  /**
+   * Returns the base token buckets in which the view has known gaps. A view that is updated by refreshes, and not by
+   * every write, has none.
+   */
   of(view: TableSchema): Buckets {
     if (view.view === null || !isImmediate(view)) return 0n
     return this.hasLostFiles(view.id) ? ALL_BUCKETS : this.#lateIn(view.view.baseTable)
@@ -34,7 +38,8 @@ export class KnownGaps {
   }
 
   /**
-   * Records all known gaps as dirty ranges, and claims the view's dirty ranges for a repair. Rejects with a DiskError.
+   * Records all known gaps as dirty ranges, and begins a repair by taking a snapshot (a claim) of the view's dirty
+   * ranges. Rejects with a DiskError.
    */
   async claim(base: TableSchema, view: TableId): Promise<Claim> {
     const { scrub } = this.#store()

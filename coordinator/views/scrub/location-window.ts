@@ -1,5 +1,6 @@
-// An in-memory map from the base rows of a token range to the view keys at which they have entries. entry-locator.ts
-// fills it, and a refresh (row-refresh.ts) uses it to retract a row's old entries.
+// An in-memory map from the base rows of a token range to the view keys at which they have entries (stored view rows).
+// entry-locator.ts fills it, and a refresh (row-refresh.ts) uses it to hide the entries at the view keys that a row has
+// left.
 //
 // The window is bounded in bytes. When it overflows, it drops its highest tokens and its range ends earlier. It always
 // keeps at least one whole base partition.
@@ -46,7 +47,10 @@ export class LocationWindow {
     this.#shrinkAtBytes = maxBytes
   }
 
-  /** Whether other jobs have added so many keys after `seal` that the window is incomplete and must be filled again. */
+  /**
+   * Whether other view jobs have added so many keys after `seal` that `add` ignores further ones. The window is then
+   * incomplete and must be filled again.
+   */
   get isOverfull(): boolean {
     return this.#sorted !== null && this.#bytes > 2 * this.#shrinkAtBytes
   }

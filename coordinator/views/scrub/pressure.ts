@@ -6,8 +6,9 @@
 //   up to 1     write responses are delayed quadratically, which slows down clients with bounded concurrency
 //   from 1 on   writes are rejected with Overloaded before anything is written
 //
-// Only client writes to tables with immediate views are affected. Replicas accept everything that they are sent, so no
-// update is dropped. A view replica that is down causes no pressure, because slowing clients down would not help it.
+// Only client writes to tables with immediate views (those that every write updates) are affected. Replicas accept
+// everything that they are sent, so no update is dropped. A view replica that is down causes no pressure, because
+// slowing clients down would not help it.
 import { OverloadedError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"

@@ -1,4 +1,7 @@
-// Refreshes a non-immediate view (on demand or periodic), one base row at a time (docs/reference/view-refresh.md).
+// Refreshes a non-immediate view (on demand or periodic), one base row at a time (docs/reference/view-refresh.md). The
+// view's stored rows are called entries. An entry is witnessed if it states that the base row is at this view key; it
+// may still be invisible, for example after a TTL. Otherwise it is a retraction, an ordinary write (not a tombstone)
+// which states that the row is not there. See docs/reference/glossary.md.
 //
 // Writes send no updates to such a view, so its entries cannot be compared independently: a row whose view key changes
 // between two comparisons would end up at both keys or at neither. Instead, the row's primary replica updates all of
@@ -9,11 +12,11 @@
 // 3. From that one state it sends the view replicas the row's current entry, and then a retraction for each of the
 //    row's other view keys.
 //
-// A job that has a WHERE clause or only prunes selects rows by their entries, and then updates all entries of each
-// selected row.
+// A view job that has a WHERE clause or only prunes ghost rows (entries without a matching base row) selects rows by
+// their entries, and then updates all entries of each selected row.
 //
-// INVARIANT: a window contains every view key at which its remaining rows have an entry. Concurrent jobs on one view
-// alternate page by page, and each adds the keys that it writes to the other jobs' windows.
+// INVARIANT: a window contains every view key at which its remaining rows have an entry that the job needs to know of.
+// Concurrent jobs on one view alternate page by page, and each adds the keys that it writes to the other jobs' windows.
 import type { RowView } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
@@ -100,9 +103,10 @@ export class RefreshRound {
   }
 
   /**
-   * Refreshes the rows of one range. Resolves with false if `params.page` stopped it, and rejects with NotAgreedError
-   * or a RequestError. The round cannot continue in either case. REQUIRES: this node is the primary replica of the
-   * range, and the range comes after those of earlier calls.
+   * Refreshes the rows of one range. Resolves with false if `params.onPageDone` stopped it. Rejects with a
+   * RequestError, or with NotAgreedError if a view replica does not list its entries or other jobs have overfilled the
+   * window. The round cannot continue in any of these cases. REQUIRES: this node is the primary replica of the range,
+   * and the range comes after those of earlier calls.
    */
   async walk(range: TokenRange, params: RefreshParams): Promise<boolean> {
     for (let left: TokenRange | null = range; left !== null;) {
@@ -206,7 +210,8 @@ export class RefreshRound {
     const { walk } = this.#options
     const unsureBefore = counts.unsure
     await walk.forceEntries(shown, counts)
-    // Do not retract a row's old keys until its new entry is in place. The next round returns to this page.
+    // `unsure` counts the entries that a view replica did not confirm. Do not retract a row's old keys until its new
+    // entry is in place. The job's next round repeats the whole token range (jobs/job-task.ts).
     if (counts.unsure > unsureBefore) return
     await walk.forceEntries(
       wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)),

@@ -4,9 +4,10 @@
 //   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2},
 //    "view": {"b": {"value": 5, "writetime": 17}}, "base": {"b": …}, "writetimes": {"view": 17, "base": 20}}
 //
-// `view` is what the replica has and `base` is what the base table implies. Either is null if there is no such row.
-// `writetimes` has the newest timestamp on each side, including deletions and key cells. For a ghost row it shows when
-// the base row left the key.
+// `view` is what the replica has and `base` is what the base table implies. Either is null if there is no such row, or
+// only a retraction (a record that the base row is not at this key).
+// `writetimes` has the newest timestamp on each side, including deletions and key cells. For a ghost row (a view row
+// without a matching base row) it shows when the base row left the key.
 import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"

@@ -1,5 +1,6 @@
-// A small request/response protocol between nodes, used by view scrubs, view jobs and back pressure. The messages are
-// big-endian and use the envelope of coordinator/requests/messages.ts.
+// A small request/response protocol between nodes, used by view scrubs (comparisons of views with their base tables),
+// view jobs such as verify and refresh, and back pressure. The messages are big-endian and use the envelope of
+// coordinator/requests/messages.ts.
 //
 // VERB.scrub
 //   0       u8   kind           see SCRUB_REQUEST
@@ -93,7 +94,10 @@ export class ScrubMessages {
     this.#handlers.set(kind, handler)
   }
 
-  /** Sends a request to `node`, which may be this node. Resolves with null on a timeout. */
+  /**
+   * Sends a request to `node`, and resolves with null on a timeout. A request to this node calls the handler directly:
+   * it has no timeout, and rejects if the handler does.
+   */
   ask(node: NodeId, kind: ScrubRequestKind, payload: Buffer, timeoutMs: number): Promise<ScrubResponse | null> {
     if (node === this.#router.self) return this.#askSelf(kind, payload)
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0 || 1)

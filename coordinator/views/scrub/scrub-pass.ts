@@ -1,5 +1,5 @@
-// One view scrub pass over this node's part of a base table's views. It walks each view and then the base table
-// (scrub-walk.ts).
+// One pass of the view scrub, which compares views with their base table and can repair differences. The pass covers
+// this node's part of one table's views. It walks each view and then the base table (scrub-walk.ts).
 //
 // The pass visits token ranges in an order that the metadata determines, so that its position can be saved and resumed.
 // No pass runs while ranges are moving between nodes or a view is being built, because differences are expected then.
@@ -24,7 +24,7 @@ export interface PassParams extends Pick<WalkParams, "yieldToClients"> {
   readonly counts: ScrubCounts
   /** The position to resume from, or null to start at the beginning. */
   readonly from: PassPosition | null
-  /** Restricts the pass to base rows in these token buckets. The default is all buckets. */
+  /** Restricts the pass to base rows in these token buckets (equal slices of the ring). The default is all buckets. */
   readonly within?: Buckets
   /** Called after each page. It may wait, and resolves with whether to continue. */
   page(place: PassPosition, rows: number): Promise<boolean>
@@ -43,7 +43,7 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
 }
 
 /**
- * Runs one pass. Resolves with false if `page` stopped it, and rejects with a RequestError if a replica does not
+ * Runs one pass. Resolves with false if `onPageDone` stopped it, and rejects with a RequestError if a replica does not
  * respond. REQUIRES: `scrubObstacle` returns null.
  */
 export async function runScrubPass(

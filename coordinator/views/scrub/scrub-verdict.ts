@@ -1,5 +1,5 @@
-// Pure functions that compare a stored view entry with the wanted one, which is derived from the base row that all
-// replicas agree on (docs/internals/views.md, section 6). The verdicts:
+// Pure functions that compare a stored view entry (a view row with its bookkeeping cells) with the wanted one, which is
+// derived from the base row that all replicas agree on (docs/internals/views.md, section 6). The verdicts:
 //
 //   right     readers see the same result from both, now and later
 //   behind    merging the wanted entry into it repairs it, as the missed view update would have
@@ -9,8 +9,9 @@
 // while another does not.
 //
 // A retraction is an entry which records that the row is not at its key. Retractions remain at every key that a row has
-// ever had and get no further updates, so one that is older than the base row is right. One that is newer than the base
-// row would hide later writes, so it is right only if a purge in the base table explains the difference.
+// ever had and get no further updates, so as long as the row is elsewhere, one that is older than the base row is
+// right. One that is newer than the base row would hide later writes, so it is right only if a purge in the base table
+// explains the difference.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { compareCells, removes } from "../../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row.ts"
@@ -25,7 +26,7 @@ export type Verdict = "right" | "behind" | "ahead"
 
 /**
  * Compares the stored entry with the wanted one. Either is null if it does not exist. Data that died before
- * `purgeable`, in seconds, may have been purged anywhere. REQUIRES: both are merged entries for the same view key.
+ * `purgeableBeforeSeconds` may have been purged anywhere. REQUIRES: both are merged entries for the same view key.
  */
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
   const seen = comparablePart(view, entry, purgeable)
@@ -51,8 +52,8 @@ export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | n
 }
 
 /**
- * Returns the entry without its purgeable data. Returns null for a retraction, or if the entry can never be visible
- * again.
+ * Returns the entry without its purgeable data. Returns null for a retraction, which is an entry without a witness (the
+ * cell stating that a base replica had the row at this key), or if the entry can never be visible again.
  */
 function comparablePart(view: TableSchema, entry: Row | null, purgeable: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
@@ -96,8 +97,8 @@ function bytesOf(row: Row): Buffer {
 }
 
 /**
- * Whether the retraction has a deletion or context cell that is newer than the base row's, and that a purge in the base
- * table cannot explain.
+ * Whether the retraction has a deletion or context cell (a copy of a base cell that determines the view's key or
+ * filter) that is newer than the base row's, and that a purge in the base table cannot explain.
  */
 function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeable: number): boolean {
   const { contextColumns } = viewShape(view)

@@ -1,7 +1,8 @@
 // The two walks that make up one node's part of a view scrub, which compares a view with its base table
 // (docs/internals/views.md, section 6):
 //
-// - From the view: every local entry is compared with its base row. This finds ghost rows and stale rows.
+// - From the view: every local entry (stored view row) is compared with its base row. This finds stale rows, and ghost
+//   rows, which have no matching base row.
 // - From the base: for every row in this node's primary ranges, the view replicas are asked whether they have the row's
 //   entry. This finds missing rows.
 //
@@ -149,13 +150,17 @@ export class ScrubWalk {
     )
   }
 
-  /** Returns how many wrong entries of an immediate view this node has repaired or held since it started. */
+  /**
+   * Returns how many wrong entries of an immediate view (one that every base write updates) this node has repaired or
+   * held since it started.
+   */
   foundIn(view: TableId): Record<Mismatch, number> {
     return this.#found.get(view) ?? noCounts().mismatches
   }
 
   /**
-   * Checks the local view entries in the range against their base rows. Resolves with false if `page` stopped the walk.
+   * Checks the local view entries in the range against their base rows. Resolves with false if `onPageDone` stopped the
+   * walk.
    */
   async fromView(view: TableSchema, range: TokenRange, params: WalkParams): Promise<boolean> {
     const found = new EntryPage(view)
@@ -265,7 +270,7 @@ export class ScrubWalk {
   }
 
   /**
-   * Checks that the view replicas have the entries for the base rows in the range. Resolves with false if `page`
+   * Checks that the view replicas have the entries for the base rows in the range. Resolves with false if `onPageDone`
    * stopped the walk. Rejects with a RequestError if a base replica does not respond.
    */
   async fromBase(
@@ -385,7 +390,10 @@ export class ScrubWalk {
   }
 }
 
-/** Returns the entry or retraction that the base row produces at the view key. */
+/**
+ * Returns the entry that the base row produces at the view key. If the row does not belong at that key, the entry is a
+ * retraction, which records just that.
+ */
 export function projectedAt(
   base: TableSchema,
   view: TableSchema,

@@ -1,11 +1,12 @@
-// The background view scrub. It continuously compares views with their base tables at a low rate, and repairs any
-// difference (docs/internals/views.md, section 6). It is unrelated to `nodetool scrub`. Each node checks its own part
-// (scrub-pass.ts).
+// The background view scrub. It continuously compares immediate views (those that every write updates) with their base
+// tables at a low rate, and repairs any entry (stored view row) that differs (docs/internals/views.md, section 6). It
+// is unrelated to `nodetool scrub`. Each node checks its own part (scrub-pass.ts).
 //
-// 1. A base table gets a new pass only if it or its views were written since the last full pass began, or if a node has
-//    come back since then, because that node may have lost data.
+// 1. A base table gets a new pass if it or its views were written since the last full pass began, or if a node has come
+//    back since then, because that node may have lost data. It also gets one if the last pass was interrupted or could
+//    not compare every entry.
 // 2. The pass pauses after each page, so that it uses about 1% of a core. Operators can pause it or change its rate as
-//    the job `scrub-ID` (job-throttle.ts).
+//    the view job `scrub-ID` (job-throttle.ts).
 // 3. The pass saves its position to a file periodically, and resumes from there after a restart. Writes from before the
 //    restart count as new, so another pass follows.
 //
@@ -55,7 +56,7 @@ export interface ScrubRecord {
   readonly place: PassPosition | null
   /** When the last full pass ended, or 0 if there has been none. */
   readonly endedAtMicros: number
-  /** The mismatches that the last full pass found. */
+  /** The mismatches that the last full pass found. If it was resumed, only those found since then. */
   readonly mismatches: Readonly<Record<Mismatch, number>>
 }
 
@@ -84,7 +85,7 @@ export interface ScrubberOptions {
   }
   /** Returns whether this node has any pending view updates. */
   readonly hasPendingUpdates: () => boolean
-  /** The rate limiter for scrubs of dirty ranges. */
+  /** The rate limiter for scrubs of dirty ranges, the token ranges that are marked as possibly wrong. */
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
   readonly log: (line: string) => void
@@ -101,7 +102,10 @@ export class Scrubber {
   readonly walk: ScrubWalk
   readonly refresh: RowRefresh
   readonly #records: Map<string, ScrubRecord>
-  /** By base table, the value of `#changes` when its last full pass began. */
+  /**
+   * By base table, the value of `#changes` at the start of the last pass that ran uninterrupted and compared every
+   * entry.
+   */
   readonly #seen = new Map<TableId, number>()
   /** The throttles of the passes in progress, by base table. */
   readonly #throttles = new Map<TableId, JobThrottle>()
@@ -155,7 +159,7 @@ export class Scrubber {
     messages.answer(SCRUB_REQUEST.hasPending, async () => Buffer.from([options.hasPendingUpdates() ? 1 : 0]))
     messages.answer(SCRUB_REQUEST.sync, () => {
       // A sync request means that a scrub suspects an entry. If its row keeps changing, only a write that sends the
-      // whole entry, not a partial one, can repair it.
+      // whole entry can repair it, so make the next write to each large row do that (outbox/partial-entries.ts).
       store().scrub?.deriveInFull()
       // If the commit log has failed, the callback never runs and the requester gets no response.
       return new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0))))
@@ -234,7 +238,8 @@ export class Scrubber {
       await this.#note(base, { ...this.#record(base), place }, false)
       throttle.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
       await throttle.wait(Math.max(rows, MIN_ROWS_PER_PAGE), shouldContinue)
-      // A pass can take hours, so replace held entries along the way instead of at its end.
+      // A pass can take hours, so replace held entries (wrong ones that had to wait; see entry-scrub.ts) along the way
+      // instead of at its end.
       if (shouldContinue()) await this.entries.replaceHeld()
       return shouldContinue()
     }

@@ -1,5 +1,6 @@
-// Stores the progress of this node's view jobs in one small file, by job id. A checkpoint only saves work: if the file
-// cannot be read or written, jobs resume from an earlier position.
+// Stores the progress of this node's view builds, or of its view jobs (such as verify and refresh), in one small file,
+// by job id. A checkpoint only avoids repeating work: if the file cannot be read or written, jobs resume from an
+// earlier position.
 import { kindOfError } from "../../../runtime/bugs.ts"
 
 /** The interval between two checkpoints of a job. */
@@ -52,6 +53,7 @@ export class Checkpoints<T> {
   }
 
   #failed(error: unknown): void {
+    // A bug that may have corrupted shared state must end the process.
     if (kindOfError(error) === "sharedState") throw error
     this.#log(`Checkpoints of view jobs are not available: ${String(error)}`)
   }

@@ -1,11 +1,12 @@
-// Applies the rate limit and the pause flag that the metadata holds for a view job to this node's task, and estimates
-// the task's remaining time.
+// Applies the rate limit and the pause flag that operators have set for a view job, a view build or a background view
+// scrub to this node's task (its part of the work), and estimates the task's remaining time. The settings come from the
+// cluster metadata.
 import { type Clock, turnEnd } from "../../../runtime/clock.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 
 /**
- * How often a paused job checks whether it was resumed. A throttled job checks for a new rate at least every fourth
- * interval.
+ * How often a paused job checks whether it was resumed. A throttled job sleeps at most four times this long before it
+ * checks for a new rate.
  */
 const POLL_MS = 250
 /** The time estimate uses the last one or two windows of this length, so that it follows changes in speed. */
@@ -68,8 +69,8 @@ export class JobThrottle {
   }
 
   /**
-   * Waits long enough to keep `rows` more rows within the rate limit, and for as long as the job is paused. Resolves
-   * with the value of `shouldContinue`, and stops waiting when that becomes false.
+   * `rows` is the number of rows processed since the last call. Waits until they are within the rate limit, and for as
+   * long as the job is paused. Resolves with the value of `shouldContinue`, and stops waiting when that becomes false.
    */
   async wait(rows: number, shouldContinue: () => boolean): Promise<boolean> {
     const clock = this.#clock

@@ -17,8 +17,8 @@ export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableS
 }
 
 /**
- * Returns the tables that store the view's entries: the view itself and, for a join that has one, its hidden right
- * side.
+ * Returns the tables that store the view's rows: the view itself and, for a join that has one, the hidden view that
+ * stores its right side.
  */
 export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchema[] {
   const right = view.view?.join === undefined ? null : schema.tableById(view.view.join.right)
@@ -40,7 +40,8 @@ export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): 
 
 /**
  * Returns when the view's last finished refresh began, in seconds since the Unix epoch. Reads and compaction evaluate
- * the view's TTLs as of that time. Returns null for an immediate or deferred view.
+ * the view's TTLs as of that time. Returns null for an immediate view, which every write updates, and for a deferred
+ * one, whose build has been postponed.
  */
 export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number | null {
   const { isDeferred, sinceSeconds } = maintenanceOf(view)
@@ -48,8 +49,8 @@ export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number |
 }
 
 /**
- * Whether nothing that a scrub of the table's views depends on has changed since `epoch`: the definitions, truncations
- * and range ownership.
+ * Whether the definitions of the table and its views, their truncations and range ownership are all unchanged since the
+ * metadata epoch `epoch`. A comparison of the views with the table is valid only while that holds.
  */
 export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch): boolean {
   // A change to a view also advances the epoch of its base table.
