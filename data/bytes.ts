@@ -1,4 +1,4 @@
-// The reader and the writer for all binary formats. Both are big-endian, and the reader checks bounds.
+// The general-purpose reader and writer for binary formats. Both are big-endian, and the reader checks bounds.
 import { Buffer, assert } from "../runtime/pure.ts"
 
 /**
@@ -16,8 +16,9 @@ export class CorruptionError extends Error {
 /** Up to this many bytes, a copy loop is faster than a native copy. */
 const SHORT = 32
 
-// The functions below work like Buffer's methods (`readInt32BE` and so on) but skip the argument checks. The checks
-// double the cost: they take 10 ns per call, and one write makes about fifty calls. REQUIRES: the range is in bounds.
+// The five functions below work like Buffer's methods (`readInt32BE` and so on) but skip the argument checks. The
+// checks double the cost: they take 10 ns per call, and one write makes about fifty calls. REQUIRES: the range is in
+// bounds.
 export function readInt32(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) << 24) |

@@ -1,10 +1,11 @@
 // Encodes the size of an encoded clustering. The clustering values may total 65,535 bytes, and each has a four-byte
-// length, so the size does not always fit in 16 bits. Both encodings below equal a plain u16 for every size that does.
+// length, so the size does not always fit in 16 bits. An item is an encoded row or range tombstone (row-format.ts).
 //
-//   in the header of an item (row-format.ts)   u24 at offset 5
+//   in the header of an item                   u24 at offset 5
 //   elsewhere, in front of the clustering      u16 size; or u16 1, then u32 size (no clustering is one byte long)
 //
-// Releases below the feature level `viewRules` read only the u16, so longer clusterings are rejected while a node of
+// Releases below the feature level (cluster-wide compatibility level) `viewRules` read only a u16: at offset 6, or in
+// front of the clustering. That is correct for sizes up to 65,535, so longer clusterings are rejected while a node of
 // such a release is in the cluster.
 import { type ByteReader, type ByteWriter, readUint16, readUint32, writeUint16 } from "./bytes.ts"
 

@@ -168,7 +168,10 @@ function compareItems(table: TableSchema, a: Item, b: Item): number {
   )
 }
 
-/** Merges the versions of one row and writes the result. Writes nothing if `covering` shadows the whole row. */
+/**
+ * Merges the versions of one row and writes the result. Writes nothing if `covering`, the partition or range deletion
+ * over the row, shadows all of it. Rows of views have their own merge (view-entry.ts), which ignores `covering`.
+ */
 function writeMerged(
   table: TableSchema,
   versions: readonly Item[],

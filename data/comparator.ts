@@ -7,8 +7,9 @@
 // 2. A reversed (DESC) column inverts the order.
 // 3. Most tables have one clustering column. They get a specialized comparator without the loop over columns.
 // 4. A view must distinguish its rows as the base table does. In a base partition key, 1.5 and 1.50 are two partitions,
-//    so when such a column is a clustering column of the view, bytes break ties between equal values. A view's
-//    clustering may also have an extra component after the last column, which is ignored (key-forms.ts).
+//    so when such a column is a clustering column of the view (`equalForms.apart` lists these), bytes break ties
+//    between equal values. A view's clustering may also have an extra component after the last column, which is
+//    ignored (key-forms.ts).
 //
 // REQUIRES: every comparator receives valid clusterings of its table.
 import type { ColumnSchema, ViewEqualForms } from "./schema.ts"

@@ -8,6 +8,7 @@
 //   filter   column is dropped      column was added again   used by
 //   hidden   every cell             cells up to the drop     readers, views, digests
 //   gone     cells up to the drop   cells up to the drop     compaction
+//   again    no cell                cells up to the drop     direct reads, which cannot select a dropped column
 //
 // INVARIANT: a cell that is gone is also hidden, under every later schema. Replicas may therefore purge at different
 // times. If a column was dropped several times, the latest drop applies, because some replicas may already have purged

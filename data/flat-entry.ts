@@ -1,10 +1,16 @@
-// Derives view entries from FlatRows, without allocating an object per cell. This is an optimized version of
-// keysToNotify and projectEntry in view-entry.ts, which explains the rules. A property test checks that both produce
-// the same bytes.
+// Derives view entries (stored view rows) from FlatRows, which are base rows decoded into reusable arrays, without
+// allocating an object per cell. This is an optimized version of keysToNotify and projectEntry in view-entry.ts, which
+// explains the rules. A property test checks that both produce the same bytes.
 //
-// It supports the common case: the view has no filter, no computed key, and at most one new key column (a regular base
-// column in the view's key, as in Cassandra); no other partition key column needs a key form (key-forms.ts); and the
-// row has no collections. `flatViewsOf` checks whether all views of a table qualify.
+// An entry carries its context, a copy of the base cells that determine its key, and a witness cell if the base row
+// matched that key. A key form is the one encoding shared by equal values such as 1.5 and 1.50 (key-forms.ts). See also
+// docs/reference/glossary.md.
+//
+// This file supports the common case, in which:
+// - The view has no filter, and no computed key other than the constant key of a whole-table aggregate.
+// - It has at most one new key column (a regular base column in the view's key, as in Cassandra).
+// - No other partition key column needs a key form, and the new key column needs none if it is a clustering column.
+// - The row has no non-frozen collections.
 //
 // The key of such a view consists of the base row's primary key, reordered, and the value of one cell. View keys of one
 // base row can therefore be compared by that value alone. A key is passed around as (row, cell): a FlatRow and the
@@ -46,7 +52,10 @@ const WHOLE_KEY = Buffer.from(WHOLE_TABLE_KEY)
 
 const flatViews = new WeakMap<TableSchema, readonly FlatView[] | null>()
 
-/** Returns the layouts of a base table's immediate views, or null if one of them is not supported. */
+/**
+ * Returns the layouts of a base table's immediate views (those that every write updates), or null if one of them is not
+ * supported.
+ */
 export function flatViewsOf(base: TableSchema): readonly FlatView[] | null {
   let views = flatViews.get(base)
   if (views === undefined) {
@@ -171,8 +180,8 @@ export class KeysToNotify {
     }
     if (existing !== null) this.#addValue(view, parts, existing, true)
     this.#addValue(view, parts, merged, true)
-    // The incoming key gets an update even if its cell loses or a deletion shadows it (rule L in
-    // docs/internals/views.md).
+    // The incoming key gets an update even if its cell loses or a deletion shadows it, so that the view survives the
+    // loss of one replica's base data (rule L in docs/internals/views.md).
     this.#addValue(view, parts, incoming, false)
   }
 
@@ -330,8 +339,9 @@ function matchesViewKey(view: FlatView, row: FlatRow, cell: number, merged: Flat
 }
 
 /**
- * Appends the value as it was written to the clustering that starts at `from`, if it differs from its key form. This
- * mirrors writtenClustering in key-forms.ts.
+ * Appends the key value, as the client wrote it, to the entry's clustering, which starts at `from`. It does nothing if
+ * that value equals its key form, or would make the clustering too long. This mirrors writtenClustering in
+ * key-forms.ts.
  */
 function writeWrittenForm(
   out: ByteWriter,
@@ -355,8 +365,8 @@ function valueOf(row: FlatRow, cell: number): Buffer {
 }
 
 /**
- * Adds the witness cell. It gets the entry's greatest timestamp, so that a SIMPLE base row (row-format.ts) produces a
- * SIMPLE entry.
+ * Adds the witness cell. It gets the entry's greatest timestamp, so that a base row in the compact SIMPLE encoding (one
+ * timestamp; see row-format.ts) produces an entry in that encoding.
  */
 function insertWitness(entry: FlatRow, column: ColumnId): void {
   let high = entry.hasMarker ? entry.markerHigh : -0x80000000

@@ -1,4 +1,6 @@
-// Decodes FlatRows from the row format (row-format.ts) and encodes them into it, without allocating an object per cell.
+// Decodes FlatRows (rows held in reusable arrays) from the row format and encodes them into it, without allocating an
+// object per cell. row-format.ts has the layout that the offsets here refer to. An item is an encoded row or range
+// tombstone, and a SIMPLE row is the compact encoding for plain cells with one timestamp.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "./bytes.ts"
 import { itemClusteringSize, setItemClusteringSize } from "./clustering-size.ts"

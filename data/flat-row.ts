@@ -104,7 +104,7 @@ export class FlatRow {
    * Pass `mayDiffer` if equal clusterings of the table can have different bytes. REQUIRES: the clusterings are equal.
    */
   merge(a: FlatRow, b: FlatRow, mayDiffer: boolean): void {
-    // Choose which clustering bytes to keep, like shownClustering in reconcile.ts.
+    // Choose which clustering bytes to keep, like mergedClustering in reconcile.ts.
     const forms = mayDiffer ? compareClusteringBytes(a, b) : 0
     const shown = forms === 0 || (compareNewestTimestamps(a, b) || forms) > 0 ? a : b
     this.clear(shown.clusteringIn, shown.clusteringStart, shown.clusteringEnd)
@@ -156,8 +156,8 @@ export class FlatRow {
   }
 
   /**
-   * Appends cell `index` of another row under the id `column`. If `isVirtual` is set, the value is left out. REQUIRES:
-   * cells are added in ascending order of column id.
+   * Appends cell `index` of another row under the id `column`. If `isVirtual` is set, the value is left out, because
+   * the cell only serves to keep a view row alive. REQUIRES: cells are added in ascending order of column id.
    */
   add(row: FlatRow, index: number, column: number, isVirtual: boolean): void {
     const at = this.count
@@ -200,7 +200,7 @@ export class FlatRow {
     this.sources[to] = this.sources[from] as Buffer
   }
 
-  /** Whether the row is SIMPLE in the sense of row-format.ts. */
+  /** Whether the row gets the compact SIMPLE encoding (row-format.ts): one timestamp, and no deletion or expiry. */
   get isSimple(): boolean {
     if (this.hasDeletion || (!this.hasMarker && this.count === 0)) return false
     if (this.hasMarker && this.markerExpiresAt !== 0) return false

@@ -51,7 +51,7 @@ const ASCII_ONLY = /^\p{ASCII}*$/u
 
 /**
  * Returns the term as the index compares it, or `term` itself if the index has no analyzer. REQUIRES: the index
- * supports equality lookups.
+ * supports equality lookups, so that a SASI analyzer produces at most one term.
  */
 export function analyze({ analyzer, sasi }: Pick<IndexSchema, "analyzer" | "sasi">, term: Uint8Array): Uint8Array {
   if (sasi !== null) return sasiTerms(sasi, term)[0] ?? NO_BYTES

@@ -5,12 +5,13 @@
 // 1. An entry is a row without cells. Its clustering holds the term and the location of the indexed row. Its row marker
 //    has the timestamp and TTL of the indexed cell (index-terms.ts has the exceptions). The clustering columns are:
 //
-//      class   tinyint   0: `term` is the indexed value. 1: the value is too long for an entry, and `term` is empty.
+//      class   tinyint   0: `term` is the indexed value. 1: the value is too long to index, and `term` is empty.
 //                        2: `term` is a substring of the value (sasi-index.ts).
 //      term    T         the value, element, map key or (key, value) pair, in the order of its type
 //      token   bigint    the token of the indexed partition
 //      key     blob      its partition key; empty if too long, and then any partition with this token may match
-//      row     blob      the row's encoded clustering in key form (key-forms.ts); empty means any row of the partition
+//      row     blob      the row's encoded clustering in key form (one encoding for all equal values, such as 1.5
+//                        and 1.50; see key-forms.ts); empty means any row of the partition
 //
 // 2. The table has 64 partitions, called shards, each for 1/64 of the ring. This keeps the entries of a token range
 //    together and limits the size of a partition. Each shard's key is chosen so that its token lies in the part of the
@@ -140,8 +141,9 @@ export function indexTableDescriptor(base: TableDescriptor, index: IndexDescript
       readRepair: "NONE",
       defaultTimeToLive: 0,
       gcGraceSeconds: 0,
-      // Entries with shared terms take their timestamps from the commit log position (index-terms.ts). Time-window
-      // compaction would never compact them together with their tombstones, so use the default strategy.
+      // If several cells of a row can produce the same term, entries take their timestamps from the commit log position
+      // (index-terms.ts). Time-window compaction would never compact them together with their tombstones, so use the
+      // default strategy.
       compaction: (hasSharedTerms(column, index.part) ? DEFAULT_TABLE_OPTIONS : base.options).compaction,
     },
     view: null,

@@ -1,10 +1,11 @@
-// Derives the index entries for a write: one entry per term in the written row, with the timestamp and TTL of its cell.
+// Derives the index entries for a write. An entry is a row of the index's hidden table (index-table.ts) that maps a
+// term, the indexed value or element, to a base row. It has the timestamp and TTL of the cell that produced the term.
 //
 // The exception is a term that several cells of a row can produce. That applies to an index on a key column (any cell
 // keeps the row alive), to equal elements of a list, and to equal values of a map. The newest such cell may expire or
 // be deleted while an older one is live or has yet to arrive. These entries therefore never expire, and their timestamp
-// is their position in this node's commit log. An entry written after an index sweep is then always newer than the
-// sweep's tombstone.
+// is their position in this node's commit log. An entry written after an index sweep (the background removal of stale
+// entries) is then always newer than the sweep's tombstone.
 import { Buffer } from "../runtime/pure.ts"
 import { isMultiCell } from "./cql-type.ts"
 import {

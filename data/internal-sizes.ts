@@ -4,6 +4,9 @@
 //
 // These sizes are not user settings, and sizes that are part of a format do not belong here. Clients can observe only
 // rowsPerChunk and selectCommandRows: a larger read of one partition is not isolated from concurrent writes.
+//
+// An entry is a stored row of a view or an index. A view scrub is the background comparison of a view with its base
+// table, and an index sweep removes stale index entries. See also docs/reference/glossary.md.
 
 export const DEFAULT_SIZES = {
   /**
@@ -32,13 +35,13 @@ export const DEFAULT_SIZES = {
   joinCommandRows: 1000,
   joinCommandBytes: 4 << 20,
   /**
-   * Rows of an aggregate view that a SELECT reads one by one before it requests the group's partial aggregates from the
-   * replicas.
+   * Rows of an aggregate view that a SELECT reads one by one before it asks the replicas for partial aggregates (cached
+   * results over parts of the group).
    */
   groupFirstRows: 16,
   /**
-   * The entries of a group that one command reads where replicas disagree, and the spans that are requested
-   * concurrently.
+   * The entries of a group that one command reads where replicas disagree, and the spans (runs of consecutive entries)
+   * that are requested concurrently.
    */
   groupCommandEntries: 1000,
   groupConcurrentSpans: 8,
@@ -79,7 +82,7 @@ export const DEFAULT_SIZES = {
   batchLogPage: 100,
   batchLogPageBytes: 4 << 20,
 
-  /** View entries in one message. The receiver applies a message in one event loop iteration. */
+  /** The maximum number of view entries in one message. The receiver applies a message in one event loop iteration. */
   viewBatchEntries: 1000,
   /** View entries that are built in one turn of the event loop. */
   viewEntriesPerTurn: 500,

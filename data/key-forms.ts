@@ -4,9 +4,9 @@
 //
 // - Merged rows show the clustering of the newest version; on a tie, the greater bytes win (reconcile.ts).
 // - Read digests use the key form, because replicas may have purged different versions of the same row.
-// - Index entries refer to their row by its key form.
+// - Entries (stored rows) of an index refer to their row by its key form.
 // - A view's partition key holds the key form of base clustering columns, and of GROUP BY and JOIN columns. If the
-//   written values differ from their key forms, the entry's clustering gets one extra component that holds them, as
+//   written values differ from their key forms, the view row's clustering gets one extra component that holds them, as
 //   [bytes] each. Comparators ignore that component.
 //
 // Partition keys of base tables are compared by bytes, as in Cassandra: 1.5 and 1.50 are two partitions, and therefore
@@ -54,9 +54,10 @@ export function keyFormsOf(
 }
 
 /**
- * Computes the `equalForms` property for a new view's descriptor. `columns` are the view's key columns, and `held` are
- * the corresponding base columns. Returns an empty object if no column is affected, so that the descriptors of nearly
- * all views omit the property.
+ * Computes the `equalForms` property for a new view's descriptor: the partition key columns in which equal values share
+ * one partition (`joined`), and the clustering columns in which equal values with different bytes stay different rows
+ * (`apart`). `columns` are the view's key columns, and `baseColumns` are the corresponding base columns. Returns an
+ * empty object if no column is affected, so that the descriptors of nearly all views omit the property.
  */
 export function viewEqualForms(
   columns: readonly ColumnDescriptor[],
@@ -92,7 +93,7 @@ export function normalizePartitionKey(partition: KeyForms["partition"], values: 
 }
 
 /**
- * Encodes the clustering of the entry at a view key. If partition key values differ from their key forms, they are
+ * Encodes the clustering of the view row at a view key. If partition key values differ from their key forms, they are
  * appended as written, in one extra component.
  */
 export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Buffer {

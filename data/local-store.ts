@@ -1,8 +1,9 @@
-// The interface to one node's storage engine. `storage/` implements it; the coordinator, the views and the simulator
-// depend only on this file.
+// The interface to one node's storage engine. `storage/` implements it; the coordinator and the views use this
+// interface instead of importing `storage/`.
 //
-// An obligation is a pending view update, which is stored in the commit log record of the base write. The rules F2, F3
-// and F6 are in section 7 of docs/internals/views.md.
+// An entry is a stored view row. An obligation is a pending view update, which is stored in the commit log record of
+// the base write. A view scrub is the background comparison of a view with its base table. docs/reference/glossary.md
+// defines these terms, and section 7 of docs/internals/views.md has the rules F2, F3 and F6.
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { ByteWriter } from "./bytes.ts"
 import type { DirectRead, DirectSink } from "./direct-read.ts"
@@ -46,8 +47,8 @@ export interface RowView {
   readonly key: Uint8Array
   readonly token: Token
   /**
-   * Set for a large row that a write only adds to. Of the stored cells, `row` then has only those in its views' context
-   * columns.
+   * Set for a large row that a write only adds to. Of the stored cells, `row` then has only those that determine its
+   * views' keys and filters (the context).
    */
   readonly isPartial?: boolean
 }
@@ -67,9 +68,9 @@ export interface ObligationWriter {
 }
 
 /**
- * The callback that derives view updates from a base write. The store calls it synchronously under the row lock for
- * each row that a mutation touches, after it reads the existing row and before it appends to the commit log. For a
- * range or partition deletion, the store calls it once for each covered row that exists locally.
+ * The callback that derives view updates from a base write. The store calls it synchronously for each row that a
+ * mutation touches, between reading the existing row and appending to the commit log. No other write to the row can
+ * come in between. For a range or partition deletion, the store calls it once for each covered row that exists locally.
  *
  * `existing` is null if nothing is stored for the row. `incoming` holds only the mutation's changes; for a covering
  * deletion, it is a row with only that deletion.
@@ -83,7 +84,7 @@ export interface Derive {
   readonly flat?: FlatDerive
 }
 
-/** View derivation on FlatRows, which allocates no objects per row or cell. */
+/** View derivation on FlatRows (rows decoded into reusable arrays), which allocates no objects per row or cell. */
 export interface FlatDerive {
   /** Returns true if every view of the table can be derived from FlatRows. */
   supports(table: TableSchema): boolean
@@ -202,8 +203,8 @@ export interface StoreEvents {
    */
   repairedBefore?(table: TableId): number
   /**
-   * Returns the second as of which a view that is not immediate is read, or null if it is read at the current time.
-   * Compaction must keep data that was live at that second.
+   * Returns the second as of which a view is read if only refreshes update it, or null if it is read at the current
+   * time. Compaction must keep data that was live at that second.
    */
   refreshedAt?(view: TableSchema): number | null
   /**

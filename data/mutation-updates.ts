@@ -1,5 +1,5 @@
 // Lists and filters the per-table updates of an encoded mutation without decoding their rows. mutation.ts describes the
-// layout.
+// layout that the offsets here refer to.
 import { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
 import type { TableId } from "./schema.ts"

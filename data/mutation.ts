@@ -43,9 +43,9 @@ const SHORT = 24
  * Encodes mutations back to back into one buffer. The order of calls is `begin`; for each table `beginUpdate`,
  * optionally `partitionDeletion`, the items, and `endUpdate`; then `end`.
  *
- * `row` and `rangeTombstone` write an item from an object. To write a SIMPLE row (row-format.ts) without an object per
- * cell, call `beginSimpleRow`, `clusteringValue` for each clustering column, `simpleHeader`, `value` for each cell, and
- * `endRow`.
+ * `row` and `rangeTombstone` write an item from an object. An item is a row or a range tombstone. To write a SIMPLE row
+ * (plain cells with one timestamp; see row-format.ts) without an object per cell, call `beginSimpleRow`,
+ * `clusteringValue` for each clustering column, `simpleHeader`, `value` for each cell, and `endRow`.
  */
 export class MutationWriter {
   readonly out: ByteWriter

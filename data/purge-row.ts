@@ -3,7 +3,12 @@
 // and row markers, and view entries that can never become visible again.
 //
 // `PurgeRules.canPurge` decides whether dead data is purgeable. For compaction, that means that it died more than
-// gc_grace_seconds ago and shadows nothing outside the compaction (purger.ts). The returned rows are canonical.
+// gc_grace_seconds ago and shadows nothing outside the compaction (storage/compaction/purger.ts). The returned rows are
+// canonical.
+//
+// A view entry is a stored view row. Its context is a copy of the base cells that determine its key and filter, and its
+// witness is a cell which states that the base row matched the key. An entry without a witness is a retraction, which
+// readers never see. See view-entry.ts and docs/reference/glossary.md.
 import { mergeEntries } from "./view-entry.ts"
 import { type ViewShape, viewShape } from "./view-shape.ts"
 import { CELL_KIND, type Cell, type Deletion, type Marker, type Row } from "./row.ts"
@@ -104,7 +109,8 @@ function hasExpiredContext(entry: Row, shape: ViewShape, rules: PurgeRules): boo
 }
 
 /**
- * Returns true if no part of the entry shadows data elsewhere. The witness only repeats another timestamp of the entry.
+ * Returns true if no part of the entry shadows data elsewhere. The witness needs no special case, because its timestamp
+ * is a copy of another timestamp in the entry.
  */
 function entryShadowsNothing({ marker, deletion, complexDeletions, cells }: Row, rules: PurgeRules): boolean {
   const isUnneeded = ({ timestampHigh, timestampLow }: { timestampHigh: number; timestampLow: number }): boolean =>

@@ -3,10 +3,10 @@
 //
 // Replicas purge tombstones at different times, so a digest must exclude everything that any replica may have purged.
 // The node that compares the digests chooses one cutoff time for all replicas, and data that died before it is
-// excluded. The remaining data is hashed in canonical form, with clusterings in key form (key-forms.ts). A partition
-// with no remaining data is skipped.
+// excluded. The remaining data is hashed in canonical form, with clusterings in key form (one encoding for equal values
+// such as 1.5 and 1.50; see key-forms.ts). A partition with no remaining data is skipped.
 //
-// LAW (11): replicas that differ only in what they have purged have equal digests.
+// INVARIANT: replicas that differ only in what they have purged have equal digests.
 //
 // When a cursor resumes within a partition, it repeats the partition's deletions and static row. They are hashed only
 // once.

@@ -75,6 +75,7 @@ export function endBound(tombstone: RangeTombstone): Bound {
   return { prefix: tombstone.end, side: tombstone.end.length === 0 || tombstone.endInclusive ? 1 : -1 }
 }
 
+/** The start or the end of a tombstone, for the sweep in `disjointRangeTombstones`. */
 interface Edge {
   readonly bound: Bound
   readonly opens: boolean
@@ -108,7 +109,7 @@ export function disjointRangeTombstones(
   }
   edges.sort((a, b) => compareBounds(a.bound, b.bound, compare))
   const result: RangeTombstone[] = []
-  // Open tombstones, as a binary heap with the strongest first.
+  // The tombstones that cover the current position, as a binary heap with the strongest first.
   const open: Span[] = []
   let since: Bound | null = null
   for (let index = 0; index < edges.length;) {
@@ -139,7 +140,7 @@ function isAlreadyDisjoint(
     const end = endBound(tombstone)
     if (behind !== null && compareBounds(behind, start, compare) >= 0) return false
     if (compareBounds(start, end, compare) >= 0) return false
-    // In the canonical form, an open (empty) bound is inclusive.
+    // In the canonical form, an empty (unbounded) start or end is inclusive.
     if (
       (tombstone.start.length === 0 && !tombstone.startInclusive) ||
       (tombstone.end.length === 0 && !tombstone.endInclusive)
@@ -152,8 +153,8 @@ function isAlreadyDisjoint(
 }
 
 /**
- * Opens or closes a span in the heap. A closed span is removed lazily, when it reaches the top, so the top is always
- * open.
+ * Adds a tombstone to the heap at its start edge, or marks it as closed at its end edge. A closed tombstone is removed
+ * lazily, when it reaches the top, so the top is never closed.
  */
 function toggle(heap: Span[], { opens, span }: Edge): void {
   if (!opens) {
@@ -187,7 +188,7 @@ function isStronger(a: Span, b: Span): boolean {
 }
 
 function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombstone {
-  // An open bound always comes out inclusive, so that equal ranges have equal bytes.
+  // An empty (unbounded) start or end always comes out inclusive, so that equal ranges have equal bytes.
   return {
     start: start.prefix,
     startInclusive: start.side < 0,

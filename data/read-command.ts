@@ -64,13 +64,14 @@ export interface ReadCommand {
    */
   readonly nearestKeys?: Nearest | undefined
   /**
-   * If set, the command requests partial aggregates for its single slice instead of rows. The value is the level of the
-   * spans (runs of entries) to aggregate; see coordinator/views/aggregates/spans.ts.
+   * If set, the command requests partial aggregates (results over parts of an aggregate view's group) for its single
+   * slice instead of rows. The value is the level of the spans, which are runs of consecutive view rows, to aggregate;
+   * see coordinator/views/aggregates/spans.ts.
    */
   readonly aggregateLevel?: number | undefined
   /**
-   * If set, only one page is read: each replica stops after examining about this many bytes, and the sink's `cut`
-   * receives the position. If unset, the coordinator reads page after page and joins them.
+   * If set, only one page is read: each replica stops after examining about this many bytes, and `RowSink.cut` receives
+   * the position. If unset, the coordinator reads page after page and joins them.
    */
   readonly pageBytes?: number
   /** Marks a read that streams data to another node. Client requests take priority over it. */

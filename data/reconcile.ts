@@ -12,7 +12,7 @@
 // Input and output rows are canonical: cells are sorted by column, then by path as unsigned bytes. That includes list
 // paths; the read path sorts list elements for clients. Merging neither modifies its arguments nor copies bytes.
 //
-// View entries have their own merge (view-entry.ts), and so do range tombstones (range-tombstones.ts).
+// Stored view rows (entries) have their own merge (view-entry.ts), and so do range tombstones (range-tombstones.ts).
 import { compareDeletions, coveringDeletion as coveringRangeTombstone, strongerDeletion } from "./range-tombstones.ts"
 import {
   CELL_KIND,

@@ -1,6 +1,6 @@
 // Builds the resolved schema that code works with from the descriptors in the cluster metadata. Every node runs this on
-// the event loop for each schema change, so the resolved forms of unchanged tables are reused. Descriptors are never
-// modified in place, so an unchanged table has the same descriptor object.
+// the event loop for each schema change, so the resolved form of an unchanged table is reused, unless it is a view or
+// has views. Descriptors are never modified in place, so an unchanged table has the same descriptor object.
 import { assert, md5, md5Text } from "../runtime/pure.ts"
 import { canonicalJson } from "./canonical-json.ts"
 import { clusteringComparator } from "./comparator.ts"
@@ -24,6 +24,7 @@ import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
 import { isImmediate } from "./view-maintenance.ts"
 
+/** Compiles the expression of a view's computed column. It is null if the schema only serves to store rows. */
 type EvaluatorOf = TableSchema["evaluatorOf"]
 
 /**
@@ -75,9 +76,11 @@ export function resolveTable(
     dropped: droppedCells(descriptor.droppedColumns, columns),
     view: descriptor.view,
     views: sortedViews,
+    // The views that every write updates, synchronously or not. The others are updated only by a refresh.
     immediateViews: sortedViews.filter(isImmediate),
     indexes: (descriptor.indexes ?? []).map((index) => resolveIndex(descriptor, index)),
     options: descriptor.options,
+    // `equalForms` lists a view's key columns that treat equal values such as 1.5 and 1.50 specially (key-forms.ts).
     compareClustering: clusteringComparator(clustering, descriptor.view?.equalForms),
     keyForms: keyFormsOf(partitionKey, clustering, descriptor.view?.equalForms),
     evaluatorOf,

@@ -49,13 +49,17 @@ export interface RoleDescriptor {
   /** The groups in ACCESS FROM CIDRS. If absent or null, the role may connect from any address. */
   readonly cidrGroups?: readonly string[] | null
   /**
-   * The roles epoch just before this role was created. It distinguishes the role from a dropped role with the same
-   * name. It is absent for the initial role and for roles that older releases created.
+   * The metadata log position (epoch) of the last change to the roles before this role was created. It distinguishes
+   * the role from a dropped role with the same name. It is absent for the initial role and for roles that older
+   * releases created.
    */
   readonly createdAfter?: number
 }
 
-/** The secret that seals the paging states of clients that may not see masked columns. It is never sent to clients. */
+/**
+ * The secret that seals (encrypts and authenticates) the paging states of clients that may not see masked columns. It
+ * is never sent to clients.
+ */
 export interface PagingKey {
   readonly secret: string
   /** Unsealed paging states are also accepted until this time, for queries that began before the key existed. */

@@ -7,19 +7,16 @@
 //   0       u32  size              of the whole item, this field included
 //   4       u8   flags             see FLAG
 //   5       u24  clusteringSize    bytes of the next field; range tombstone: of the start bound
-//   8       clustering             protocol [bytes] (i32 length, content) for each clustering column; none for a static
-//                                  row.
-//                                  Rows of compact tables may lack the last columns: those have length -1
+//   8       clustering             protocol [bytes] (i32 length, content) for each clustering column; none for a
+//                                  static row. Rows of compact tables may lack the last columns: those have length -1
 //
-// then, for a SIMPLE row (every cell plain, all with one timestamp, which the marker shares if there is one; no
-// deletion):
+// then, for a SIMPLE row (no deletion, TTL or cell path, and one timestamp for all cells and the row marker):
 //
 //           i64  timestamp         microseconds
 //           u16  columns
 //           u16  id                × columns, ascending
 //           [bytes]                × columns: the values as the protocol sends them, so that a client that selects
-//                                  these
-//                                    columns gets them in one copy
+//                                  these columns gets them in one copy
 //
 // or, for any other row:
 //
@@ -30,9 +27,8 @@
 //           u32  cells
 //           { u16 column, u8 kind | 0x80 if it has a path, i64 timestamp,
 //             [expiring: u32 ttlSeconds, u32 expiresAt] [tombstone: u32 localDeletionTime],
-//             [path: u16 size, content] }                               × cells, by column then path; a path of more
-//                                                                       than
-//                                    65,535 bytes has 0xc0 in the place of 0x80, and a u32 size
+//             [path: u16 size, content] }                               × cells, by column then path
+//                                  (a path of more than 65,535 bytes has 0xc0 in place of 0x80, and a u32 size)
 //           [bytes]                × cells that are not tombstones
 //
 // or, for a range tombstone:

@@ -25,7 +25,8 @@ export interface RowMutation {
 
 /**
  * Packs the contents of a table into mutations, one partition after another. Each generator yields the mutations that
- * it completes.
+ * it completes, and does nothing unless the caller iterates over it. REQUIRES: a partition's deletion is passed before
+ * its rows.
  */
 export class RowMutations {
   readonly #writer = new MutationWriter()
@@ -36,7 +37,10 @@ export class RowMutations {
   #token: Token = { high: 0, low: 0 }
   #items = 0
 
-  /** `limitBytes` is the largest mutation that the table accepts. Cells that match `hidden`, if given, are left out. */
+  /**
+   * `limitBytes` is the largest mutation that the table accepts. `hidden`, if given, matches the cells of dropped
+   * columns, which are left out.
+   */
   constructor(table: TableId, limitBytes: number, hidden: CellFilter | null = null) {
     this.#table = table
     this.#hidden = hidden

@@ -1,4 +1,5 @@
-// Reads the timestamps, expiry times and local deletion times of an encoded row without decoding it.
+// Reads the timestamps, expiry times and local deletion times of an encoded row without decoding it. row-format.ts has
+// the layout that the offsets here refer to.
 import type { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
 import { FLAG, skipPath, cellKindOf, clusteringEnd, itemFlags, simpleTimestampAt } from "./row-format.ts"

@@ -1,4 +1,4 @@
-// Rows as objects, the form in which they are merged, repaired and turned into view entries. Rows that are only stored
+// Rows as objects, the form in which they are merged, repaired and turned into view rows. Rows that are only stored
 // or forwarded stay encoded (row-format.ts). Timestamps are exact 64-bit integers in two halves: a signed high half and
 // an unsigned low half.
 

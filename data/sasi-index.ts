@@ -1,7 +1,7 @@
 // SASI indexes: the entries that they store for a value, and the queries that they support. Like all indexes, they keep
-// their entries in a hidden table (index-table.ts). There are two kinds of entry:
+// their entries, each of which maps a term to a row, in a hidden table (index-table.ts). An entry's class is its kind:
 //
-// 1. Each term of a value gets an entry, so that = looks up one term and LIKE 'a%' scans a range of terms.
+// 1. Each term of a value gets an entry of class `term`. = looks up one term, and LIKE 'a%' scans a range of terms.
 // 2. In CONTAINS mode, each suffix of a term also gets an entry, of class `part`, truncated to PART_BYTES. LIKE '%a%'
 //    and LIKE '%a' scan a range of these.
 //

@@ -5,7 +5,10 @@
 // and `Schema` are the resolved forms that code works with. `resolveSchema` builds them from descriptors. They are
 // immutable, so a schema change creates new ones.
 //
-// docs/internals/views.md explains the context, witness and virtual columns of views.
+// A stored view row is called an entry. Its hidden columns hold the context (a copy of the base cells that determine
+// its key and filter), the witness (a flag that the base row matched the key) and virtual cells (unselected cells
+// without their values). A key form is the one encoding shared by equal values such as 1.5 and 1.50. See
+// docs/reference/glossary.md and docs/internals/views.md.
 import type { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import type { SasiIndex } from "./sasi-index.ts"
@@ -120,7 +123,8 @@ export interface ViewMaintenance {
   /** Readers get a warning if the last refresh is older than this. 0 disables the warning. */
   readonly maxStalenessSeconds: number
   /**
-   * The time, in seconds since 1970, at which the view started or stopped being immediate, or its deferred build began.
+   * The time, in seconds since 1970, at which the view started or stopped being immediate (updated by every write), or
+   * its deferred build began.
    */
   readonly sinceSeconds: number
 }
@@ -129,7 +133,7 @@ export interface ViewMaintenance {
 export interface ViewDescriptor {
   readonly baseTable: TableId
   readonly includeAllColumns: boolean
-  /** If absent, the view is immediate and asynchronous. */
+  /** If absent, every write updates the view, and is acknowledged without waiting for that update. */
   readonly maintenance?: ViewMaintenance
   /** The WHERE clause as CQL text, normalised. */
   readonly whereClause: string
@@ -196,6 +200,7 @@ export interface ViewDescriptor {
   readonly groups?: ViewGroups
 }
 
+/** A rebuild fills a new copy of a view, the successor, and then briefly keeps the old one, the predecessor. */
 export type ViewCopy = "successor" | "predecessor"
 
 export type JoinSide = "left" | "right"
@@ -216,7 +221,7 @@ export interface ViewJoin {
   readonly on: string
   /** The columns that readers see, described like those of a table. A column's id is its index in this array. */
   readonly columns: readonly ColumnDescriptor[]
-  /** For each of `columns` that is not computed, in order: the side and the column that store it. */
+  /** For each of `columns` that is not computed, in order: its id (`shown`), and the side and column that store it. */
   readonly origins: readonly { readonly shown: ColumnId; readonly side: JoinSide; readonly stored: ColumnId }[]
   /** The clustering columns in which equal values with different bytes are different rows, as in ViewEqualForms. */
   readonly apart: readonly ColumnId[]
@@ -296,8 +301,8 @@ export interface TableDescriptor {
   readonly compact?: true
   /**
    * If set, sets and maps inside vectors are stored as the client bound them, without sorting. It is absent if the
-   * table has no such column, or had one under a release that sorted them. Such a table keeps sorting, so that the same
-   * bound values still find its rows.
+   * table has no such column, or had one under a release that sorted them. In the latter case the table keeps sorting,
+   * so that the same bound values still find its rows.
    */
   readonly keepsVectors?: true
   /** The table's secondary indexes, sorted by name. Absent means none. */

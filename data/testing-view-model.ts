@@ -1,7 +1,9 @@
-// A reference model of view entries as plain objects, written only from the specification (docs/internals/views.md).
-// view-entry.test.ts compares the projection and merge of real view entries with it.
+// A reference model of view entries (stored view rows) as plain objects, written only from the specification
+// (docs/internals/views.md). view-entry.test.ts compares the projection and merge of real view entries with it.
 //
-// The names follow the specification: D is the deletion timestamp, M the row marker, W the witness, and c the cells.
+// The names follow the specification: D is the deletion timestamp, M the row marker, and c the cells. W is the witness,
+// a flag that the base row matched the view key. The context is the cells that determine the key and the filter.
+// Selected cells have the prefix `s:`, and unselected ones, which only keep the row alive, the prefix `v:`.
 import { Buffer } from "../runtime/pure.ts"
 import { CELL_KIND, type CellKind } from "./row.ts"
 import type { BaseColumn, ViewDefinition } from "./testdata/view-tables.ts"

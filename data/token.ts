@@ -100,8 +100,8 @@ export function rangeFromToken(range: TokenRange, token: Token): TokenRange | nu
 }
 
 /**
- * Returns the progress, from 0 to 1, of a scan through `ranges` that has reached `token` in `ranges[index]`. REQUIRES:
- * no range wraps around.
+ * Returns the approximate progress, from 0 to 1, of a scan through `ranges` that has reached `token` in
+ * `ranges[index]`. REQUIRES: no range wraps around.
  */
 export function fractionWalked(ranges: readonly TokenRange[], index: number, token: Token): number {
   let [walked, all] = [0, 0]

@@ -35,7 +35,10 @@ export interface NodeDescriptor {
   readonly nativeAddress: string
   readonly nativePort: number
   readonly releaseVersion: string
-  /** The node's FEATURE_LEVEL when it joined. It is absent for a release without feature levels. */
+  /**
+   * The node's feature level (which kinds of metadata its release understands) when it joined. It is absent for a
+   * release without feature levels.
+   */
   readonly featureLevel?: number
   /** The node's tokens as decimal text. A node without tokens coordinates requests but owns no data. */
   readonly tokens: readonly string[]
@@ -46,7 +49,7 @@ export interface NodeDescriptor {
    * rejoins, and no operation waits for it.
    */
   readonly lost?: "remove" | "replace"
-  /** Epoch of the last change of this node. */
+  /** The metadata log position (epoch) of the last change of this node. */
   readonly epoch: Epoch
 }
 

@@ -25,7 +25,10 @@ export interface NearPlace {
   readonly similarity: number
 }
 
-/** Encodes a row's primary key: i64 token, u16 key size, key, clustering size (clustering-size.ts), clustering. */
+/**
+ * Encodes a candidate row's primary key: i64 token, u16 key size, key, clustering size (clustering-size.ts),
+ * clustering.
+ */
 export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Array, out: ByteWriter): void {
   out.timestamp(token.high, token.low)
   out.uint16(key.length)
@@ -35,7 +38,8 @@ export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Arra
 }
 
 /**
- * Decodes what `encodePlace` wrote. The key and the clustering point into the reader's buffer. Throws CorruptionError.
+ * Decodes what `encodeCandidateKey` wrote. The key and the clustering point into the reader's buffer. Throws
+ * CorruptionError.
  */
 export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
   const token = { high: reader.int32("token"), low: reader.uint32("token") }
@@ -62,7 +66,7 @@ export class QueryVector {
     this.#length = this.floats.reduce((sum, float) => sum + float * float, 0)
   }
 
-  /** The sum of squares, which is the squared length of the vector. */
+  /** The sum of the squares of the elements. */
   get length(): number {
     return this.#length
   }
@@ -103,7 +107,7 @@ export class QueryVector {
 
   /**
    * Computes the similarity from sums. `sum` is the squared distance for euclidean similarity, and the dot product
-   * otherwise. `length` is the other vector's sum of squares.
+   * otherwise. `squaredLength` is the other vector's sum of squares.
    */
   similarityFromSums(sum: number, length: number): number | null {
     if (this.similarity === "euclidean") return 1 / (1 + sum)

@@ -1,5 +1,6 @@
-// View entries: how a base replica derives them from a row, how they merge, and when readers see them. Sections 1-3 of
-// docs/internals/views.md give the reasons for these rules.
+// View entries (stored view rows): how a base replica derives them from a row, how they merge, and when readers see
+// them. Sections 1-3 of docs/internals/views.md give the reasons for these rules, and docs/reference/glossary.md
+// defines the terms.
 //
 // When a base row moves to another view key, no tombstone is written for the old view row. Instead, each view row
 // carries the base cells that determine its key, and is visible only while those cells match the key. A "new key
@@ -21,11 +22,12 @@
 // 2. `mergeEntries` merges versions. The merged context is the greatest cell of each context column. Only versions with
 //    exactly that context contribute their witness, marker and other cells. Data that the deletion shadows is dropped.
 //    The result is a retraction if it has no witness, or if the deletion shadows a context cell. Any order and grouping
-//    of merges gives the same bytes (law L1).
+//    of merges gives the same bytes (law L1 in views.md).
 // 3. Only readers use the clock (`entryVisible`). Projection and merging ignore expiry.
 //
-// The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a SIMPLE base row
-// (row-format.ts) produces a SIMPLE entry. Every merge recomputes it, and the deletion never shadows it.
+// The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a base row in the
+// compact SIMPLE encoding (one timestamp; see row-format.ts) produces an entry in that encoding. Every merge recomputes
+// it, and the deletion never shadows it.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
 import type { RowView } from "./local-store.ts"
@@ -54,8 +56,8 @@ const NO_VALUE = Buffer.alloc(0)
 
 /**
  * Returns the view keys that a write to one base row must update. Each key is the list of the view's primary key
- * values, in key order and normalized (key-forms.ts). `incoming` holds only the mutation's changes, including cells
- * that lose the merge. Expiry is ignored.
+ * values, in key order and in key form (one encoding for equal values such as 1.5 and 1.50; see key-forms.ts).
+ * `incoming` holds only the mutation's changes, including cells that lose the merge. Expiry is ignored.
  */
 export function keysToNotify(
   base: TableSchema,
@@ -67,7 +69,8 @@ export function keysToNotify(
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
   const primaryKey = baseKeyValues(base, merged)
-  // The merged row comes first, so that a condition which fails for it is always evaluated, and can be counted.
+  // The merged row comes first, because evaluation stops at the first row that a filter accepts. If a computed filter
+  // throws for the merged row (division by zero, for example), `failedComputations` then counts that.
   if (!mayMatchFilters(base, shape, primaryKey, [merged.row, incoming.row, existing?.row ?? null])) return []
   const keys = new KeySet(view)
   if (existing !== null)
@@ -466,8 +469,8 @@ export function entryVisible(
     if (value === null || (keyIndex >= 0 && !isKeyValue(view, keyIndex, value, viewKey))) return false
   }
   for (const filter of shape.filters) {
-    // The witness already shows that a computed filter held for this context. Other filters check that its sources are
-    // live.
+    // The witness already shows that a computed filter held for this context. Its source cells may have expired since,
+    // but they have filters of their own, which this loop checks.
     if (filter.baseColumn >= FIRST_COMPUTED_ID) continue
     const value =
       filter.contextColumn >= 0

@@ -1,5 +1,6 @@
-// Support for aggregate views: how entries form groups, and the storage interface that keeps cached partial aggregates
-// in step with the entries.
+// Support for aggregate views. Such a view stores one entry (view row) per base row, and readers see one row per group
+// of entries. Replicas cache partial aggregates, each of which summarizes a span: a run of consecutive entries in a
+// group. This file defines the groups, and the storage interface that keeps that cache in step with the entries.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
 import type { ColumnSchema, TableId, TableSchema, ViewGroups } from "./schema.ts"
@@ -18,8 +19,8 @@ export function groupDepth({ view }: TableSchema): number {
 }
 
 /**
- * Returns true if a group's key can have several equal encodings that clients can distinguish, such as 1.5 and 1.50.
- * Clients cannot distinguish the encodings of NaN or of true.
+ * Returns true if a group's key can have several equal encodings, such as 1.5 and 1.50. Boolean and floating-point
+ * partition key columns do not count, because clients cannot distinguish the encodings of true or of NaN.
  */
 export function showsWrittenKey(view: TableSchema): boolean {
   if (view.keyForms.clustering === null) return false
@@ -34,10 +35,7 @@ export function showsWrittenKey(view: TableSchema): boolean {
 /** The constant partition key (a text) of all entries in a view that aggregates a whole table. */
 export const WHOLE_TABLE_KEY = "all"
 
-/**
- * Partial aggregates are cached for spans (runs of consecutive entries) on levels from 0 up. A span on this level is a
- * whole group.
- */
+/** Spans are nested in levels, from 0 for the smallest. A span on this level is a whole group. */
 export const GROUP_LEVEL = 3
 
 /**

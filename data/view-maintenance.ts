@@ -18,7 +18,10 @@ export function maintenanceOf({ view }: MaybeView): ViewMaintenance {
   return view?.maintenance ?? DEFAULT_MAINTENANCE
 }
 
-/** Returns true if every write to the base table updates the view. */
+/**
+ * Returns true if every write to the base table updates the view. That is false for a view that is refreshed on demand
+ * or on a schedule, and for a deferred view, which awaits its first REFRESH.
+ */
 export function isImmediate(view: MaybeView): boolean {
   const { refresh, isDeferred } = maintenanceOf(view)
   return refresh === "immediate" && !isDeferred

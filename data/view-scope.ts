@@ -1,4 +1,5 @@
-// The part of a view that a view job covers: token ranges and clustering slices of the view or of its base table.
+// The part of a view that a view job (a cluster-wide verify, repair or refresh) covers: token ranges and clustering
+// slices of the view or of its base table.
 import { Buffer } from "../runtime/pure.ts"
 import { type ClusteringSlice, isInSlice } from "./read-command.ts"
 import type { TableSchema } from "./schema.ts"

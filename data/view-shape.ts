@@ -1,5 +1,8 @@
-// Lookup tables that are computed once from a view's descriptor, for deriving and merging its entries. view-entry.ts
-// explains the terms context, witness, virtual cell and retraction.
+// Lookup tables that are computed once from a view's descriptor, for deriving and merging its entries (stored rows).
+//
+// An entry's context is a copy of the base cells that determine its key and filter. Its witness is a cell which states
+// that the base row matched the key; an entry without one is a retraction. Virtual cells are unselected base cells,
+// stored without their values to keep the row alive. See view-entry.ts and docs/reference/glossary.md.
 import { Buffer, assert } from "../runtime/pure.ts"
 import type { ColumnId, ComputedColumn, TableId, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
 import type { CqlType } from "./cql-type.ts"
@@ -130,8 +133,8 @@ export function baseTablesOf({ baseTable, join }: ViewDescriptor): TableId[] {
 }
 
 /**
- * Returns the id of the base column or computed key column that a view column holds, or null if it holds neither. The
- * id of a view's key column equals its index in the key.
+ * Returns the id of the base column or computed key column that a view column holds, or null for any other column,
+ * including the witness and virtual columns. The id of a view's key column equals its index in the key.
  */
 export function baseColumnOf(descriptor: ViewDescriptor, id: ColumnId): ColumnId | null {
   let held = heldColumns.get(descriptor)

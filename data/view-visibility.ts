@@ -1,6 +1,9 @@
-// Decides which entries of a view readers see (view-entry.ts explains entries and visibility). Most entries are SIMPLE
-// rows (row-format.ts), in which nothing is deleted or expires. For those, it is enough to find the witness and compare
-// the context with the key, in place. Other entries are decoded.
+// Decides which entries (stored rows) of a view readers see. A visible entry has a witness, a cell which states that
+// the base row matched the view key. Its context, a copy of the base cells that determine the key, must also be live
+// and match the key. A new key column is a regular base column in the view's key. view-entry.ts has the full rules.
+//
+// Most entries are SIMPLE rows (row-format.ts), in which nothing is deleted or expires. For those, it is enough to find
+// the witness and compare the context with the key, in place. Other entries are decoded.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
 import { partitionKeyValues } from "./partition-key.ts"
@@ -72,7 +75,7 @@ export class ViewVisibility {
   #equalsKey(key: Buffer, bytes: Buffer, from: number, start: number, length: number): boolean {
     if (this.#keyIndex < this.view.partitionKey.length) {
       if (equal(bytes, start, length, key, 0, key.length)) return true
-      // A partition key that is normalized holds the key form of the cell's value (key-forms.ts).
+      // A normalized partition key holds the key form of the cell's value, such as 1.5 for 1.50 (key-forms.ts).
       return this.view.keyForms.partition?.[0]?.(bytes.subarray(start, start + length)).equals(key) === true
     }
     let at = clusteringStart(from)

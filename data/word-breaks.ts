@@ -3,7 +3,7 @@
 // Scripts without spaces are special: Han and Hiragana are split into characters, and Southeast Asian scripts are not
 // split.
 //
-// Indexes store these words, so the character classes below are part of the index format. They use only character
+// SASI indexes store these words, so the character classes below are part of the index format. They use only character
 // properties that newer Unicode versions extend but do not change.
 
 /** The word-break class of a character. */

@@ -1,15 +1,16 @@
-// Error classification. `kindOfError` is the only place that decides how far the effect of an error reaches:
+// Error classification. `kindOfError` decides how far the effect of an error reaches:
 //
 //   expected      One of our typed errors: a rejection, a corrupt file, a failing disk. Each has its own response.
-//   request       A bug: a failed assertion or a built-in JavaScript error, including a stack overflow or a failed
-//                 allocation of one value. It fails only the request that was being decoded, compiled, bound or
-//                 evaluated. The client gets an error, the stack is logged, and other requests are still served.
+//   request       A bug: a failed assertion, a plain Error or a built-in JavaScript error, including a stack overflow
+//                 or a failed allocation of one value. It fails only the request that was being decoded, compiled,
+//                 bound or evaluated. The client gets an error, the stack is logged, and other requests are still
+//                 served.
 //   sharedState   A bug that may have left shared state half changed: the commit log, memtables, metadata or pending
 //                 view updates. It is never caught. The process exits, and all acknowledged writes are in the commit
 //                 log.
 //
-// INVARIANT: code that changes shared state passes the errors it throws through `escalateIfBug`. Nothing else creates a
-// SharedStateError.
+// INVARIANT: code that changes shared state passes the errors it throws through `escalateIfBug`. A few callers that
+// know the state to be inconsistent throw a SharedStateError directly.
 import { AssertionError } from "./pure.ts"
 
 export type ErrorKind = "expected" | "request" | "sharedState"
@@ -32,7 +33,8 @@ const BUILT_IN = [AssertionError, TypeError, RangeError, ReferenceError, SyntaxE
 export function kindOfError(error: unknown): ErrorKind {
   if (error instanceof SharedStateError) return "sharedState"
   if (!(error instanceof Error)) return "request"
-  // An error from a worker thread arrives as a plain Error that keeps its original name, so check the name too.
+  // A typed error from a worker thread arrives as a plain Error that keeps its original name. Check the name too, so
+  // that it still counts as expected.
   const isPlain = Object.getPrototypeOf(error) === Error.prototype && error.name === "Error"
   return isPlain || BUILT_IN.some((type) => error instanceof type) ? "request" : "expected"
 }

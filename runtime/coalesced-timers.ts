@@ -1,5 +1,4 @@
-// Timer coalescing: runs all periodic callbacks of a process on one timer. Every clock implements `Clock.every` with
-// it.
+// Timer coalescing: runs all periodic callbacks of a clock on one timer. Every clock implements `Clock.every` with it.
 //
 // Each callback is due at the multiples of its period in wall-clock time. Callbacks with periods of 200, 1,000 and
 // 5,000 ms therefore share one wake-up, and the peers' heartbeats arrive while the CPU caches are warm. This matters

@@ -1,3 +1,4 @@
+// The interface for worker jobs: work that runs on a worker thread. They are unrelated to view jobs.
 import type { Clock } from "./clock.ts"
 import type { Disk } from "./disk.ts"
 

@@ -4,7 +4,8 @@ import { Buffer, isUtf8 } from "node:buffer"
 import { createCipheriv, createDecipheriv, createHash, createHmac, hash as hashOnce } from "node:crypto"
 import { createRequire } from "node:module"
 import { constants, crc32 as zlibCrc32, deflateSync, inflateSync } from "node:zlib"
-// `belvedere/cdc` runs in the user's Node.js, and version 20 would fail on a named import of the Zstandard functions.
+// A namespace import, because Node.js 20 lacks the Zstandard functions and would fail on a named import of them. The
+// change reader library (`belvedere/cdc`) loads this file in the user's own Node.js, which may be that old.
 import * as zlib from "node:zlib"
 import { Lz4, MAX_BYTES as LZ4_MAX_BYTES } from "./lz4.ts"
 import { isSnappyBlock } from "./snappy-block.ts"
@@ -144,6 +145,7 @@ export function lz4CompressWith(bytes: Uint8Array, dictionary: Uint8Array): Uint
 /**
  * Decompresses the LZ4 block at `source[from, from + length)` into `target` at `at`. `size` must be the exact
  * uncompressed length. Throws RangeError, leaving `target` unchanged, if the block is corrupt or has a different size.
+ * `dictionary` is ignored for blocks above LZ4_MAX_BYTES.
  */
 export function lz4DecompressInto(
   source: Uint8Array,

@@ -1,6 +1,7 @@
 // A base table and views on it, for tests. The table has PRIMARY KEY (p, q), the text columns a, b, c, e, f and u, and
-// a non-frozen map<text, text> column m. A view's key is its new key columns followed by (p, q), or (q, p) if it has no
-// new key columns. With the key type "decimal", p, q and a are decimals, so equal values can have different bytes.
+// a non-frozen map<text, text> column m. A view's key is its new key columns (regular columns of the base table)
+// followed by (p, q), or (q, p) if it has no new key columns. With the key type "decimal", p, q and a are decimals, so
+// equal values can have different bytes.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../cql-type.ts"
 import { viewEqualForms } from "../key-forms.ts"

@@ -2,7 +2,8 @@
 // may send set elements and map entries in any order, and with duplicates. Stored unchanged, equal values would produce
 // different keys, cells and digests.
 //
-// 1. Set elements and map keys are sorted and unique. Of duplicates, the first key is kept, with the last value.
+// 1. Set elements and map keys are sorted and unique. If keys are equal, the first key's bytes and the last value are
+//    kept.
 // 2. A null field in a tuple or UDT has the size -1. Clients may send any negative size.
 // 3. These rules apply at every depth, including inside tuples and UDTs, which Cassandra stores unchanged. In tables
 //    with `keepsVectors` (schema.ts), vectors are stored unchanged, as in Cassandra.
@@ -25,8 +26,8 @@ const sortingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
 const keepingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
 
 /**
- * Returns the conversion for a type, or null if all its valid values are canonical: native types, and lists and vectors
- * of them.
+ * Returns the conversion for a type, or null if its values never need one: native types, vectors if `keepsVectors` is
+ * set, and lists and vectors of such types.
  */
 export function canonicalFormOf(type: CqlType, keepsVectors: boolean = false): ToCanonicalForm | null {
   if (type.kind === "native") return null

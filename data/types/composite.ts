@@ -20,6 +20,7 @@ interface Component {
   /** The value is `bytes[from, to)`. If the component names a class, this range includes the name. */
   readonly from: number
   readonly to: number
+  /** The end-of-component byte (-1, 0 or 1), not an offset. */
   readonly end: number
 }
 

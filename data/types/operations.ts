@@ -5,13 +5,17 @@ import type { Buffer } from "../../runtime/pure.ts"
 /**
  * A decoded value, for system tables, literals and tests. The data path passes serialized bytes instead.
  *
- *   ascii, text, inet, uuid, timeuuid   string        bigint, counter, varint, time, timestamp   bigint (encode: number
- *                                                     too)
- *   tinyint, smallint, int              number        date        number of days since 1970-01-01
- *   float, double                       number        decimal     DecimalValue
- *   boolean                             boolean       duration    DurationValue
- *   blob                                Uint8Array    list, set, vector   array
- *   map                                 Map           tuple       array with nulls; udt: object by field name
+ *   ascii, text, inet, uuid, timeuuid          string
+ *   tinyint, smallint, int, float, double      number
+ *   bigint, counter, varint, time, timestamp   bigint (`encode` also accepts a number)
+ *   date                                       number of days since 1970-01-01
+ *   boolean                                    boolean
+ *   blob                                       Uint8Array
+ *   decimal, duration                          DecimalValue, DurationValue
+ *   list, set, vector                          array
+ *   map                                        Map
+ *   tuple                                      array, which may hold nulls
+ *   udt                                        object by field name
  */
 export type CqlValue =
   | string
@@ -29,7 +33,7 @@ export interface UdtValue {
   readonly [field: string]: CqlValue | null
 }
 
-/** unscaled × 10^-scale; 1.0 and 1.00 are different values that compare equal. */
+/** unscaled × 10^-scale; 1.0 and 1.00 have different encodings, but compare equal. */
 export interface DecimalValue {
   readonly unscaled: bigint
   readonly scale: number

@@ -19,8 +19,8 @@ export function unpackVector(element: CqlType, bytes: Buffer): Buffer[] {
 }
 
 /**
- * Builds a map value, sorted by key. Of equal keys, the first is kept, with the last value. The choice matters because
- * equal keys can have different bytes (1.0 and 1.00).
+ * Builds a map value, sorted by key. If keys are equal, keeps the first key's bytes and the last value. The choice
+ * matters because equal keys can have different bytes (1.0 and 1.00).
  */
 export function packMap(keys: readonly Buffer[], items: readonly Buffer[], keyType: CqlType): Buffer {
   const compare = compareValues(keyType)

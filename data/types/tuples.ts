@@ -66,7 +66,9 @@ function validateFields(
   return at === to ? null : `Invalid remaining data after end of ${kind} value`
 }
 
-/** Returns true if any field from `at` on is not null. Cassandra also treats an empty trailing field as null. */
+/**
+ * Returns true if any field from `at` on is neither null nor empty. Cassandra treats an empty trailing field as null.
+ */
 function hasField(bytes: Uint8Array, at: number, to: number): boolean {
   for (let next = at; next < to; next += 4) {
     if (int32At(bytes, next) > 0) return true
@@ -75,7 +77,8 @@ function hasField(bytes: Uint8Array, at: number, to: number): boolean {
 }
 
 /**
- * Compares field by field, with null before any value. Fields that only one side has count only if they are not null.
+ * Compares field by field, with null before any value. Trailing fields that only one side has count only if they are
+ * neither null nor empty.
  */
 function tupleComparator(types: readonly ValueComparator[]): ValueComparator {
   return (a, aFrom, aTo, b, bFrom, bTo) => {

@@ -31,6 +31,7 @@ export class ValueParts {
 
   /**
    * Returns the position in `parts` of the first part that equals `wanted`, or -1. The stored value need not be sorted.
+   * REQUIRES: the value is a collection, not a UDT.
    */
   find(searched: Searched, wanted: Uint8Array): number {
     const { first, stride, order } = this.#layout(searched)
