@@ -45,7 +45,7 @@ export function initialConditionText({ stateType, initialCondition }: AggregateD
   return initialCondition === null ? null : cqlLiteral(stateType, Buffer.from(initialCondition, "base64"))
 }
 
-/** Formats a type for a function signature, where `frozen<>` around the type is not allowed. */
+/** Formats a type for a function signature, in which a tuple is printed without `frozen<>` around it. */
 function signatureType(type: CqlType): string {
   return type.kind === "tuple" ? `tuple<${type.elements.map(typeName).join(", ")}>` : typeName(type)
 }

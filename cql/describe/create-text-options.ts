@@ -34,8 +34,9 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
 
 function viewOptions(table: TableSchema): string[] {
   const texts = maintenanceTexts(maintenanceOf(table))
-  // A view applies IS NOT NULL outside its key only if it uses an extension (cql/schema/not-null-conditions.ts). That
-  // may be an option set to its default, so print one, or the recreated view would ignore the condition.
+  // A view applies IS NOT NULL on a non-key column only if it uses a feature that Cassandra lacks
+  // (cql/schema/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally
+  // not printed. Print one in that case, or the recreated view would ignore the condition.
   const needsOne = table.view?.rules !== undefined && table.view.maintenance !== undefined
   return texts.length === 0 && needsOne ? ["refresh = 'immediate'"] : texts
 }

@@ -1,5 +1,5 @@
 // Formats the CREATE statements of tables and views as DESCRIBE prints them. Executing the output recreates the same
-// schema.
+// schema, except for virtual and COMPACT STORAGE tables, which are printed inside a comment.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnSchema,
@@ -59,6 +59,7 @@ function inTextOrder(table: TableSchema): ColumnSchema[] {
   return [...table.partitionKey, ...shown(table.clustering), ...statics, ...regulars]
 }
 
+/** Omits hidden columns, which are stored but cannot be named in CQL. */
 function shown(columns: readonly ColumnSchema[]): ColumnSchema[] {
   return columns.filter(({ hidden }) => hidden === null)
 }
@@ -112,6 +113,7 @@ function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: Wr
   const texts = columns.map(({ name, kind }, at) =>
     selectorText({ name, text: kind === "regular" ? (selectors[at] as string) : textOf(name) }),
   )
+  // Without GROUP BY (`isWhole`), the first column is a generated constant partition key that the user never wrote.
   return texts.slice(isWhole === true ? 1 : 0).join(", ")
 }
 

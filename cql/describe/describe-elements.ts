@@ -110,6 +110,7 @@ export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, view
 
 /**
  * Returns those of `views` that select from the given table or view, each followed by the views that select from it.
+ * Hidden views (the stored right side of a join, or the copies made by a rebuild) are omitted.
  */
 function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchema[] {
   const direct = views.filter(({ view }) => !isHiddenView({ view }) && (view?.written?.from ?? view?.baseTable) === id)

@@ -29,8 +29,8 @@ export interface SelectStatement {
   /** The HAVING conditions, if there are any. */
   readonly having?: readonly GroupCondition[]
   /**
-   * Set by query rewrite, not by the parser. The WHERE clause selects one group of an aggregate view, and the query
-   * returns one row even if that group is empty.
+   * Set not by the parser but by query rewrite, which redirects a query on a table to one of its views (cql/rewrite/).
+   * The WHERE clause selects one group of an aggregate view, and the query returns one row even if that group is empty.
    */
   readonly isTotal?: boolean
   /**
@@ -147,7 +147,7 @@ export interface UseStatement {
   readonly keyspace: string
 }
 
-/** WAIT FOR VIEW, or REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. */
+/** WAIT FOR VIEW, or REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. Cassandra has none of these statements. */
 export interface ViewJobStatement {
   readonly kind: "viewJob"
   readonly action: "wait" | "repair" | "prune" | "refresh"
@@ -155,6 +155,7 @@ export interface ViewJobStatement {
   readonly where: readonly Relation[]
   /** The options of the USING clause, as written. */
   readonly limits: { readonly timeout?: string; readonly concurrency?: string; readonly rate?: string }
+  /** True for REFRESH ... COMPLETE, which covers the whole base table instead of only the changed parts. */
   readonly isComplete: boolean
   readonly isDryRun: boolean
 }

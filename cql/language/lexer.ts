@@ -1,7 +1,7 @@
 // The CQL lexer, which splits a statement into tokens.
 //
 // Words, numbers, UUIDs and durations can begin with the same characters, so the forms are tried from most to least
-// specific: UUID, duration, hexadecimal, float, integer, word. A minus sign is never part of a number token. The parser
+// specific: UUID, hexadecimal, duration, float, integer, word. A minus sign is never part of a number token. The parser
 // combines the two, so that `a -1` is a subtraction while `LIMIT -1` has a negative number. Unquoted words are folded
 // to lower case. Comments (`--`, `//`, `/* */`) and white space produce no tokens.
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
@@ -116,6 +116,7 @@ class Lexer {
     }
     if (end - start === 8 && this.#codeAt(end) === MINUS && this.#isUuid(start))
       return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
+    // An ISO 8601 duration begins with "P".
     if (source.charCodeAt(start) === 80 && end > start + 1) {
       const durationStop = durationEnd(source, start)
       if (durationStop >= end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)

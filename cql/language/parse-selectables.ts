@@ -1,5 +1,7 @@
 // Parses the selectors of a SELECT clause. The grammar is that of terms (parse-terms.ts), extended with columns and
 // with element and field access.
+//
+// `stream.enter` and `stream.link` count nesting levels and chained operators, to limit the depth of the syntax tree.
 import type { Selector } from "./ast-dml.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"

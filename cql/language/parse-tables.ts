@@ -209,6 +209,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
+  // A view with GROUP BY or an aggregate function may omit its PRIMARY KEY.
   const hasGroups =
     groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
   const hasKey = !hasGroups || stream.isWord("primary")

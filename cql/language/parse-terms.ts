@@ -16,6 +16,7 @@ export function parseTerm(stream: TokenStream): Term {
   return leaf ?? parseSum(stream)
 }
 
+/** Parses a sum. `enter` and `link` count nesting levels and chained operators, to limit the depth of the tree. */
 function parseSum(stream: TokenStream): Term {
   stream.enter()
   let left = parseProduct(stream)

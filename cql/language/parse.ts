@@ -94,6 +94,7 @@ function parseAny(stream: TokenStream): Statement {
   return job
 }
 
+/** Consumes an optional WITH CHECK, an extension that compares the selected rows of a view with its base table. */
 function withCheck(select: SelectStatement, stream: TokenStream): Statement {
   return stream.takeWords("with", "check") ? { ...select, isChecked: true } : select
 }

@@ -37,7 +37,7 @@ export function withoutPasswords(text: string): string {
   return withoutSecrets(text, kind === "createRole" || kind === "alterRole")
 }
 
-/** Shortens a statement: each comment becomes a space, and each literal is truncated to `maxLength` characters. */
+/** Shortens a statement: each comment becomes a space, and each literal or name is cut after `maxLength` characters. */
 export function abridged(text: string, maxLength: number): string {
   return text.replace(PIECES, (piece, comment?: string) => {
     if (comment !== undefined) return " "
@@ -59,6 +59,7 @@ function kindOf(text: string): Statement["kind"] | null {
  * REQUIRES: the text parses.
  */
 function withoutSecrets(text: string, isRoleStatement: boolean): string {
+  // In the state "due", the next literal is a secret. In "hidden", a secret has just been replaced.
   let state: "plain" | "due" | "hidden" = "plain"
   let isInOptions = false
   return text.replace(PIECES, (piece, comment: string | undefined, literal: string | undefined, at: number) => {

@@ -11,7 +11,10 @@ import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
-/** Every authenticated user may read these keyspaces and `system` tables, because drivers query them on connecting. */
+/**
+ * Every authenticated user may read these keyspaces, and the READABLE_TABLES of the `system` keyspace, because drivers
+ * query them on connecting.
+ */
 const READABLE_KEYSPACES: ReadonlySet<string> = new Set(["system_schema", "system_traces", "system_virtual_schema"])
 const READABLE_TABLES: ReadonlySet<string> = new Set(["local", "peers", "peers_v2"])
 
@@ -36,7 +39,8 @@ export function needsOf(
 function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readonly string[] | null {
   if (plan.kind !== "read" && plan.kind !== "cas") return null
   const masked = plan.table.columns.filter(({ mask }) => mask !== undefined).map(({ name }) => name)
-  // Check the base tables too, because a view's key may hold masked values in hidden columns.
+  // Check the base tables too, because a view may store masked values in hidden columns, which CQL cannot name and
+  // which have no mask of their own.
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !basesOf(plan.table, schema).some(hasMasks)) return null
   const asked = new Set(testedColumns(statement))
@@ -68,7 +72,8 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
     case "viewJob":
       return basesOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.action === "wait" || plan.settings.isDryRun
-        // The counts that a view job returns reveal information about the rows, including masked values.
+        // The row counts that REPAIR, PRUNE and REFRESH return reveal information about the rows, including masked
+        // values.
         const unmask =
           table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait"
             ? ["SELECT_MASKED" as const]
@@ -105,6 +110,7 @@ function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   // SELECT is required because a conditional update returns existing values, and view updates read the existing row.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
   if (isConditional || table.views.length > 0) needs.push({ permission: "SELECT", table })
+  // An internal view, such as the right side of a join, is authorized as the visible view that it is `partOf`.
   const views = table.views.map(({ id, view }) => schema.tableById(view?.partOf ?? id) as TableSchema)
   return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
 }

@@ -1,6 +1,7 @@
 // Applies CREATE, ALTER, DROP, GRANT and REVOKE statements for roles, permissions and identities to a roles descriptor.
 // The functions are pure, so the coordinator can run them again if a concurrent change was committed first. As in
-// Cassandra, authorization is checked before the statement is validated.
+// Cassandra, authorization is checked before validation, except that GRANT and REVOKE of permissions first check that
+// the resource and the grantee exist.
 import {
   type Permission,
   type RoleDescriptor,
@@ -39,6 +40,7 @@ export type RoleChange =
   | IdentityStatement
 
 export interface RoleContext {
+  /** The logged-in user. `own` is its own role, and `names` also has the roles granted to it. */
   readonly user: KnownRole
   readonly roles: RolesDescriptor
   readonly schema: Schema
@@ -49,7 +51,10 @@ export interface RoleContext {
   readonly dataCenters: ReadonlySet<string>
   /** The bcrypt hash of the statement's PASSWORD option, or null if it has none. */
   readonly saltedHash: string | null
-  /** The value for a new role's `createdAfter`. It is absent while any node runs a release without that field. */
+  /**
+   * The value for a new role's `createdAfter`, which distinguishes it from a dropped role of the same name. It is
+   * absent while any node runs a release without that field.
+   */
   readonly createdAfter?: number
   /** An output parameter, to which warnings for the client are appended. */
   readonly warnings: string[]

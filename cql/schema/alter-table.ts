@@ -1,8 +1,9 @@
 // ALTER TABLE and DROP TABLE.
 //
 // Altering a base table also alters its views. A new regular column is added to each `SELECT *` view. Any other view
-// whose key has no regular base column gets a hidden virtual column for it, because any live cell keeps the view row
-// alive. Renamed key columns are renamed in the views too.
+// whose key has no regular base column gets a virtual column for it: a hidden column that stores the cells without
+// their values, because any live base cell keeps the view row alive. Renaming a key column updates the views too
+// (view-renames.ts).
 import type {
   ColumnDescriptor,
   DroppedColumn,

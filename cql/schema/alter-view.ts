@@ -45,6 +45,7 @@ export function alterView(
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
+    // A join may be stored as two views, one per side. Both get the new options.
     const parts = storedParts(found.keyspace, found.view).map((part) =>
       withMaintenance({ ...part, options }, statement.properties, nowMicros),
     )
@@ -61,6 +62,7 @@ export function dropView(statement: DropViewStatement, session: string | null): 
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
     checkNoViewsOn(found.keyspace, found.view)
+    // Also drop the view's internal parts: the stored right side of a join, and any copies made by a rebuild.
     const rest = partsOf(found.keyspace, found.view).reduce(
       (keyspace, { name }) => withoutTable(keyspace, name),
       found.keyspace,

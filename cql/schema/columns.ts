@@ -3,7 +3,10 @@ import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ClusteringOrder } from "../language/ast-schema.ts"
 
-/** The prefix of the names of a view's hidden columns. User columns cannot contain it, so the names never collide. */
+/**
+ * The name prefix of a view's hidden columns, which hold its internal bookkeeping and cannot be named in CQL (see
+ * `HiddenRole` in data/schema.ts). The names of user columns cannot contain it, so they never collide.
+ */
 export const HIDDEN_NAME_PREFIX = "\u0000"
 
 /** The maximum length of a [string] in the native protocol. */

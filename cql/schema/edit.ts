@@ -1,5 +1,6 @@
-// Helpers that edit schema descriptors, and the checks that all schema statements share. Descriptors are immutable:
-// each edit returns a new descriptor that shares the unchanged parts with the old one.
+// Helpers that edit schema descriptors, and the checks that all schema statements share. Descriptors are the plain data
+// in which the schema is stored and replicated; a `Schema` is resolved from them and adds the built-in tables. They are
+// immutable: each edit returns a new descriptor that shares the unchanged parts with the old one.
 import type {
   KeyspaceDescriptor,
   Schema,

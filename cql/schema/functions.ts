@@ -246,7 +246,10 @@ function findOverload<T extends UserFunction>(
   )
 }
 
-/** Rejects the built-in system keyspaces, which cannot contain user-defined functions or aggregates. */
+/**
+ * Rejects a built-in system keyspace. It is recognized by its absence from `descriptor`, so one that ALTER KEYSPACE has
+ * stored there passes.
+ */
 export function refuseSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
   if (schema.keyspaces.has(name) && findKeyspace(descriptor, name) === null)
     throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)

@@ -1,6 +1,6 @@
 // CREATE MATERIALIZED VIEW with aggregates.
 //
-// An aggregate view is stored as an ordinary view with one entry per matching base row, under a key that starts with
+// An aggregate view is stored as an ordinary view with one row per matching base row, under a key that starts with
 // the GROUP BY expressions. `rowsOfGroups` defines that row-level view, and `withGroups` adds the columns that readers
 // see for each group. Aggregated values are never replicated, only derived from the rows, so they are correct whenever
 // the rows are.
@@ -206,7 +206,8 @@ function named(selectors: readonly Selector[]): Selector[] {
 
 function checkDeterministic(node: Selectable, userFunctions: readonly string[]): void {
   for (const each of nodesIn(node)) {
-    // writetime() and ttl() are allowed here, because view entries keep the timestamps and TTLs of the base cells.
+    // writetime() and ttl() are allowed here, because the view's stored rows keep the timestamps and TTLs of the base
+    // cells.
     const refusal =
       each.kind === "cellAttribute" ? null : rejectionOf(each, `(got ${expressionCql(node)})`, userFunctions)
     if (refusal !== null) throw new InvalidRequestError(refusal)

@@ -1,6 +1,6 @@
-// CREATE INDEX and DROP INDEX. An index is part of its table's descriptor, and its entries are stored under a separate
-// table id. The checks run in Cassandra's order. `USING` with any class other than `legacy_local_table`, such as SAI,
-// creates a CUSTOM index.
+// CREATE INDEX and DROP INDEX. An index is part of its table's descriptor, and its data is stored in an internal table
+// with a separate table id. The checks run in Cassandra's order. `USING` with any class other than
+// `legacy_local_table`, such as SAI, creates a CUSTOM index.
 import { isStorageAttachedClass } from "../../data/index-table.ts"
 import type { ColumnDescriptor, IndexDescriptor, KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { isMultiCell } from "../../data/cql-type.ts"

@@ -2,8 +2,8 @@
 // columns, plus a description of the columns that readers see.
 //
 // The view's own table stores the left side. The right side is the right table itself if that already has the required
-// key and no filter applies, and otherwise a hidden view. Joined rows are not stored: cql/select/join-read.ts produces
-// them at read time.
+// key and no filter applies, and otherwise a hidden view, which clients cannot see. Joined rows are not stored:
+// cql/select/join-read.ts produces them at read time.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -51,6 +51,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   const build = (side: JoinSide): TableDescriptor =>
     input.buildSide(sideStatement(input, scope, definition, side), side)
   const [left, right] = [build("left"), build("right")]
+  // Reject a join column that one side must compare by bytes and the other by value (keys-by-value.ts).
   const { byBytes } = joinedColumnsWithForms({ rows: left, base: input.left }, { rows: right, base: input.right })
   if ([left, right].some(({ view }) => view?.equalForms?.joined.some((id) => byBytes.includes(id)))) {
     throw new InvalidRequestError(
@@ -168,7 +169,10 @@ function duplicatesTable({ view, columns }: TableDescriptor, table: TableSchema)
   )
 }
 
-/** Builds the columns that readers of the join see, and records which side and column stores each of them. */
+/**
+ * Builds the columns that readers of the join see. `origins` records which side and column stores each of them. `apart`
+ * lists the clustering columns in which equal values with different bytes, such as 1.5 and 1.50, are different rows.
+ */
 function shownColumns(
   scope: JoinScope,
   definition: JoinDefinition,

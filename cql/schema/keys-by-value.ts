@@ -1,8 +1,9 @@
 // Adjusts view descriptors so that GROUP BY and JOIN ... ON compare by value instead of by bytes: 1.5 and 1.50 fall
-// into one group, and they join (data/key-forms.ts).
+// into one group, and they join.
 //
-// Clustering columns are normally compared by value already. A column of the view's partition key must be listed in
-// `equalForms.joined`, so that its normalized form (key form) identifies the partition.
+// Clustering columns are compared by value unless they are listed in `equalForms.apart`. Partition key columns are
+// compared by bytes unless they are listed in `equalForms.joined`, which despite its name also applies to GROUP BY. The
+// partition is then identified by the key form, the single encoding that equal values share (data/key-forms.ts).
 import type {
   ColumnDescriptor,
   ColumnId,
@@ -28,9 +29,9 @@ const NO_FORMS: ViewEqualForms = { joined: [], apart: [] }
 /**
  * Returns the view with all GROUP BY columns compared by value, or the same object if they already are.
  *
- * In the base table, the partitions 1.5 and 1.50 hold different rows, which need separate entries within their common
- * group. A GROUP BY column from the base partition key is therefore repeated at the end of the clustering, where it is
- * compared by bytes.
+ * In the base table, the partitions 1.5 and 1.50 hold different rows, which must remain separate view rows within their
+ * common group. A GROUP BY column from the base partition key is therefore repeated at the end of the clustering, where
+ * it is compared by bytes.
  */
 export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor

@@ -46,6 +46,8 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
   if (isCassandraView(root, base)) return table
   const missing = unfiltered(table, requiredColumns(root, base)).filter(({ kind }) => kind === "regular")
   if (missing.length === 0) return table
+  // A filter needs the column's cells in the view. They go into a hidden column: a context column or, for a non-frozen
+  // column that the view lacks, a virtual column, which stores cells without values (view-columns.ts).
   const held = new Set([...view.selected, ...view.virtual].map((pair) => pair.base))
   const stored = missing.filter(({ id, type }) => !isMultiCell(type) || !held.has(id))
   const added = stored.map(({ name, type }, index): ColumnDescriptor => {
@@ -88,7 +90,8 @@ function rootOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDesc
 
 /**
  * Returns the non-key base columns that have IS NOT NULL in the view's WHERE clause. The result is empty for a view
- * with a `written` definition, whose conditions are all filters already and may refer to aliases.
+ * with aliases, expressions or a parent view (`written` is set), whose conditions are all filters already and may refer
+ * to aliases.
  */
 function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
   if (view === null || view.written !== undefined) return []
@@ -98,8 +101,9 @@ function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): Colu
 }
 
 /**
- * Returns those of `columns` that the view does not yet require to be non-null. Context columns need no filter, because
- * a view row is visible only while all its context cells are live.
+ * Returns those of `columns` that the view does not yet require to be non-null. Context columns, the regular base
+ * columns that determine a view row's key and filter, need no filter: the row is visible only while all of them are
+ * live.
  */
 function unfiltered({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
   const { context, filters } = view as ViewDescriptor

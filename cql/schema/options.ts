@@ -115,8 +115,8 @@ function readRepairOption(given: Properties): string | undefined {
 }
 
 /**
- * Rejects `cdc` on a view. View replicas receive internal view entries, which do not correspond to the changes that
- * readers see.
+ * Rejects `cdc` on a view. View replicas receive internal updates, which do not correspond one to one to the changes
+ * that readers see.
  */
 export function refuseCdcOfView({ cdc }: TableOptions): void {
   if (cdc)

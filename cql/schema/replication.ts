@@ -93,8 +93,9 @@ function checkedFactor(text: string): string {
 }
 
 /**
- * Returns a warning for each factor that exceeds the number of nodes or racks. Racks identify machines, so too few
- * racks means several replicas on one machine.
+ * Returns a warning for each factor that exceeds the number of nodes or, in a data centre with several racks, the
+ * number of racks. A machine may run several nodes and should have its own rack, so too few racks can put several
+ * replicas on one machine.
  */
 export function replicationWarnings(
   keyspace: string,

@@ -25,8 +25,8 @@ interface NeedsContext {
 }
 
 /**
- * Returns the required permissions. The list is empty if the keyspace does not exist or is not user-modifiable, because
- * the statement then fails anyway.
+ * Returns the required permissions. Except for CREATE KEYSPACE, the list is empty if the keyspace is not in
+ * `descriptor`, that is, if it does not exist or is a built-in keyspace that has never been altered.
  */
 export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): readonly SchemaNeed[] {
   if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]

@@ -1,6 +1,11 @@
-// Sets the descriptor flags `keepsVectors` and `longKeys`, which mark tables whose values are handled differently from
-// releases before the feature level `viewRules`. A table gets such a flag only while it cannot contain rows that were
-// stored the earlier way.
+// Sets two compatibility flags in table descriptors:
+//
+// - `keepsVectors`: sets and maps inside vectors are stored as the client bound them, instead of being sorted.
+// - `longKeys`: only the values count towards the size limit of a view's clustering, without four extra bytes per
+//   column.
+//
+// Releases before the feature level (metadata version) `viewRules` do not know these flags. A table gets one only while
+// it cannot contain rows that were stored the other way.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"

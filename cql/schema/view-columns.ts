@@ -1,14 +1,16 @@
 // Lays out the columns of a new view, and maps base columns to them.
 //
 // As in any table, ids go first to the key columns in key order, then to the other selected columns by name. They are
-// followed by the hidden columns that view maintenance needs (docs/internals/views.md):
+// followed by hidden columns, which CQL cannot name (docs/internals/views.md, docs/reference/glossary.md):
 //
-// - a context column for each regular base column in the view's key or filters;
-// - if the key has no regular base column, a virtual column for each unselected regular column;
-// - the witness.
+// - a context column for each regular base column in the view's key or filters, which holds a copy of its cell;
+// - if the key has no regular base column, a virtual column for each unselected regular column, which holds its cells
+//   without values so that they keep the view row alive;
+// - the witness, a flag stating that a base replica had a row with exactly these context cells.
 //
-// A non-frozen column with IS NOT NULL is not part of the context. Unless it is selected, it gets a virtual column. A
-// computed column stores no cells. Its sources are stored instead, in hidden columns unless the view already has them.
+// A non-frozen column with IS NOT NULL gets no context column. Unless it is selected, it gets a virtual column. A
+// computed column stores no cells. The columns that it is computed from, its sources, are stored instead, in hidden
+// columns unless the view already has them.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { viewEqualForms } from "../../data/key-forms.ts"
 import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../data/schema.ts"

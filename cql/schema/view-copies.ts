@@ -1,10 +1,10 @@
 // Edits a keyspace descriptor to manage the hidden copies of a view that exist while the view is rebuilt.
 //
-// The successor `NAME$new` follows the current view rules (view-rules.ts) and is built alongside the view. It then
-// takes over the view's name, and the old view is kept for a while as the predecessor `NAME$old`. A copy is `partOf`
-// the view that clients see, so it is hidden, and is dropped and authorized together with that view. A join with a
-// stored right side has a copy of each part, the left one first. Copies have their own table ids but share the view's
-// UUID, which is the only identity that clients see.
+// The successor `NAME$new` derives its rows by the current rules (view-rules.ts) and is built alongside the view. It
+// then takes over the view's name, and the old view is kept for a while as the predecessor `NAME$old`. A copy is
+// `partOf` the view that clients see, so it is hidden, and is dropped and authorized together with that view. A join
+// with a stored right side has a copy of each part, the left one first. Copies have their own table ids but share the
+// view's UUID, which is the only identity that clients see.
 import type {
   KeyspaceDescriptor,
   SchemaDescriptor,
@@ -79,8 +79,8 @@ export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, n
 }
 
 /**
- * Returns the keyspace with the copy `left` in place of the visible view, so that a statement that names the view can
- * be compiled to read the copy.
+ * Returns the keyspace with a copy in place of the visible view, so that a statement that names the view can be
+ * compiled to read the copy. `left` is the copy's first part: its only table, or the left side of a join.
  */
 export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescriptor): KeyspaceDescriptor {
   const owner = keyspace.tables.find(({ id }) => id === left.view?.partOf) as TableDescriptor

@@ -18,8 +18,8 @@ import { referencesUserType } from "../values/types.ts"
 import { nodesIn, parseExpression } from "../select/expression-tree.ts"
 
 /**
- * Returns the views that read the table or, if `column` is given, that column. A hidden view, such as the right side of
- * a join, is reported as the visible view that it belongs to.
+ * Returns the views that read the table or, if `column` is given, that column. A view that is hidden from clients, such
+ * as the right side of a join, is reported as the visible view that it belongs to.
  */
 export function dependentViews(
   keyspace: KeyspaceDescriptor,
@@ -27,7 +27,8 @@ export function dependentViews(
   column?: ColumnDescriptor,
 ): TableDescriptor[] {
   const reads = (view: ViewDescriptor): boolean => {
-    // Virtual columns count like selected and context columns, because one of them alone can keep a view row alive.
+    // A view also depends on the unselected columns that it stores: those in its key or filters (`context`), and those
+    // whose cells only keep a view row alive (`virtual`).
     const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
     const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
     if (column === undefined) return held !== null || joined !== null
@@ -77,6 +78,7 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
  * clause.
  */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
+  // True for the table, and for a view whose column names follow the table's because it has no aliases or expressions.
   const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
     if (

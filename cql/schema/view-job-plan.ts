@@ -1,4 +1,6 @@
-// Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW.
+// Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, a
+// cluster-wide operation on one view (docs/operations/view-jobs.md). Its scope is the token ranges and clustering
+// slices that WHERE limits it to.
 import type { TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../data/token.ts"
@@ -21,7 +23,7 @@ const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
 const MAX_CONCURRENCY = 1024
 const MAX_RATE = 0x7fffffff
-/** The size limit of a job's scope, which is stored in the metadata log. It allows about 600 keys. */
+/** The size limit of a job's scope, which is stored in the Raft log of cluster metadata. It allows about 600 keys. */
 const MAX_SCOPE_BYTES = 64 * 1024
 
 const RESULT_TYPES = {

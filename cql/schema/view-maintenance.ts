@@ -22,8 +22,8 @@ const UNITS = [
 ] as const
 
 /**
- * Returns the statement without the maintenance options. If view extensions are disabled, they are left in, so that
- * they are rejected as unknown properties.
+ * Returns the statement without the maintenance options. Without `materialized_view_extensions_enabled`, they are left
+ * in, so that they are rejected as unknown properties.
  */
 export function withoutMaintenance<T extends { readonly properties: readonly Property[] }>(
   statement: T,

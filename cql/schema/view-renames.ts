@@ -1,9 +1,10 @@
-// Applies ALTER TABLE ... RENAME to the table's views. View entries refer to columns by id, so only names and CQL texts
-// change.
+// Applies ALTER TABLE ... RENAME to the table's views. Stored view rows refer to columns by id, so only names and CQL
+// texts change.
 //
-// A view that selects table columns under their own names, as in Cassandra, has its column renamed too, and so does an
-// aggregate view. Any other view keeps its column names, because further views may select from it: after renaming `id`
-// to `key`, the selector `id` becomes `key AS id`.
+// A view that only selects table columns under their own names, as in Cassandra, has its column renamed too. Its
+// descriptor has no `written` select list. An aggregate view that selects the column under its own name also has it
+// renamed. Any other view keeps its column names, because further views may select from it: after renaming `id` to
+// `key`, the selector `id` becomes `key AS id`.
 import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"

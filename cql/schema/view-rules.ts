@@ -11,11 +11,15 @@ import { type Side, joinedColumnsWithForms, withGroupsByValue, withJoined } from
 import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./view-dependencies.ts"
 
-/** In these types, only NaN and boolean bytes above 1 have alternative encodings, which is too rare for a warning. */
+/**
+ * Types for which a join that compares bytes gets no warning. Their only equal values with different bytes are NaNs and
+ * boolean bytes above 1, which are rare.
+ */
 const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
- * Returns the view's stored parts under the current rules. Parts that need no change are returned as the same objects.
+ * Returns the view's parts (the view itself, and the stored right side of a join) under the current rules. Parts that
+ * need no change are returned as the same objects.
  * REQUIRES: the keyspace contains the view.
  */
 export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {

@@ -17,7 +17,10 @@ export interface ViewSelection {
   readonly written: WrittenView | null
 }
 
-/** Resolves the select list. Aliases and expressions require `isExtended`. Throws InvalidRequestError. */
+/**
+ * Resolves the select list. Aliases and expressions require `isExtended`, which is the setting
+ * `materialized_view_extensions_enabled`. Throws InvalidRequestError.
+ */
 export function viewSelection(statement: CreateViewStatement, source: ViewSource, isExtended: boolean): ViewSelection {
   const { from } = source
   const view = statement.view.name

@@ -65,8 +65,8 @@ export class ViewSource {
   }
 
   /**
-   * Returns the distinct regular base columns behind the given key or filter columns. A view entry carries their cells
-   * as its context. Throws InvalidRequestError if one of them is non-frozen.
+   * Returns the distinct regular base columns behind the given key or filter columns. Each stored view row carries a
+   * copy of their cells, called its context. Throws InvalidRequestError if one of them is non-frozen.
    */
   contextColumnsOf(ids: readonly ColumnId[]): ColumnSchema[] {
     const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(({ kind }) => kind === "regular")

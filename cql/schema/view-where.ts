@@ -63,8 +63,8 @@ export function viewWhere(
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
-      // For a view without a `written` definition, not-null-conditions.ts decides from the whole definition whether the
-      // condition applies outside the key.
+      // `written` is null if the view only selects table columns under their own names. For such a view,
+      // not-null-conditions.ts decides from the whole definition whether the condition applies outside the key.
       if (selection.written === null) continue
       refuseStaticCondition(column)
       filters.push(notNull(column.id))
@@ -103,9 +103,11 @@ export function viewWhere(
 }
 
 /**
- * Returns true if the implied IS NOT NULL conditions on key columns must be left out of the stored text. Cassandra
- * rejects a view with unrestricted key columns, so such a view applies IS NOT NULL outside its key. With the conditions
- * added, its text would define a Cassandra-compatible view, which ignores that condition.
+ * Returns true if the implied IS NOT NULL conditions on key columns must be left out of the stored text.
+ *
+ * A view that Cassandra would accept ignores IS NOT NULL on non-key columns, and any other view applies it. Cassandra
+ * rejects a view with unrestricted key columns, so such a view applies it. Adding the implied conditions would make the
+ * text acceptable to Cassandra, and so turn the user's condition off.
  */
 function mustOmitImpliedConditions(
   relations: readonly ViewRelation[],
@@ -142,7 +144,7 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
 }
 
 /**
- * Rejects a condition on a static column, because one write to it would add or remove the view entries of all rows in
+ * Rejects a condition on a static column, because one write to it would add or remove the view rows of all base rows in
  * the partition.
  */
 export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {

@@ -44,6 +44,10 @@ import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
 
+/**
+ * Names the views that need version 2 of the view rules (view-rules.ts), for the error that a cluster returns until all
+ * nodes are upgraded.
+ */
 const NEW_RULES =
   "A materialized view with IS NOT NULL outside its key, or that groups or joins by a type " +
   "with several encodings of a value,"

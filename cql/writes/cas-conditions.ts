@@ -76,7 +76,7 @@ function refuseTimestamp(hasTimestamp: boolean): void {
   if (hasTimestamp) throw new InvalidRequestError("Cannot provide custom timestamp for conditional updates")
 }
 
-/** Returns true if no condition is on a regular column. */
+/** Returns true if no condition names a regular column, which includes IF [NOT] EXISTS and no IF clause at all. */
 export function onlyStaticConditions(conditions: Conditions | null): boolean {
   return conditions === null || conditions.kind !== "columns" || conditions.regulars.length === 0
 }

@@ -264,7 +264,8 @@ export class BoundCas implements CasRequest {
    */
   #shownRows(): readonly (ExistingRow | null)[] {
     const { rows, statics } = this.#existing
-    // If only static columns are read, a row counts as existing only if it has a live row marker.
+    // If no condition is on a row and no regular column is read, only rows with a live row marker (Cassandra's primary
+    // key liveness) count as existing.
     const isThere = this.table.regulars.some((column) => this.#isRead(column))
       ? (): boolean => true
       : (row: ExistingRow): boolean => row.hasMarker

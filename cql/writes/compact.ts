@@ -1,5 +1,5 @@
-// COMPACT STORAGE, Cassandra's table layout from before CQL. Rows have no row marker, so a row exists only while one of
-// its columns has a value. There are three forms:
+// COMPACT STORAGE, Cassandra's table layout from before CQL. Except in the last form below, rows have no row marker
+// (primary key liveness), so a row exists only while one of its columns has a value. There are three forms:
 //
 // - Without clustering columns ("static compact"): as in Cassandra, the non-key columns are stored as static columns,
 //   next to an unused hidden clustering column and an unused hidden regular column. DROP COMPACT STORAGE reveals both.

@@ -14,7 +14,10 @@ import type { Operation } from "./write-operation.ts"
 
 const comparePaths = compareValues(nativeType("timeuuid"))
 
-/** Applies the operations to `draft` in order. Throws InvalidRequestError. */
+/**
+ * Applies the operations in order to `draft`, which collects the cells that the statement writes to one row. Throws
+ * InvalidRequestError.
+ */
 export function applyOperations(
   operations: readonly Operation[],
   draft: RowDraft,

@@ -89,6 +89,7 @@ class JsonSource {
   /** Returns the column's value, or undefined if the object omits the column. */
   value(column: ColumnSchema, values: BoundValues): Buffer | null | undefined {
     const value = this.#columnsOf(this.#term.value(values)).get(column.name)
+    // `drawnOnce` keeps the first value for the rest of the execution, so that 'now' is the same at every lookup.
     return this.#usesCurrentTime && value !== undefined ? drawnOnce(values, column, () => value) : value
   }
 

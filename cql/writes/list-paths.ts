@@ -100,8 +100,8 @@ export class BallotPaths implements ListPaths {
 const known = new WeakMap<FunctionContext, ListPaths>()
 
 /**
- * Returns the path generator for a function context. All statements with that context share it, so the elements of
- * later statements get later times.
+ * Returns the path generator that uses this context's clock and randomness. All statements with that context share it,
+ * so the elements of later statements get later times.
  */
 export function listPathsOf(context: FunctionContext): ListPaths {
   let paths = known.get(context)

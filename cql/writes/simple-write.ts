@@ -1,6 +1,6 @@
 // The fast path for writes. It handles an INSERT or UPDATE of one row that sets only single-cell columns, has no TTL,
-// uses the request's timestamp, and whose values are constants or bound values that are neither null nor unset. Each
-// value is copied once, from the client's frame to the mutation, and nothing is allocated.
+// uses the request's timestamp, and whose values are constants or bound values that are neither null nor unset. Values
+// are copied straight from the client's frame to the mutation, without row or cell objects.
 //
 // The row is encoded in the SIMPLE form of data/row-format.ts. Its columns header is precomputed, and values are
 // written in the order of their column ids. Static columns are a separate item that precedes the row.
@@ -130,7 +130,7 @@ export class SimpleWrite {
     return true
   }
 
-  /** Writes one mutation and returns 1. REQUIRES: `isComplete` returned true for the values. */
+  /** Writes one mutation and returns the count, 1. REQUIRES: `canEncode` returned true for the values. */
   encode(values: BoundValues, context: EncodeContext): number {
     this.#checkClustering(values)
     const writer = context.writer

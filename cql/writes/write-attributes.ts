@@ -17,14 +17,15 @@ const MAX_TTL_SECONDS = 630_720_000
 
 /** The resolved timestamp and TTL of one execution of a statement. */
 export interface WriteTime {
+  /** The upper 32 bits of the 64-bit write timestamp. `timestampLow` has the lower ones. */
   readonly timestampHigh: number
   readonly timestampLow: number
   /** The TTL, or 0 if the data does not expire. */
   readonly ttlSeconds: number
   readonly nowSeconds: number
   /**
-   * The path generator from `EncodeContext.listPaths`, which conditional updates set. If null, the node's clock is
-   * used.
+   * The generator of cell paths for new list elements. Conditional updates set it, to use the Paxos ballot's time. If
+   * null, the node's clock is used.
    */
   readonly listPaths: ListPaths | null
 }

@@ -4,7 +4,7 @@ import type { ExistingCells } from "./existing-rows.ts"
 import type { RowDraft } from "./row-draft.ts"
 import type { CompiledTerm } from "../terms/term.ts"
 
-/** A compiled assignment or column deletion, which applies its change to a row draft. */
+/** A compiled assignment or column deletion. It adds its change to a RowDraft, which collects one row's new cells. */
 export interface Operation {
   readonly column: ColumnSchema
   /** The value's term if the operation simply assigns it to a single-cell column, and null otherwise. */

@@ -39,7 +39,7 @@ export interface WriteDefinition {
   readonly target: WriteTarget
   readonly attributes: WriteAttributes
   readonly operations: readonly Operation[]
-  /** True if rows get a row marker, as they do from INSERT. */
+  /** True if rows get a row marker (Cassandra's primary key liveness), as they do from INSERT. */
   readonly marksRows: boolean
   /** True for a DELETE of whole rows, ranges or partitions, which has no operations. */
   readonly deletes: boolean
@@ -184,6 +184,7 @@ export class ModificationPlan implements WritePlan {
     else
       for (const clustering of this.clusterings(values))
         pushAll(rows, this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
+    // Validate the clustering values even if no row is written.
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
     checkCopies(staticRow, partitions)
@@ -240,8 +241,8 @@ export class ModificationPlan implements WritePlan {
   }
 
   /**
-   * Returns the encoded clusterings, sorted and without duplicates. REQUIRES: each clustering column is restricted by =
-   * or IN, or none is restricted.
+   * Returns the encoded clusterings, sorted and without duplicates. REQUIRES: all clustering restrictions are = or IN,
+   * and they cover all clustering columns, none, or in a compact table a prefix.
    */
   clusterings(values: BoundValues): readonly Uint8Array[] {
     const { table, target } = this.definition

@@ -15,8 +15,8 @@ export function findWritableTable(name: TableName, context: CompileContext): Tab
   if (table.view !== null) {
     const { written, groups } = table.view
     const bases = baseTablesOf(table.view).map((id) => context.schema.tableById(id)?.name)
-    // Add the advice only for views with expressions, aggregates, a join or a parent view. Others get Cassandra's exact
-    // message.
+    // Add the advice only for views with aliases, expressions, aggregates, a join or a parent view. Others get
+    // Cassandra's exact message.
     const advice = written === undefined && groups === undefined ? "" : `: write to table ${bases.join(" or ")}`
     throw new InvalidRequestError(`Cannot directly modify a materialized view${advice}`)
   }
