@@ -104,7 +104,8 @@ function placementsOf(config: NodeConfig, { nodes, addresses }: MachineOptions):
       dataDirectory: `${dataDirectory}/node${index + 1}`,
       address: own ?? config.address,
       broadcastAddress: own ?? config.broadcastAddress,
-      // Admin ports always differ, because all nodes share one admin address (loopback by default).
+      // The client and internode ports differ only if the nodes share an address. Admin ports always differ, because
+      // all nodes share one admin address (loopback by default).
       nativePort: config.nativePort + shift,
       listenPort: config.listenPort + shift,
       adminPort: config.adminPort + index,

@@ -1,6 +1,9 @@
-// The `belvedere view` command: verifies and repairs materialized views and controls their jobs, through the admin port
-// of any node. Standard output carries only JSON lines. Exit codes follow diff: 0 for success, 1 if rows differ, 2 for
-// an error.
+// The `belvedere view` command: verifies and repairs materialized views, through the admin port of any node. Each
+// verification or repair runs in the cluster as a view job, which can be followed, paused and cancelled.
+// docs/operations/view-jobs.md explains the kinds of mismatch (missing, ghost, stale and hiding).
+//
+// Standard output carries only JSON lines. Exit codes follow diff: 0 for success, 1 if a verification or dry run finds
+// rows that differ, 2 for an error.
 import { Command } from "commander"
 import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
 import type { KnownFindings } from "../coordinator/views/jobs/view-jobs.ts"
@@ -26,6 +29,7 @@ interface TargetOptions {
 interface Progress {
   readonly job: JobStatus
   readonly lines: readonly string[]
+  /** By node id, how many findings have been received. The next request passes it back as a cursor. */
   readonly known: KnownFindings
 }
 

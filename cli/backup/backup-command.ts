@@ -70,7 +70,7 @@ function commandOf(name: string, description: string): Command {
     .option("-p, --port <port>", "admin port of that node", String(DEFAULTS.adminPort))
 }
 
-/** Returns the admin endpoints of all nodes: those in `--hosts`, or else each member's address with `--port`. */
+/** Returns the admin endpoints to contact: those in `--hosts`, or else each member's address with `--port`. */
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
   if (hosts !== undefined) {
     if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")

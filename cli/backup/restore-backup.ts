@@ -53,8 +53,9 @@ export async function restoreBackup(
 }
 
 /**
- * Throws if the target runs an older release. Such a node would accept the view without checking its rules, and is
- * recognized by its lack of the `restorecheck` operation. An upgraded node checks the other members itself.
+ * Throws if the target runs an older release. `view` names a view in the backup that older releases would accept but
+ * maintain by different rules (see viewWithNewRules). An older release is recognized by its lack of the `restorecheck`
+ * operation. An upgraded node checks the other members itself.
  */
 async function checkUpgraded(target: Target, view: string): Promise<void> {
   try {
@@ -67,8 +68,9 @@ async function checkUpgraded(target: Target, view: string): Promise<void> {
 }
 
 /**
- * Waits for each immediately maintained view to be built, verifies it against its base table, and yields its name.
- * Throws if a view differs from its base table.
+ * Waits for each view to be built, verifies it against its base table, and yields its name. Throws if a view differs
+ * from its base table. It skips views that are refreshed on demand or on a schedule, and hidden views (internal parts
+ * of another view).
  */
 export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
   const views = schema.keyspaces

@@ -8,7 +8,8 @@
 // A node releases its hold automatically after a few seconds. If that happens, the snapshots may be from different
 // points in time, so the backup fails.
 //
-// Nodes that are down are left out, and the manifest records what may be missing. No step needs the metadata log.
+// Nodes that are down are left out, and the manifest records what may be missing. No step needs the metadata log (the
+// Raft log of schema and membership changes), so a backup does not need a majority of the nodes.
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, writeFileSync } from "node:fs"
 import { open } from "node:fs/promises"
 import { dirname } from "node:path"
@@ -38,8 +39,8 @@ export interface BackupResult {
 }
 
 /**
- * Writes a backup to `directory`, which must be empty or absent. `given` must include the admin endpoint of every live
- * node. Throws an Error whose message is meant for the user.
+ * Writes a backup to `directory`, which must be empty or absent. `endpoints` must include the admin endpoint of every
+ * live node. Throws an Error whose message is meant for the user.
  */
 export async function takeBackup(given: readonly Target[], directory: string): Promise<BackupResult> {
   if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
@@ -109,7 +110,10 @@ function agreedRing(parts: readonly NodeBackup[]): BackupRing {
   return ring
 }
 
-/** Builds a node's manifest entry. During a range movement, the entry also lists the ranges that the node owns. */
+/**
+ * Builds a node's manifest entry. `ring` is null unless nodes are down. If they are, and a range movement is in
+ * progress, the entry also lists the ranges that the node owns, and a restore skips its rows outside them.
+ */
 function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeFiles {
   if (ring?.isMoving !== true) return { hostId, tables }
   const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember

@@ -121,7 +121,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
   const nodes = nodesIn(unfinished).map((number) => `node${number}`)
   for (const node of nodes) {
     const membership = readMembership(disk, `${unfinished}/${node}`)
-    // A node that had not joined yet has no cluster id to change. It will join the cluster that it finds.
+    // A node that had not joined yet has no cluster id to change. It joins through its seeds when the fork starts.
     if (membership === null) continue
     const { state, unfinished: next } = membership
     await writeMembership(disk, `${unfinished}/${node}`, {

@@ -54,7 +54,7 @@ export interface ClusterWatch {
   /** Each token's position on the ring, from 0 to 1, with the name of the node that owns it. */
   readonly ring: readonly (readonly [number, string])[]
   readonly faults: readonly FaultReport[]
-  /** The events after the line number that the request gave. */
+  /** The cluster's events after the one whose number the request passed in `?after=`. */
   readonly events: readonly JournalLine[]
 }
 
@@ -156,8 +156,8 @@ export interface FoundKey {
 }
 
 /**
- * Finds the replicas of a partition, and the replicas of its rows in each view. `key` is the partition key as a user
- * types it (see findKey). Error messages are meant for the user.
+ * Finds the replicas of a partition, and the replicas of its rows in each view, for at most MAX_VIEW_KEYS keys per
+ * view. `key` is the partition key as a user types it (see findKey). Error messages are meant for the user.
  */
 export async function findReplicas(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)

@@ -17,8 +17,9 @@
 //   GET  /faults              {"faults": [FaultReport, …]}
 //   POST /faults              the body is a list of arguments (faults/fault-parser.ts), ["heal"] or ["heal", "3"]
 //
-// A POST responds with {"done": "…"} when the operation has finished. Errors are {"error": "…"}, with status 404 for an
-// unknown node or verb, 400 for invalid arguments, and 409 for an operation that failed.
+// A POST responds with {"done": "…"} when the operation has finished. Errors are {"error": "…"}, with status 403 for a
+// missing or wrong token, 404 for an unknown node or verb, 400 for invalid arguments, and 409 for an operation that
+// failed.
 //
 // Every request must carry the token, so that only a user who can read the data directory can control the cluster;
 // other users and arbitrary web pages cannot. Requests from the nodes' status pages carry the token too, and an x-page
@@ -99,7 +100,8 @@ const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
     const others = otherActiveNodes(cluster, node)
     if (others.length === 0) throw new Error(`no other node is running to stream the data of ${node.name} from`)
     const voters = await fetchVoters(others)
-    // Do not await between this count and the replacement, or concurrent replace commands could all pass the check.
+    // A majority of the voters must keep its data. Do not await between this count and the replacement, or concurrent
+    // replace commands could all pass the check.
     const left = cluster.nodes.filter(
       (each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`),
     )
@@ -139,7 +141,10 @@ function targetOf({ address, adminPort }: LocalNode): Target {
   return { host: address, port: String(adminPort) }
 }
 
-/** Fetches the metadata voters from the first node that responds, since another command may be stopping some nodes. */
+/**
+ * Fetches the "address:port" of the metadata voters, the nodes that vote in the Raft log of schema and membership
+ * changes. It takes the first response, since another command may be stopping some nodes.
+ */
 async function fetchVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
   const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(
     ({ errors }: AggregateError) => Promise.reject(errors[0] as Error),

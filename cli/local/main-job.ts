@@ -1,4 +1,5 @@
-// The demo that `npm start` runs on its cluster: it loads the cities, creates views and shows sample queries.
+// The "main job" is the demo that `npm start` runs on its cluster: it loads a data set of cities, creates views and
+// shows sample queries.
 import { Client, types } from "cassandra-driver"
 import { Presets, SingleBar } from "cli-progress"
 import { KEYSPACE, createAtlas, createViews, isLoaded, loadCities, readCities } from "./atlas.ts"

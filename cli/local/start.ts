@@ -146,8 +146,8 @@ function lockDirectory(directory: string, printError: Printer): ReturnType<typeo
 async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing started"> {
   const { cluster, directory, options, print, printError } = run
   const startedMs = performance.now()
-  // Ignore node1's own data here. An earlier, failed start may have let node1 create the cluster, but the other nodes
-  // still cannot join without it.
+  // In a new cluster, the other nodes cannot join without node1. Whether the cluster is new is judged by their data
+  // alone, because an earlier, failed start may have left data on node1 only.
   const needFirst = isNew(cluster.nodes.slice(1))
   await startNodes(cluster, needFirst, printError)
   if (stopping.aborted) return "up"

@@ -1,5 +1,6 @@
-// The nodetool commands for the controls in node/admin/controls.ts. Each argument and option is sent to the node as a
-// query parameter with the name it has here, so these names are part of the admin API.
+// The nodetool commands that control hints, the batchlog, compaction, auditing and logging on a running node;
+// node/admin/controls.ts is the server side. Each argument and option is sent to the node as a query parameter with the
+// name it has here, so these names are part of the admin API.
 import type { Command } from "commander"
 import { type Requester, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"

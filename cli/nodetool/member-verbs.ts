@@ -22,7 +22,10 @@ export interface ListedMember {
   readonly isClockSkewed?: boolean
 }
 
-/** The response to the `moveprogress` operation. Property names are part of the JSON format. */
+/**
+ * The response to the `moveprogress` operation, which reports on any range movement, not only `nodetool move`. Property
+ * names are part of the JSON format.
+ */
 interface MoveProgress {
   readonly members: readonly ListedMember[]
   /** The host id of the responding node. `tokens` holds that node's tokens. */

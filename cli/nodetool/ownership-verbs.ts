@@ -43,7 +43,10 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingRequester): void {
 interface ListedStreams {
   readonly mode: string
   readonly copies: readonly CopyStats[]
-  /** Streaming and cleanup failures on any node. Older releases send neither this field nor `blockers`. */
+  /**
+   * Streaming and cleanup failures on any node. Older releases send neither this field nor `blockers`, the addresses of
+   * the down nodes that a range movement is waiting for.
+   */
   readonly failures?: readonly string[]
   readonly blockers?: readonly string[]
 }

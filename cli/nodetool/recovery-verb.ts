@@ -1,4 +1,7 @@
 // `nodetool forcerecovery`, and the formatting of its report on what may have been lost.
+//
+// Belvedere orders schema and membership changes in a Raft log, in which an epoch is a position. This command makes
+// that log usable again after a majority of its voters has been lost permanently. See docs/operations/recovery.md.
 import type { Command } from "commander"
 import type { RecoveryReport } from "../../node/admin/force-recovery.ts"
 import type { KeyspaceLoss } from "../../node/admin/possible-losses.ts"

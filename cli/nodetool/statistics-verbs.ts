@@ -233,8 +233,8 @@ interface ProxyHistograms {
 }
 
 /**
- * Formats `proxyhistograms`. Two columns are always zero: CAS reads, because a conditional update counts as one CAS
- * write, and view writes, because the coordinator does not wait for views.
+ * Formats `proxyhistograms`. Two columns are always zero, because the node keeps no histogram for them: CAS reads (a
+ * conditional update counts as one CAS write) and view writes (the coordinator does not wait for views).
  */
 function proxyText({ readMicros, writeMicros, rangeMicros, casWriteMicros }: ProxyHistograms): string {
   const line = (title: string, cells: readonly string[]): string =>

@@ -41,7 +41,7 @@ function freshBundle(entry: string, cache: string): string | null {
       ? directory
       : null
   } catch {
-    // There is no index yet.
+    // The index is missing or unreadable, so the bundle must be built.
     return null
   }
 }

@@ -2,8 +2,8 @@
 //
 //   cqlsh [-u USER -p PASSWORD] [-e STATEMENTS | -f FILE] [HOST [PORT]]
 //
-// Without -e or -f, it reads statements from standard input. The exit codes match cqlsh's: 1 if it cannot connect, and
-// 2 if a statement fails. As in cqlsh, a failed statement does not stop the remaining ones.
+// Without -e or -f, it reads statements from standard input. The exit codes match cqlsh's: 1 if it cannot connect or
+// read FILE, and 2 if a statement fails. As in cqlsh, a failed statement does not stop the remaining ones.
 import { readFileSync } from "node:fs"
 import { createInterface } from "node:readline"
 import { gunzipSync } from "node:zlib"

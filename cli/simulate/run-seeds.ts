@@ -19,7 +19,10 @@ export interface SeedOptions {
 /** The test that `runSeeds` runs for each seed. */
 export interface Subject {
   title(seed: number): string
-  /** The text of the scenario file, or of the operator workload's plan. */
+  /**
+   * Returns the text of the seed's scenario file or, for `--workload operator`, of its plan
+   * (simulation/operator/plan.ts).
+   */
   text(seed: number): string
   run(text: string, seed: number): Promise<RunResult | SimulationResult>
   /** The arguments after `belvedere` that replay a run, without --seed. */

@@ -1,4 +1,5 @@
-// The `belvedere simulate` command: generates a scenario from each seed and runs it on the simulator.
+// The `belvedere simulate` command: generates a scenario (a script of client load and faults) from each seed, and runs
+// it on the simulator. A knob is a simulation setting that is drawn from the seed unless --knobs overrides it.
 import { integer } from "../options/integer-option.ts"
 import { knobsOf } from "../../simulation/cluster/environment.ts"
 import { type Plan, drawPlan, planText } from "../../simulation/operator/plan.ts"
@@ -12,7 +13,8 @@ import { type SeedOptions, runCommand, runSeeds, seedCommand } from "./run-seeds
 /** The options that affect the generated scenario, and that the replay command must therefore repeat. */
 const DRAWING = ["nodes", "workload", "faults", "knobs"] as const
 /**
- * The operator workload chooses its own faults as it runs, so it is not one of the workloads that a scenario can load.
+ * The operator workload (simulation/operator/) performs cluster operations such as adding and removing nodes. It
+ * chooses its own faults as it runs, so it is not one of the workloads that a scenario can load.
  */
 const OPERATOR = "operator"
 

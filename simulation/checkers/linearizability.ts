@@ -31,6 +31,7 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
   /** Tries to extend `order` from `state`. `left` counts the operations with a response that are not in it yet. */
   const search = (state: State, left: number): boolean => {
     if (left === 0) return true
+    // The outcome depends only on the set of ordered operations and the state, so each such pair is searched once.
     const place = `${Buffer.from(done).toString("latin1")}${JSON.stringify(state)}`
     if (seen.has(place)) return false
     seen.add(place)

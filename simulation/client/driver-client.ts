@@ -42,6 +42,10 @@ export class StatementError extends Error implements StatementFailure {
   }
 }
 
+/**
+ * Returns a client that runs its statements one at a time through `exchange`. A statement with parameters is prepared
+ * first. `outcomeOf` classifies an error response by its text.
+ */
 export function driverClient({ exchange, outcomeOf }: Exchanger): Client {
   let last: Promise<unknown> = Promise.resolve()
   return {

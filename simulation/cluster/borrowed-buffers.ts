@@ -1,5 +1,6 @@
-// Enforces the rule that a buffer is borrowed until the call returns. The callee gets a copy that is overwritten on
-// return, so code that keeps it reads garbage in every test, and not only when a reused buffer happens to change.
+// Enforces, in simulated nodes, the rule that a buffer argument is only borrowed: it is valid until the call returns.
+// The callee gets a copy that is overwritten on return, so code that keeps it reads garbage in every test, and not only
+// when a reused buffer happens to change.
 //
 // This file covers the calls inside a node. The simulated network and byte listener overwrite what they deliver.
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
@@ -82,7 +83,8 @@ function borrowingSink<Sink extends object>(sink: Sink): Sink {
     rangeTombstone: (tombstone: unknown) => lending((loan) => call("rangeTombstone", loan.deep(tombstone))),
     cut: (bound: unknown) => lending((loan) => call("cut", loan.deep(bound))),
     directRow: (bytes: Buffer, at: number) => {
-      // A direct row is valid until the next one.
+      // A direct row (an encoded row passed straight to the client's response) stays valid until the next one is
+      // passed, not only during the call.
       lastDirectRow?.end()
       lastDirectRow = new Loan()
       return call("directRow", lastDirectRow.bytes(bytes.subarray(at, at + itemSize(bytes, at))), 0)
@@ -105,7 +107,10 @@ function borrowingDerive(derive: Derive): Derive {
   return Object.assign(borrowing, derive)
 }
 
-/** Patches the store so that the buffers passed to it and to its sinks are valid only during the call. */
+/**
+ * Patches the store's `apply` and read methods, so that the buffers passed to them and to their sinks are valid only
+ * during the call.
+ */
 export function lendToStore<Store extends LocalStore>(store: Store): Store {
   const local: LocalStore = store
   lendTo(local, "apply", (loan, parameters) => {

@@ -26,7 +26,10 @@ import { MemoryStore } from "./memory-store.ts"
 import { SimulatedClient } from "./simulated-client.ts"
 import { SimulatedNode, type SimulatedNodeOptions } from "./simulated-node.ts"
 
-/** The average number of obligations (pending view updates) that the outbox invariant check may examine per event. */
+/**
+ * The average number of obligations that the outbox's invariant check may examine per simulation event. An obligation
+ * is a pending view update, and the outbox is the component of a node that holds and delivers them.
+ */
 const OBLIGATION_CHECKS_PER_EVENT = 50
 
 export interface ClusterOptions {
@@ -50,6 +53,7 @@ export interface ClusterOptions {
   readonly metadataLagMs?: number
   /** Overrides OBLIGATION_CHECKS_PER_EVENT. A lower value runs faster, but detects a broken outbox invariant later. */
   readonly obligationChecksPerEvent?: number
+  /** Replaces or wraps a node's simulated clock, disk, network and other interfaces to the outside. */
   readonly ports?: SimulatedNodeOptions["ports"]
   /**
    * Returns a node's configuration overrides, and is called at each start. By default, each node is in datacenter1, on
@@ -130,8 +134,8 @@ export class SimulatedCluster {
     for (let isMade = false; !isMade;) {
       while (!this.isRunning(LEADER)) await clock.sleep(10)
       const { metadata } = this.node(LEADER)
-      // Retry, because the node may die, be slow or lack a majority. Applying the schema twice is harmless, but the
-      // retry may be rejected as stale until the node has learned of the first attempt.
+      // Retry, because the node may die, be slow or lack a Raft majority. Applying the schema twice is harmless, but
+      // the retry may be rejected as stale until the node has learned of the first attempt.
       const made = metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema }).then(
         () => true,
         (error: unknown) => {
@@ -143,7 +147,7 @@ export class SimulatedCluster {
     }
   }
 
-  /** True if all running nodes see each other as up and have the newest metadata epoch. */
+  /** True if all running nodes see each other as up and have applied the newest schema or membership change (epoch). */
   get isStable(): boolean {
     const { epoch } = this.state
     return this.running.every(
@@ -179,7 +183,7 @@ export class SimulatedCluster {
     await this.simulation.run(this.simulation.scheduler.nowMicros / 1000 + ms)
   }
 
-  /** Writes through the node as coordinator. Rejects with the RequestError that a client would get. */
+  /** Writes to keyspace `ks` through the node as coordinator. Rejects with the RequestError that a client would get. */
   write(node: number, mutation: Buffer, consistency: Consistency): Promise<void> {
     return this.wait(this.startWrite(node, mutation, consistency))
   }

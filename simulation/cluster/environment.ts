@@ -1,6 +1,6 @@
 // The environment of a randomized test: the number of nodes, the replication factor, the topology, and how disks, links
-// and clocks misbehave. Each of these settings is called a knob. All knobs are drawn from the seed in this file only,
-// and every randomized test takes an Environment.
+// and clocks misbehave. Each of these settings is called a knob. The knobs are drawn from the seed in this file,
+// so that the tests that take an Environment all cover the same variety of conditions.
 //
 //   const environment = new Environment(seed)
 //   const cluster = await environment.start({ schema })
@@ -29,7 +29,7 @@ export interface Knobs {
   readonly dataCenters: number
   /** The number of racks per data centre. */
   readonly racks: number
-  /** The replication factor per data centre, capped at its number of nodes. */
+  /** The replication factor per data centre, capped at the number of nodes in the smallest one. */
   readonly copies: number
   readonly sync: CommitLogSync
   /** The size of a commit log segment. */
@@ -51,11 +51,14 @@ export interface Knobs {
    * limit must be large enough for one batch.
    */
   readonly unansweredBytes: number
-  /** The interval of automatic repair. Zero means the default interval, which is longer than any run. */
+  /** The interval of automatic repair. Zero keeps the default interval, which a run reaches only by skipping time. */
   readonly repairEverySeconds: number
   /** The sizes of internal pages, chunks and batches. See shrunken-sizes.ts. */
   readonly sizes: SizesMode
-  /** With `slow`, the store waits for each block that is not in its tiny cache, so requests outlive their buffers. */
+  /**
+   * With `slow`, the store waits for each block that is not in its tiny cache. Reads then continue after the call that
+   * began them has returned, which exposes code that keeps a borrowed buffer.
+   */
   readonly diskReads: "fast" | "slow"
 }
 

@@ -1,4 +1,5 @@
-// One partition of the MemoryStore. Rows are plain objects, and are merged on write.
+// One partition of the MemoryStore, the in-memory stand-in for the storage engine in tests. Rows are plain objects, and
+// are merged on write.
 import {
   compareDeletions,
   coveringDeletion,
@@ -64,8 +65,8 @@ export class MemoryPartition {
   }
 
   /**
-   * Returns the row as a Derive callback sees it, merged with the strongest deletion that covers it. Returns null if
-   * there is neither a row nor a deletion.
+   * Returns the row as the callback that derives view updates (Derive) sees it, merged with the strongest deletion that
+   * covers it. Returns null if there is neither a row nor a deletion.
    */
   view(clustering: Uint8Array, table: TableSchema): RowView | null {
     const row = this.#rows.find((other) => compare(table, other.clustering, clustering) === 0) ?? null

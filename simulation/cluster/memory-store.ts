@@ -1,5 +1,5 @@
-// An in-memory LocalStore made of plain objects and sorted arrays. Tests use it to exercise the distributed layer
-// without the storage engine, and as a reference model for the engine.
+// An in-memory LocalStore (the interface of a node's storage engine) made of plain objects and sorted arrays. Tests use
+// it to exercise the distributed layer without the storage engine, and as a reference model for the engine.
 //
 // Nothing is ever flushed or lost. A node that restarts keeps the same object and calls `reopen`, which reports all
 // obligations (pending view updates) again, as commit log replay would. The store has no files, never purges tombstones
@@ -63,6 +63,10 @@ export class MemoryStore implements LocalStore {
     for (const { bytes, position } of this.#obligations) events.obligation(bytes, position, true)
   }
 
+  /**
+   * Applies the mutation. For each affected row of a table with views, `derive` may emit obligations and entries (view
+   * rows). Entries are written to this store immediately; obligations are kept and reported through the store's events.
+   */
   apply(mutation: MutationBytes, _source: ApplySource, derive: Derive | null): MaybePromise<LogPosition> {
     const bytes = Buffer.from(mutation)
     const updates = decodeUpdates(bytes)

@@ -26,8 +26,8 @@ export function drawSizes(seed: number | string, mode: SizesMode = "small"): Int
 }
 
 /**
- * Restores the two sizes that bound isolation: a read of a partition that exceeds either is not one point in time.
- * Workloads may rely on reading a small partition atomically, as applications do in production.
+ * Resets two sizes to their production values. A read that returns more rows than either is done in several steps, and
+ * so is not atomic. Workloads may rely on reading a small partition atomically, as applications do in production.
  */
 export function withProductionIsolation(sizes: InternalSizes): InternalSizes {
   return { ...sizes, rowsPerChunk: DEFAULT_SIZES.rowsPerChunk, selectCommandRows: DEFAULT_SIZES.selectCommandRows }

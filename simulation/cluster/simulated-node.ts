@@ -1,5 +1,5 @@
-// One node of a simulated cluster. It is wired, started and joined by the same code as a real node, but gets simulated
-// clock, disk and network ports. It uses either the real storage engine or a MemoryStore.
+// One node of a simulated cluster. It is wired, started and joined by the same code as a real node, but its ports (the
+// interfaces to the clock, disk and network) are simulated. It uses either the real storage engine or a MemoryStore.
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { Log } from "../../node/support/log.ts"
@@ -16,7 +16,10 @@ import type { MemoryStore } from "./memory-store.ts"
 
 const DEFAULT_METADATA_LAG_MS = 200
 
-/** The delay of each sync of a node's metadata file. While `ms` is null, a random delay is drawn for each sync. */
+/**
+ * The delay of each sync of a node's identity and metadata files. While `ms` is null, a random delay is drawn for each
+ * sync.
+ */
 export interface MetadataLag {
   ms: number | null
 }
@@ -33,7 +36,10 @@ export interface SimulatedNodeOptions {
   readonly memory: MemoryStore | null
   /** Receives the node's error log lines. If unset, errors are treated like warnings (see `warned`). */
   readonly onError?: (line: string) => void
-  /** Receives the node's warnings, and its errors unless `onError` is set. If null, such a line fails the run. */
+  /**
+   * Receives the node's warnings, and its errors unless `onError` is set. If null, such a line fails the run, except
+   * for the two expected ones in `logOf`.
+   */
   readonly warned: ((node: number, line: string) => void) | null
 }
 
@@ -111,7 +117,8 @@ export class SimulatedNode {
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
-    // Hints and deadlines also depend on the commit log sync mode, so a complete `options.config` must not reset it.
+    // `options.config` may have replaced all storage settings. Put the store's sync mode back, because hints and
+    // deadlines read it from there and must agree with the store.
     if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
     const ports = portsOf(process, given, options, lag)
     const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)

@@ -1,6 +1,6 @@
-// Hosts an embedded cluster by starting cluster-thread.ts. It runs in a worker thread of this process, or, if this
-// Node.js is too old, in a child process under the Node.js that the package installs for itself. This file and
-// start-cluster.ts must therefore run on Node.js 20.
+// Hosts an embedded cluster (the in-memory cluster of `startCluster`) by starting cluster-thread.ts. It runs in a
+// worker thread of this process, or, if this Node.js is too old, in a child process under the Node.js that the package
+// installs for itself. This file and start-cluster.ts must therefore run on Node.js 20.
 import { fork } from "node:child_process"
 import type { EventEmitter } from "node:events"
 import { fileURLToPath } from "node:url"

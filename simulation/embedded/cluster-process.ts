@@ -1,4 +1,5 @@
-// Hosts the thread of an embedded cluster for a caller whose own Node.js is too old, and relays messages both ways.
+// A child process that hosts the worker thread of `startCluster`'s in-memory cluster, for a caller whose own Node.js is
+// too old. It relays messages both ways.
 import { Worker } from "node:worker_threads"
 
 const [file = "", workerData = ""] = process.argv.slice(2)

@@ -1,4 +1,5 @@
-// The worker thread of an embedded cluster. Each message names a method of EmbeddedNodes, followed by its arguments.
+// The worker thread that runs the in-memory cluster of `startCluster`. Each message names a method of EmbeddedNodes,
+// followed by its arguments.
 // The response is `{ value }` or `{ error }`.
 import { enableCompileCache, flushCompileCache } from "node:module"
 import { join } from "node:path"
@@ -21,6 +22,7 @@ const port = parentPort as MessagePort
 port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "runner">, ...unknown[]]) =>
   nodes.runner.inject(() => {
     const answer = Reflect.apply(nodes[method], nodes, values) as Promise<unknown>
+    // Once a call has succeeded, save the code compiled so far, to speed up the next start.
     void answer.then(
       () => scripts.keep("started"),
       () => undefined,

@@ -1,7 +1,7 @@
 // Runs a simulation's scheduler in step with the real clock, and injects real-world input into it as events.
 //
-// Simulated time never runs ahead of real time. After a long computation it catches up event by event, so a busy
-// machine delays responses but causes no timeouts between nodes.
+// Apart from explicit jumps (`clock advance`), simulated time never runs ahead of real time. After a long computation
+// it catches up event by event, so a busy machine delays responses but causes no timeouts between nodes.
 import type { Owner, Scheduler } from "../../runtime/simulated/scheduler.ts"
 
 export class RealTimeRunner {

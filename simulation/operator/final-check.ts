@@ -1,5 +1,5 @@
-// The checks at the end of an operator run, after every fault has ended and every operation has finished. They
-// complement the row checks in quorum-check.ts.
+// The checks at the end of a run of the operator workload (run-operator.ts), after every fault has ended and every
+// operation has finished. They complement the row checks in quorum-check.ts.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pick } from "./draws.ts"
@@ -10,11 +10,12 @@ import type { World } from "./world.ts"
 
 const ATTEMPTS = 12
 /**
- * Hint delivery, batchlog replay and the view scrub retry on timers of up to a minute, so this jump triggers them all.
+ * Hint delivery, batchlog replay and the view scrub (the background repair of views) retry on timers of up to a minute,
+ * so a jump of this much simulated time triggers them all.
  */
 const RETRY_JUMP_MS = 61_000
 
-/** Nodes that have applied the same epoch must have the same schema. */
+/** Nodes that have applied the same epoch (position in the log of metadata changes) must have the same schema. */
 export function checkSchemas(world: World): void {
   const { fleet } = world
   const seen = new Map<number, { readonly name: string; readonly text: string }>()

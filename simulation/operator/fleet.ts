@@ -1,6 +1,6 @@
-// The machines of the operator workload's simulated cluster, with their processes, disks, clocks and links. The fleet
-// only executes commands and records how each start ended. supervisor.ts decides what to do about a node that the
-// cluster rejects.
+// The machines of the simulated cluster of the operator workload (run-operator.ts), with their processes, disks, clocks
+// and links. The fleet only executes commands and records how each start ended. supervisor.ts decides what to do about
+// a node that the cluster rejects.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import type { Rejection } from "../../node/members/admission.ts"
@@ -93,7 +93,10 @@ export class Fleet {
     return this.machines.filter(({ id }) => this.cluster.isRunning(id) && this.cluster.node(id).parts.isReady)
   }
 
-  /** The metadata of the serving node with the highest epoch. If no node is serving, this is the one chosen last. */
+  /**
+   * The schema and membership metadata of the serving node with the highest epoch, that is, the most recent. If no node
+   * is serving, this returns the previous result.
+   */
   get metadata(): NodeParts["metadata"] {
     const all = this.serving.map((machine) => this.partsOf(machine).metadata)
     this.#newest = all.toSorted((a, b) => b.current().epoch - a.current().epoch)[0] ?? this.#newest
@@ -209,7 +212,10 @@ export class Fleet {
     })
   }
 
-  /** Fails the run if a node has hit an unexpected exception. A node survives one in a request, and only counts it. */
+  /**
+   * Fails the run if a node has hit an unexpected exception. A node survives such an exception in a request and only
+   * counts it, so the run would not notice it otherwise.
+   */
   checkForBugs(): void {
     const node = this.cluster.running.find(({ parts }) => parts.bugs.count > 0)
     if (node !== undefined) this.#events.failed(new Error(`node${node.node} has logged an unexpected exception`))

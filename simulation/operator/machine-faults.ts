@@ -1,12 +1,13 @@
-// Operations that give one machine a lasting fault. Each resolves with false if it is not currently possible.
+// The operations of the operator workload (run-operator.ts) that give one machine a lasting fault. Each resolves with
+// false if it is not currently possible. A fault's lifetime is counted in further operations.
 import { oneIn, pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
 /**
- * Fault durations on both sides of the hint window (3 hours), the longest tolerated absence (9 days) and
- * gc_grace_seconds (10 days).
+ * Fault durations on both sides of three limits: the hint window (3 hours), the longest time that a node may be away
+ * and still return with its data (9 days), and gc_grace_seconds (10 days).
  */
 const DURATIONS_MS = [0, 4 * HOUR_MS, 2 * DAY_MS, 8 * DAY_MS, 11 * DAY_MS, 13 * DAY_MS]
 const CLOCK_ERRORS_MS = [-DAY_MS, -60_000, 60_000, HOUR_MS, DAY_MS]
@@ -94,8 +95,8 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   if (machine === null || traffic.favorite !== null) return false
   await traffic.incrementAll(machine)
   const { hub } = fleet.cluster.simulation
-  // Usually spare the metadata leader. A slow link to it also slows down a range movement, and then no delayed message
-  // outlives a step of the movement.
+  // Usually spare the Raft leader, which orders the steps of a range movement. A slow link to it would slow those steps
+  // as well, and the interesting case is a delayed message that arrives after the next step.
   const leader = oneIn(random, 4) ? undefined : fleet.snapshot.nodes.get(fleet.metadata.leader)?.listenAddress
   const others = fleet.machines.filter((other) => other !== machine && other.address !== leader)
   if (others.length === 0) return false

@@ -1,8 +1,9 @@
-// The reference model of the operator workload. It records the outcomes that clients saw, and derives the values that a
-// quorum read may return. It never inspects the database's state.
+// The reference model of the operator workload (run-operator.ts). It records the outcomes that clients saw, and derives
+// the values that a quorum read may return. It never inspects the database's state.
 //
-// Every table has the columns (k, c, v), and every written value is unique in the run, so a row that appears in the
-// wrong table or under the wrong key is recognized. Except for counters, at most one statement runs on a row at a time.
+// Every modelled table has the columns (k, c, v), and each statement other than an increment writes a value that is
+// unique in the run, so a row that appears in the wrong table or under the wrong key is recognized. Except for
+// counters, at most one statement runs on a row at a time.
 //
 // A row becomes exempt once the operator has done something that may legitimately lose it. The only reasons are:
 //   - the disks of a quorum of its replicas were lost before the cluster had restored its redundancy;
@@ -57,7 +58,7 @@ export class RowModel {
       -Infinity,
     )
   }
-  /** The value of the last acknowledged write. */
+  /** The value of the last acknowledged write, or null if that was a deletion or there is none. */
   get acknowledged(): Value {
     return this.#versions.findLast(({ outcome }) => outcome === "done")?.value ?? null
   }
@@ -135,8 +136,8 @@ export class Model {
   /** The tables created during the run, and whether each must exist, must not exist, or may be in either state. */
   readonly extraTables = new Map<string, "present" | "absent" | "unknown">()
   /**
-   * The batches of unknown outcome whose batchlog entry may have been lost or have expired, identified by their first
-   * row.
+   * The logged batches of unknown outcome whose batchlog entry may have been lost or have expired, and that may
+   * therefore stay half applied. Each is identified by its first row.
    */
   readonly unloggedBatches = new Set<RowModel>()
   readonly #tables = new Map<string, Map<string, RowModel>>()

@@ -1,5 +1,5 @@
-// The building blocks of the operator workload's operations: waiting for the cluster, skipping days of simulated time,
-// and tracking faults that last across operations.
+// The building blocks for the operations of the operator workload (run-operator.ts): waiting for the cluster, skipping
+// days of simulated time, and tracking faults that last across operations.
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
 import { checkSchemas } from "./final-check.ts"
@@ -10,7 +10,8 @@ import { Traffic } from "./traffic.ts"
 import { DAY_MS, HOUR_MS, type World } from "./world.ts"
 
 /**
- * The longest single jump in time. Scheduled repair is due every 2.5 days, and gets a chance to run after each jump.
+ * The longest single jump in simulated time. Scheduled repair is due every 2.5 days and can run only between jumps, so
+ * longer jumps would starve it.
  */
 const MAX_JUMP_MS = DAY_MS
 /** How long the nodes run after a jump: long enough for a heartbeat and a round of scheduled repair. */
@@ -126,7 +127,7 @@ export class Operator {
     supervisor.isLastResort = false
   }
 
-  /** Stops the clients, and checks every quorum. */
+  /** Stops the clients, and checks that every possible quorum of replicas returns what the model allows. */
   async check(): Promise<void> {
     await this.traffic.stop()
     await checkQuorums(this.world)

@@ -1,6 +1,7 @@
-// The plan that a seed fixes before a run of the operator workload: the cluster's shape and the enabled kinds of
-// operation. As in swarm testing, repeating a few kinds reaches states that an even mix of all kinds does not. The
-// operations themselves are drawn during the run, because each depends on the state that the previous one left.
+// The plan that a seed fixes before a run of the operator workload (run-operator.ts): the cluster's shape and the
+// enabled kinds of operation. As in swarm testing, repeating a few kinds reaches states that an even mix of all kinds
+// does not. The operations themselves are drawn during the run, because each depends on the state that the previous one
+// left.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
 
@@ -50,7 +51,8 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
   const random = new SimulatedRandom(`operator plan ${seed}`)
   const usual = pick(random, [3, 3, 3, 4, 4, 5])
   const kinds = shuffled(random, OPERATION_KINDS).slice(0, 2 + random.below(4))
-  // A slow link matters most during range movements, and for coordinators that are not replicas.
+  // A slow link matters most during range movements, and for coordinators that are not replicas. Plans with one
+  // therefore also move tokens, and default to at least four nodes.
   const isSlow = kinds.includes("slow-link")
   if (isSlow && !kinds.includes("move")) kinds.push("move")
   const [min, max] = range ?? (isSlow ? [4, 5] : [usual, usual])

@@ -1,9 +1,10 @@
-// Reads every row through every possible quorum of its replicas.
+// The main check of the operator workload (run-operator.ts): reads every row through every possible quorum of its
+// replicas.
 //
 // A client's read would trigger read repair, and so hide a lost write from the next quorum. Instead, each replica is
 // read once, locally, and the responses are merged for each quorum with the coordinator's own merge function, without
-// any repair. A quorum is possible if a coordinator could choose it now: its replicas are serving, and the coordinator
-// sees them as up.
+// any repair. A quorum is possible if the best-connected coordinator could choose it now: its replicas are serving, and
+// the coordinator sees them as up.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { type DecodedResponse, mergeResponses } from "../../coordinator/reads/read-merge.ts"
@@ -84,7 +85,10 @@ export async function readQuorums(
   })
 }
 
-/** The nodes that the best-connected coordinator can read from. */
+/**
+ * Returns the nodes that the best-connected coordinator can read from. Nodes that are cut off, or that have not applied
+ * the snapshot's metadata epoch, are left out.
+ */
 function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
   const current = fleet.serving
     .filter(({ isCutOff }) => !isCutOff)

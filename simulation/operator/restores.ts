@@ -1,4 +1,5 @@
-// Operations that restore disks from earlier copies. Each resolves with false if it is not currently possible.
+// The operations of the operator workload (run-operator.ts) that restore disks from earlier copies. Each resolves with
+// false if it is not currently possible.
 import { MARK_MS } from "../../node/members/disk-age.ts"
 import { type DiskCopy, copyDirectory, restoreDirectory } from "./disk-copy.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
@@ -8,7 +9,7 @@ import { chooseVictim } from "./ring-operations.ts"
 import { changeSchema } from "./schema-changes.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
-/** Takes a copy of one disk, and restores it after the next operations. */
+/** Takes a copy of one disk, and restores it at the end of this operation or of the next. */
 export async function restoreOne(operator: Operator): Promise<boolean> {
   const {
     world,
@@ -22,8 +23,9 @@ export async function restoreOne(operator: Operator): Promise<boolean> {
     await operator.settle()
     await operator.missWrites()
     await operator.settle()
-    // Let two increments of the disk age pass, so that the disk has recorded its age and the peers have saved it. A
-    // more recent copy could not be distinguished from a power loss.
+    // Peers recognize a restored disk by its age, a counter that the node increments every MARK_MS
+    // (node/members/disk-age.ts). Let two increments pass, so that the disk has recorded a newer age and the peers have
+    // saved it. A more recent copy could not be distinguished from a power loss.
     await operator.passTime(MARK_MS)
     await operator.passTime(pick(random, [MARK_MS, MARK_MS, HOUR_MS, 3 * DAY_MS]))
     if (!fleet.serving.includes(machine) || fleet.machines.length < 3) return

@@ -1,5 +1,5 @@
-// Operations that change the cluster's members or replication. Each resolves with false if it is not currently
-// possible.
+// The operations of the operator workload (run-operator.ts) that change the cluster's members or replication. Each
+// resolves with false if it is not currently possible.
 import { oneIn, pick, shuffled } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
@@ -176,7 +176,10 @@ export function chooseVictim({ healthy, supervisor, random }: Operator): Machine
   return pick(random, victims)
 }
 
-/** Kills a machine permanently and records the loss of its data. Some time may pass before the operator reacts. */
+/**
+ * Kills a machine, leaves it switched off and records the loss of its data. Some time may pass before the operator
+ * reacts.
+ */
 async function destroyMachine(operator: Operator): Promise<Machine | null> {
   const machine = chooseVictim(operator)
   if (machine === null) return null

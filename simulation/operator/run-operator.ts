@@ -1,6 +1,7 @@
-// The operator workload: a sequence of cluster operations over simulated weeks, under client traffic, with every quorum
-// checked between operations. The same plan gives the same run, event for event. docs/guides/scenarios.md describes it
-// for users.
+// The operator workload: a simulated administrator performs cluster operations (adding nodes, restoring disks and so
+// on) over simulated weeks, under client traffic. Between operations that do not overlap, every possible quorum of
+// replicas is checked against a model of the clients' writes. The same plan gives the same run, event for event.
+// docs/guides/scenarios.md describes it for users.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"
@@ -86,7 +87,7 @@ async function run(operator: Operator): Promise<void> {
 
 /**
  * Performs one random operation, and draws again if it is not currently possible. If the plan includes slow links, one
- * is added before each range movement, where it matters most.
+ * is added before each of the MOVEMENTS, because it matters most during a range movement.
  */
 async function performOne(operator: Operator): Promise<void> {
   const {

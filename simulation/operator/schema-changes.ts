@@ -1,5 +1,5 @@
-// The schema changes of the operator workload. All new tables have the same columns, so that mixed-up table ids show up
-// as rows in the wrong table.
+// The schema changes of the operator workload (run-operator.ts). All new tables have the same columns, so that mixed-up
+// table ids show up as rows in the wrong table.
 import { oneIn, pick } from "./draws.ts"
 import type { Operator } from "./operator.ts"
 import { COLUMNS } from "./traffic.ts"

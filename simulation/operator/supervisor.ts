@@ -7,7 +7,7 @@
 //   a node is rejected for stale data           start it with on_stale_data: keep after a full restore, else replace
 //   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
 //   a member has no machine                     removenode
-//   half of the voters are lost                 forcerecovery
+//   half of the Raft voters are lost                 forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -105,8 +105,10 @@ export class Supervisor {
     for (const machine of fleet.machines.filter(({ isOn }) => isOn)) this.#keepRunning(machine)
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
     if (coordinators.length === 0) return
+    // forcerecovery can lose data, so it runs only after waiting has not helped.
     if (this.isLastResort) this.#recoverMajority(coordinators)
-    // A decommission that was still waiting when an abort was attempted proceeds afterwards, so track the node again.
+    // An abort does not cancel a decommission that was still queued, so the node may leave after it was dropped from
+    // `leaving`. Track it again, so that its machine is retired.
     for (const { node, parts } of fleet.cluster.running) {
       const machine = fleet.machines.find(({ id }) => id === node)
       const hasLeft = !parts.metadata.current().nodes.has(parts.self)
@@ -124,7 +126,8 @@ export class Supervisor {
   /** Records that the operator has destroyed or given up the machine's data. */
   loseData({ hostId }: Machine): void {
     this.#noteQuorum()
-    // A node may have started to replace itself since the last `reconcile`. Count that earlier loss first.
+    // A node may have started to replace itself (SupersededError: it discards its stale data and streams it again)
+    // since the last `reconcile`. Count that earlier loss first.
     for (const machine of this.#world.fleet.machines) {
       if (machine.startError instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
     }
@@ -150,6 +153,10 @@ export class Supervisor {
     this.#minQuorum = Infinity
   }
 
+  /**
+   * Records a lost disk in the model. A row may lose writes once `quorumSize` of its replicas are lost, so Infinity
+   * records the loss without excusing any lost write.
+   */
   #countLoss(hostId: string, tolerated: number): void {
     const {
       fleet: { snapshot },

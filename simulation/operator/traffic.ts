@@ -1,6 +1,6 @@
-// The clients of the operator workload. They send statements at QUORUM to random serving nodes, and check each response
-// against the model. Most statements use recent rows, so that old rows stay untouched while their tombstones and Paxos
-// state age.
+// The clients of the operator workload (run-operator.ts). They send statements at QUORUM or SERIAL to random serving
+// nodes, and check each response against the model. Most statements use recent rows, so that old rows stay untouched
+// while their tombstones and Paxos state age.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
@@ -32,8 +32,8 @@ const ROW_PAUSE_MS = 1
 
 export class Traffic {
   /**
-   * The machine with a slow link to other nodes, if any. It coordinates half of the statements, and their rate is
-   * higher.
+   * The machine with a slow link to other nodes, if any. It is chosen to coordinate half of the statements, and while
+   * it is set, the clients slow down more gradually.
    */
   favorite: Machine | null = null
   readonly #world: World
@@ -96,8 +96,8 @@ export class Traffic {
   }
 
   /**
-   * Reads the deleted rows of ks.locks at SERIAL. A serial read repeats the row's last conditional update for replicas
-   * that lack it, however old that update is, so it could resurrect the row.
+   * Reads the deleted rows of ks.locks at SERIAL. The danger is that a serial read repeats the row's last conditional
+   * update for replicas that lack it, however old that update is, so it could resurrect the row.
    */
   async readDeletedSerially(): Promise<void> {
     const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)

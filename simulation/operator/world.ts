@@ -1,4 +1,5 @@
-// The state shared by all parts of an operator run: the machines, the model, the clock and the history.
+// The state shared by all parts of a run of the operator workload (run-operator.ts): the machines, the model, the clock
+// and the history.
 import {
   CONSISTENCY,
   type Consistency,
@@ -106,8 +107,8 @@ export class World {
     const ended = this.history.begin("client", `${machine.name} ${consistencyName(consistency)} ${text.slice(0, 200)}`)
     const gaveUp = Promise.withResolvers<StatementResult>()
     const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
-      // A timeout is a failure, except for a schema change without a majority: once that is in the leader's log, it
-      // gets no response until a majority can decide it (decision 29).
+      // A timeout is a failure, except for a schema change while the Raft voters lack a majority: once the change is in
+      // the leader's log, it gets no response until a majority can decide it (docs/decisions/0029-metadata-by-raft.md).
       if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
         this.fail(`${machine.name} did not respond to ${text}`)
       gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })

@@ -2,7 +2,7 @@
 //
 // 1. Read at QUORUM right away, and check for results that must never be visible.
 // 2. Read at ALL, so that read repair fixes what hints cannot: a write whose coordinator died has no hint.
-// 3. Wait until every node returns the same results at ONE, with nothing wrong or unfinished in them.
+// 3. Wait until every node returns the same results at ONE, and the workload finds no problem in them.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
 import { type Time, eventually } from "../testbeds/testbed.ts"
 import type { Rows, Session, Workload } from "../workloads/workload.ts"

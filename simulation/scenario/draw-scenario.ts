@@ -1,5 +1,6 @@
-// Generates a scenario from a seed. As in swarm testing (Groce and others, 2012), the seed first selects the enabled
-// kinds of fault, because repeating a few kinds reaches states that an even mix of all kinds does not.
+// Generates a scenario (a script of client load and faults; see parse-scenario.ts) from a seed. As in swarm testing
+// (Groce and others, 2012), the seed first selects the enabled kinds of fault, because repeating a few kinds reaches
+// states that an even mix of all kinds does not.
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { Environment, type Knobs } from "../cluster/environment.ts"
@@ -13,7 +14,7 @@ export interface DrawOptions {
   readonly workloads?: readonly string[]
   /** The number of faults. Defaults to 4. */
   readonly faults?: number
-  /** Overrides for the knobs that are drawn from the seed. */
+  /** Overrides for the knobs, the simulation settings that are otherwise drawn from the seed. */
   readonly knobs?: Partial<Knobs>
 }
 

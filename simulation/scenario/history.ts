@@ -2,7 +2,9 @@
 // time.
 
 export interface HistoryEntry {
-  /** The name of a client, the name of a node that logged a line, or "scenario". */
+  /**
+   * The name of a client, the name of a node that logged a line, "scenario", or "check" for the final check's reads.
+   */
   readonly actor: string
   readonly text: string
   /** The start time, relative to the start of the run. */

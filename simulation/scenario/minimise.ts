@@ -1,5 +1,5 @@
-// Shrinks a failing scenario for as long as it keeps failing in the same way. It removes steps, resets knobs to their
-// fault-free values and halves waits.
+// Shrinks a failing scenario for as long as it keeps failing in the same way. It removes steps, resets knobs
+// (simulation settings) to their fault-free values and halves waits.
 //
 // Any change shifts all later events, so a smaller scenario may need a different seed to show the same failure. A few
 // seeds are tried for each candidate.

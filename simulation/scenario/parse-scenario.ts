@@ -5,7 +5,8 @@
 //   partition node3
 //   eventually node3 QUORUM SELECT v FROM ks.t WHERE k = 1 => error unavailable
 //
-// Steps begin in lower case, statements in upper case. An indented line continues the one before.
+// The optional `cluster` line sets knobs (simulation settings). A CQL statement begins in upper case, optionally after
+// a node's name; all other steps begin in lower case. An indented line continues the one before.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { FAULT_USAGE, parseDuration, parseFault, splitArgs } from "../../node/faults/fault-parser.ts"
 import { consistencyOf } from "../../node/faults/reply-faults.ts"
@@ -146,7 +147,7 @@ function parseAction(text: string, names: readonly string[]): Action {
 }
 
 function parseExpectation(text: string, names: readonly string[]): Action {
-  // An arrow inside a text or the body of a function is part of it.
+  // Skip any `=>` inside a string literal or a function body.
   const arrow = [...text.matchAll(/'[^']*'|\$\$.*?\$\$|=>/g)].find(([match]) => match === "=>")?.index
   const statement = parseStatement(text.slice(0, arrow).trim(), names)
   if (arrow === undefined) return { kind: "statement", statement, expected: null }

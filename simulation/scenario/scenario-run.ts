@@ -1,5 +1,5 @@
-// Executes the steps of a scenario in order on a testbed. Workload clients run concurrently with the steps, from `load`
-// until `check`.
+// Executes the steps of a scenario in order on a testbed (a cluster of simulated nodes, processes or containers).
+// Workload clients run concurrently with the steps, from `load` until `check`.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -27,7 +27,7 @@ const STEPS_AFTER_LAST_FAULT = 5
 export interface RunResult {
   /**
    * The first failure, or null if the run passed. `step` is the step at which it occurred, or null before the first
-   * step. In a run that has no steps, `place` describes when it occurred.
+   * step. In a run of the operator workload, which has no steps, `place` describes when it occurred.
    */
   readonly failure: { readonly message: string; readonly step: Step | null; readonly place?: string } | null
   readonly history: readonly HistoryEntry[]

@@ -1,6 +1,7 @@
 // A client session that survives node failures: it uses one node until the connection ends, and then connects to
-// another. A statement ends only with a response or a lost connection. The session never abandons a statement and
-// continues, so no old request can still be waiting in a socket when it sends the next one.
+// another. A statement ends with a response or a lost connection; if neither comes within TESTBED_TIMEOUT_MS, the call
+// rejects, which fails the run. The session never abandons a statement and continues, so no old request can still be
+// waiting in a socket when it sends the next one.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
 import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import type { Random } from "../../runtime/random.ts"

@@ -9,7 +9,7 @@ import { type RunResult, ScenarioRun, workloadsOf } from "./scenario-run.ts"
 
 export interface SimulationResult extends RunResult {
   readonly events: number
-  /** A hash of all events. Two runs have the same hash exactly when they behaved identically. */
+  /** A hash of the run's events. Comparing it shows whether two runs behaved identically. */
   readonly trace: string
 }
 

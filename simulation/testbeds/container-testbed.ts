@@ -1,4 +1,5 @@
-// A testbed of containers. It creates a dedicated network, and gives each node a fixed address and a volume.
+// A testbed (the cluster that a scenario controls) made of containers. It creates a dedicated network, and gives each
+// node a fixed address and a volume.
 //
 // `disconnect` takes a container off the network, and `blackhole` drops its packets with routing rules. Both act
 // outside the nodes, which are not notified. A restarted node is a new container on the old volume. Nodes are reached

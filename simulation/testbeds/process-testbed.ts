@@ -1,4 +1,5 @@
-// A testbed of local operating-system processes, in a temporary directory that is deleted at the end.
+// A testbed (the cluster that a scenario controls) made of local operating-system processes, in a temporary directory
+// that is deleted at the end.
 import { randomInt } from "node:crypto"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"

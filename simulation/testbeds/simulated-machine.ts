@@ -13,7 +13,10 @@ import type { SimulatedHub } from "../../runtime/simulated/simulated-network.ts"
 export interface MachineWorld {
   readonly hub: SimulatedHub
   readonly machines: readonly SimulatedMachine[]
-  /** Claims a one-time reply fault. Returns true for the first caller only (see ClusterFaults.claim). */
+  /**
+   * Claims a reply fault (a forced error response) that must fire only once in the cluster. Returns true for the first
+   * caller only (see ClusterFaults.claim).
+   */
   claim(id: number): boolean
   /** Reports the total time that `clock advance` has skipped so far. */
   advanced(ms: number): void
@@ -59,7 +62,8 @@ export class SimulatedMachine implements FaultyNode {
   }
 
   /**
-   * Wraps the ports of a new process for fault injection. The faults that are currently active apply from its start.
+   * Wraps the ports (disk, clock and other interfaces) of a new process for fault injection. The faults that are
+   * currently active apply from its start.
    */
   faultyPorts(ports: NodePorts, clock: SimulatedClock): NodePorts {
     this.#clock = clock

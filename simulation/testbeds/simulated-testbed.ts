@@ -1,5 +1,6 @@
-// A testbed backed by a simulated cluster. Nothing here advances simulated time. The caller runs the scheduler, either
-// as fast as possible (scenario/simulate.ts) or in step with the real clock (embedded/real-time-runner.ts).
+// A testbed (the cluster that a scenario controls) made of simulated nodes. Apart from the `clock advance` fault,
+// nothing here advances simulated time. The caller runs the scheduler, either as fast as possible
+// (scenario/simulate.ts) or in step with the real clock (embedded/real-time-runner.ts).
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"

@@ -4,6 +4,10 @@ import type { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 
+/**
+ * What a scenario can do to a node. `disconnect` and `blackhole` both isolate it, and differ only on containers.
+ * `power-loss` differs from `kill` only on the simulator, where it also loses unsynced writes.
+ */
 export const NODE_VERBS = [
   "start",
   "stop",
@@ -62,8 +66,8 @@ export const REAL_TIME: Time = {
  */
 export const TESTBED_TIMEOUT_MS = 90_000
 /**
- * Long enough for hints, batches and views to catch up. With a much longer wait, the view scrub would repair a wrong
- * view before the test could detect it.
+ * Long enough for hints, batches and views to catch up. With a much longer wait, the view scrub (the background
+ * comparison of views with their base tables) would repair a wrong view before the test could detect it.
  */
 const EVENTUALLY_MS = 60_000
 
@@ -85,14 +89,14 @@ export async function eventually<T>(time: Time, attempt: () => Promise<T>): Prom
   }
 }
 
-/** Ends every fault but `clock advance`. */
+/** Ends every fault but `clock advance`, because time cannot move back. */
 export async function endFaults(faults: ClusterFaults): Promise<void> {
   const numbers = faults.list.filter(({ fault }) => fault.kind !== "advance").map(({ number }) => number)
   if (numbers.length > 0) await faults.heal(numbers)
 }
 
 /**
- * Removes a node from the ring, and resolves when the other nodes own its ranges. `place` is its "address:port". A
+ * Removes a node from the ring, and resolves when the other nodes own its ranges. `endpoint` is its "address:port". A
  * running node is decommissioned; otherwise another node runs removenode for it.
  */
 export async function leaveRing(bed: Testbed, name: string, place: string): Promise<void> {

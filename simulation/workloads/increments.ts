@@ -3,7 +3,8 @@
 //
 // Invariant 1: the mark of an update reported as applied is in the list exactly once, that of an update of unknown
 // outcome at most once, and that of any other update never.
-// Invariant 2: the value equals the number of applied updates, so no two of them started from the same value.
+// Invariant 2: the value equals the number of marks in the list (including those of unknown outcome), so no two of them
+// started from the same value.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Rows, Session, Verdict, Workload } from "./workload.ts"

@@ -6,8 +6,8 @@
 // Invariant 2: an acknowledged insert that began after that acknowledgement stays until the next TRUNCATE is sent.
 // Invariant 3: the view has exactly one row for each base row, and no others.
 //
-// A TRUNCATE of unknown outcome may take effect at any later time. After one, invariant 2 is not checked, and the next
-// round uses a new table.
+// A TRUNCATE of unknown outcome may take effect at any later time. After one, invariant 2 is not checked, and a test
+// that runs another round gets a new table from `renew`.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pushAll } from "../../data/arrays.ts"

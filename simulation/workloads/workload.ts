@@ -60,8 +60,8 @@ export interface Workload {
 }
 
 /**
- * The base for counter-generated write timestamps. It is far ahead of any clock, so that nodes never treat those writes
- * as late.
+ * The base for the write timestamps that workloads generate by counting. It is far ahead of any clock, so that no write
+ * is a late write: one whose timestamp is no newer than data that compaction has already purged.
  */
 export const FIRST_TIMESTAMP = 4_000_000_000_000_000
 
