@@ -7,7 +7,7 @@
 //   a node is rejected for stale data           start it with on_stale_data: keep after a full restore, else replace
 //   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
 //   a member has no machine                     removenode
-//   half of the Raft voters are lost                 forcerecovery
+//   half of the Raft voters are lost            forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"

@@ -3,7 +3,7 @@
 //
 // Invariant 1: the mark of an update reported as applied is in the list exactly once, that of an update of unknown
 // outcome at most once, and that of any other update never.
-// Invariant 2: the value equals the number of marks in the list (including those of unknown outcome), so no two of them
+// Invariant 2: the value equals the number of marks in the list (including those of unknown outcome), so no two updates
 // started from the same value.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
