@@ -261,8 +261,8 @@ interface NodeOptions extends StorageOptions, SecurityOptions {
 async function runNodes(options: NodeOptions, args: readonly string[]): Promise<void> {
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
-  const isOwn = nodes === 1 && existsSync(`${data}/metadata`)
-  if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`))
+  const isSingleNodeDirectory = nodes === 1 && existsSync(`${data}/metadata`)
+  if (!isSingleNodeDirectory && existsSync(`${data}/node${nodes + 1}/metadata`))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
   if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")

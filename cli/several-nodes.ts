@@ -30,33 +30,33 @@ type NodePlacement = Pick<
  */
 export function runSeveralNodes(config: NodeConfig, options: MachineOptions, args: readonly string[]): void {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
-  const places = placementsOf(config, options)
-  const own = places.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
+  const placements = placementsOf(config, options)
+  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
   // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
   // would assume their own port.
   const seeds = (
     options.seeds === undefined
-      ? own
+      ? localEndpoints
       : config.seeds.map((seed) => (/:\d+$/.test(seed) ? seed : `${seed}:${config.listenPort}`))
   ).join(",")
-  process.env[NODE_COUNT_VARIABLE] = String(places.length)
+  process.env[NODE_COUNT_VARIABLE] = String(placements.length)
   process.stdout.on("error", () => undefined)
   const stop = async (code: number): Promise<void> => {
     for (const node of nodes) node.retire()
     await Promise.all(nodes.map((node) => node.stop()))
     process.exit(code)
   }
-  const nodes: LocalNode[] = places.map(
-    (place, index) =>
+  const nodes: LocalNode[] = placements.map(
+    (placement, index) =>
       new LocalNode({
-        ...place,
+        ...placement,
         node: index + 1,
         onClaim: () => true,
         args: () => [
           ...args.filter((arg) => index === 0 || arg !== "--begin"),
           "--seeds",
           seeds,
-          ...placementArgs(place, config),
+          ...placementArgs(placement, config),
         ],
         // Suppress each node's "Startup complete". Tools wait for that line, so it is logged once, when all nodes are
         // ready.
@@ -98,41 +98,42 @@ function placementsOf(config: NodeConfig, { nodes, addresses }: MachineOptions):
       "--broadcast-native-address cannot be combined with --addresses: each node advertises its own address",
     )
   return Array.from({ length: nodes }, (_, index) => {
-    const own = addresses?.[index]
-    const shift = own === undefined ? index : 0
+    const ownAddress = addresses?.[index]
+    const shift = ownAddress === undefined ? index : 0
     return {
       dataDirectory: `${dataDirectory}/node${index + 1}`,
-      address: own ?? config.address,
-      broadcastAddress: own ?? config.broadcastAddress,
+      address: ownAddress ?? config.address,
+      broadcastAddress: ownAddress ?? config.broadcastAddress,
       // The client and internode ports differ only if the nodes share an address. Admin ports always differ, because
       // all nodes share one admin address (loopback by default).
       nativePort: config.nativePort + shift,
       listenPort: config.listenPort + shift,
       adminPort: config.adminPort + index,
-      ...(own === undefined ? {} : { nativeAddress: own }),
+      ...(ownAddress === undefined ? {} : { nativeAddress: ownAddress }),
     }
   })
 }
 
-function placementArgs(place: NodePlacement, config: NodeConfig): string[] {
-  const broadcastNativePort = (config.broadcastNativePort ?? config.nativePort) + place.nativePort - config.nativePort
+function placementArgs(placement: NodePlacement, config: NodeConfig): string[] {
+  const broadcastNativePort =
+    (config.broadcastNativePort ?? config.nativePort) + placement.nativePort - config.nativePort
   return [
     "--nodes",
     1,
     "--data",
-    place.dataDirectory,
+    placement.dataDirectory,
     "--address",
-    place.address,
+    placement.address,
     "--broadcast-address",
-    place.broadcastAddress,
+    placement.broadcastAddress,
     "--native-port",
-    place.nativePort,
+    placement.nativePort,
     "--broadcast-native-port",
     broadcastNativePort,
     "--listen-port",
-    place.listenPort,
+    placement.listenPort,
     "--admin-port",
-    place.adminPort,
-    ...(place.nativeAddress === undefined ? [] : ["--native-address", place.nativeAddress]),
+    placement.adminPort,
+    ...(placement.nativeAddress === undefined ? [] : ["--native-address", placement.nativeAddress]),
   ].map(String)
 }

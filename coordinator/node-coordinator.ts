@@ -105,8 +105,8 @@ export class NodeCoordinator implements Coordinator {
     })
     this.#metadata = deps.metadata
     this.#truncationBarrier = deps.truncationBarrier
-    const keptBatches = new BatchTracker()
-    this.#local = new LocalWrites(deps, keptBatches)
+    const batchTracker = new BatchTracker()
+    this.#local = new LocalWrites(deps, batchTracker)
     this.#view = view
     const latency = new ReplicaLatency(deps.random.child("replica latency"))
     this.aggregateCache = new AggregateCache(deps)
@@ -126,7 +126,7 @@ export class NodeCoordinator implements Coordinator {
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
     // The replica is not stored in a field, because it registers its own handlers with the router.
     new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
-    this.#batches = new BatchLog(deps, view, this.#writes, this, keptBatches)
+    this.#batches = new BatchLog(deps, view, this.#writes, this, batchTracker)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
     const acceptor = new PaxosReplica(deps, this.timestamps)
@@ -152,9 +152,9 @@ export class NodeCoordinator implements Coordinator {
     consistency: Consistency,
     writeType: WriteType,
     completion: Completion,
-    readAt?: Epoch,
+    readEpoch?: Epoch,
   ): void {
-    this.#writes.write(keyspace, mutations, count, consistency, writeType, completion, readAt)
+    this.#writes.write(keyspace, mutations, count, consistency, writeType, completion, readEpoch)
   }
 
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
@@ -200,7 +200,7 @@ export class NodeCoordinator implements Coordinator {
 
   /** Whether this node's batch log contains unfinished batches. */
   keepsBatches(): Promise<boolean> {
-    return this.#batches.keepsAny()
+    return this.#batches.hasStoredBatches()
   }
 
   /**
@@ -221,8 +221,8 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /** Writes a logged batch: either all of its mutations take effect or none does. */
-  writeLogged(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readAt?: Epoch): void {
-    this.#batches.write(parts, consistency, completion, readAt)
+  writeLogged(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readEpoch?: Epoch): void {
+    this.#batches.write(parts, consistency, completion, readEpoch)
   }
 
   /** Like `write`, for counter tables. */
@@ -253,25 +253,30 @@ export class NodeCoordinator implements Coordinator {
    * store, and returns false if a TRUNCATE or DROP since this call has invalidated it.
    */
   beginImport(): (mutation: Buffer) => MaybePromise<boolean> {
-    const madeAt = Math.max(this.#metadata.current().epoch, this.#truncationBarrier.epoch)
+    const createdEpoch = Math.max(this.#metadata.current().epoch, this.#truncationBarrier.epoch)
     const batches = this.#metadata.current().schema.table("system", "batches")?.id
     return (mutation) =>
-      this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
+      this.#local.applyAt(
+        CONSISTENCY.any,
+        mutation,
+        createdEpoch,
+        firstTable(mutation) === batches ? "batch" : "stream",
+      )
   }
 
   /** Begins a copy into this node's store. Call it before reading the rows from other nodes. */
-  beginCopy(): CopySession {
-    const madeAt = this.#metadata.current().epoch
+  openCopySession(): CopySession {
+    const createdEpoch = this.#metadata.current().epoch
     return {
-      apply: (mutation) => this.#local.apply(mutation, madeAt, "stream"),
+      apply: (mutation) => this.#local.apply(mutation, createdEpoch, "stream"),
       // While a table is being truncated on this node, the metadata does not show the TRUNCATE yet, so check both.
       isTruncatedOrDropped: (table) =>
-        this.#truncationBarrier.has(table) || isTruncatedOrDropped(table, madeAt, this.#metadata.current()),
+        this.#truncationBarrier.has(table) || isTruncatedOrDropped(table, createdEpoch, this.#metadata.current()),
     }
   }
 
   /** The delivery function to pass to Hints.start. */
-  readonly deliverHint: DeliverHint = (keyspace, mutation, madeAt, to, completion, writtenAtSeconds) => {
+  readonly deliverHint: DeliverHint = (keyspace, mutation, createdEpoch, to, completion, writtenAtSeconds) => {
     const reporting: Completion = {
       done: (error) => {
         reportUnexpected(error, this.#reportBug, `a hint for node ${to}`)
@@ -280,8 +285,9 @@ export class NodeCoordinator implements Coordinator {
     }
     const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     // A node that has lost the hint's range must not receive data for it, so the current owners get the hint instead.
-    if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, madeAt, to, reporting)
-    else this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", reporting, madeAt, writtenAtSeconds)
+    if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
+    else
+      this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", reporting, createdEpoch, writtenAtSeconds)
   }
 
   /** Returns an error if some range of the keyspace lacks a quorum of live replicas, and otherwise null. */

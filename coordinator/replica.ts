@@ -21,7 +21,7 @@ import { firstTable } from "../data/mutation-updates.ts"
 import { LANE, MAX_MESSAGE_SIZE, type NodeId } from "../runtime/network.ts"
 import { type Buffer, type MaybePromise, isPromise } from "../runtime/pure.ts"
 import type { Snapshot } from "./cluster/cluster-metadata.ts"
-import { afterCatchUp, epochNeeded } from "./requests/catch-up.ts"
+import { afterCatchUp, requiredEpochOf } from "./requests/catch-up.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
 import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
@@ -34,7 +34,7 @@ import { ReadTimeSlicer } from "./reads/read-time-slicer.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
-import { SOURCES, WRITE_HEAD_SIZE, madeAtOf, viewLevelOf } from "./writes/write-message.ts"
+import { SOURCES, WRITE_HEAD_SIZE, createdEpochOf, viewLevelOf } from "./writes/write-message.ts"
 
 /** The sender of a request, and the envelope fields needed to respond to it. */
 interface Requester {
@@ -113,7 +113,7 @@ export class Replica {
       // Wait for metadata for half the write timeout, so that a rejection still reaches the sender in time.
       deps.router.handle(
         verb,
-        afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, handler, (message, error) =>
+        afterCatchUp(deps, requiredEpochOf, deps.timeouts.writeMs / 2, handler, (message, error) =>
           this.#refuse(message, failed, error),
         ),
       )
@@ -152,7 +152,7 @@ export class Replica {
       // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
       // checks that it still owns the range.
       if (message.verb === VERB.write) this.#checkRoute(requester, mutation)
-      applied = this.#local.applyAt(viewLevelOf(message), mutation, madeAtOf(message), source, message.timeoutMs)
+      applied = this.#local.applyAt(viewLevelOf(message), mutation, createdEpochOf(message), source, message.timeoutMs)
     } catch (error) {
       this.#refuse(requester, VERB.writeFailed, error)
       return
@@ -163,8 +163,8 @@ export class Replica {
 
   #respondLater(requester: Requester, applied: Promise<boolean>, waiting: WaitingRequest): void {
     applied.then(
-      (isWhole) => {
-        if (waiting.end()) this.#respondToWrite(requester, isWhole)
+      (isFullyApplied) => {
+        if (waiting.end()) this.#respondToWrite(requester, isFullyApplied)
         else endTrace(requester, TOO_LATE)
       },
       (error: unknown) => {
@@ -174,8 +174,8 @@ export class Replica {
     )
   }
 
-  #respondToWrite(requester: Requester, isWhole: boolean): void {
-    if (isWhole) this.#acknowledge(requester)
+  #respondToWrite(requester: Requester, isFullyApplied: boolean): void {
+    if (isFullyApplied) this.#acknowledge(requester)
     else this.#refuse(requester, VERB.writeFailed, TRUNCATED)
   }
 
@@ -277,9 +277,9 @@ export class Replica {
       const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
       // An index is read by the indexed value, whose token differs from those of the rows, so a change to any range
       // matters. A vector search also covers all ranges.
-      const isOfAll = table.kind === "index" || command.nearestKeys !== undefined
-      const since = isOfAll
-        ? lastMove(snapshot, table.keyspace)
+      const dependsOnAllRanges = table.kind === "index" || command.nearestKeys !== undefined
+      const since = dependsOnAllRanges
+        ? lastRangeMovementEpoch(snapshot, table.keyspace)
         : snapshot.placement(table.keyspace, token.high, token.low).since
       if (requester.epoch < Math.max(since, snapshot.truncationEpoch(tableId))) throw new Refusal(FAILURE.staleEpoch)
     }
@@ -348,6 +348,6 @@ function endTrace({ trace }: Pick<Requester, "trace">, activity: string): void {
 }
 
 /** The epoch of the last ownership change of any range in the keyspace. */
-function lastMove(snapshot: Snapshot, keyspace: string): number {
+function lastRangeMovementEpoch(snapshot: Snapshot, keyspace: string): number {
   return snapshot.ranges(keyspace).reduce((last, { placement }) => Math.max(last, placement.since), 0)
 }

@@ -15,13 +15,13 @@ export function copyBoundValues({ buffer, count, offsets, lengths, names }: Boun
     from = Math.min(from, Math.max(0, offset - 4))
     to = Math.max(to, offset + length)
   }
-  const own = offsets.slice(0, count)
+  const copiedOffsets = offsets.slice(0, count)
   for (let index = 0; index < count; index++)
-    own[index] = (lengths[index] as number) < 0 ? 0 : (own[index] as number) - from
+    copiedOffsets[index] = (lengths[index] as number) < 0 ? 0 : (copiedOffsets[index] as number) - from
   return {
     buffer: copyOf(buffer, Math.min(from, to), to),
     count,
-    offsets: own,
+    offsets: copiedOffsets,
     lengths: lengths.slice(0, count),
     names: names === null ? null : [...names],
   }

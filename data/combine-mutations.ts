@@ -19,9 +19,9 @@ import { mergeEntries } from "./view-entry.ts"
 
 /** The offset of the token within an encoded mutation. */
 const TOKEN_AT = 8
-const TOKENS_COMPARED = 64
+const MAX_TOKENS_COMPARED = 64
 /** Scratch space for `tokensDiffer`: the tokens of the current batch, as (high, low) pairs. */
-const tokens = new Int32Array(2 * TOKENS_COMPARED)
+const tokens = new Int32Array(2 * MAX_TOKENS_COMPARED)
 
 interface Item {
   readonly bytes: Buffer
@@ -75,7 +75,7 @@ export function combineMutations(
  * nearly every multi-partition batch. For ten mutations, comparing all pairs takes 0.1 us, and grouping by key 3 us.
  */
 function tokensDiffer(mutations: Buffer, count: number): boolean {
-  if (count > TOKENS_COMPARED) return false
+  if (count > MAX_TOKENS_COMPARED) return false
   let at = 0
   for (let index = 0; index < count; index++) {
     const high = readInt32(mutations, at + TOKEN_AT)
@@ -107,11 +107,11 @@ function groupByKey(mutations: Buffer, count: number): Map<string, Buffer[]> {
 function collectUpdates(group: readonly Buffer[], schema: Pick<Schema, "tableById">): Map<TableId, TableUpdate> | null {
   const updates = new Map<TableId, TableUpdate>()
   let current: TableUpdate | null = null
-  let known = true
+  let allTablesKnown = true
   const visitor = {
     update(id: TableId, deletion: Deletion | null): void {
       const table = schema.tableById(id)
-      known &&= table !== null
+      allTablesKnown &&= table !== null
       if (table === null) return
       current = updates.get(id) ?? { table, deletion: null, tombstones: [], statics: [], rows: [] }
       updates.set(id, current)
@@ -125,7 +125,7 @@ function collectUpdates(group: readonly Buffer[], schema: Pick<Schema, "tableByI
     },
   }
   for (const mutation of group) visitMutation(new ByteReader(mutation), visitor)
-  return known ? updates : null
+  return allTablesKnown ? updates : null
 }
 
 function writeUpdate(update: TableUpdate, writer: MutationWriter): void {

@@ -30,13 +30,14 @@ export function droppedCells(
   columns: readonly ColumnDescriptor[],
 ): DroppedCells | null {
   if (dropped.length === 0) return null
-  const last = new Map<ColumnId, number>()
-  for (const { id, droppedAtMicros } of dropped) last.set(id, Math.max(droppedAtMicros, last.get(id) ?? -Infinity))
+  const lastDropMicros = new Map<ColumnId, number>()
+  for (const { id, droppedAtMicros } of dropped)
+    lastDropMicros.set(id, Math.max(droppedAtMicros, lastDropMicros.get(id) ?? -Infinity))
   const present = new Set(columns.map(({ id }) => id))
-  const again = new Map([...last].filter(([id]) => present.has(id)))
+  const again = new Map([...lastDropMicros].filter(([id]) => present.has(id)))
   return {
-    hidden: new DropFilter(last, (id) => !present.has(id)),
-    gone: new DropFilter(last, () => false),
+    hidden: new DropFilter(lastDropMicros, (id) => !present.has(id)),
+    gone: new DropFilter(lastDropMicros, () => false),
     again: again.size === 0 ? null : new DropFilter(again, () => false),
   }
 }
@@ -52,15 +53,15 @@ class DropFilter implements CellFilter {
   /** Created once, so that `touches` does not allocate a closure for each row. */
   readonly #test = (column: ColumnId, high: number, low: number): boolean => this.has(column, high, low)
 
-  constructor(drops: ReadonlyMap<ColumnId, number>, isWhole: (id: ColumnId) => boolean) {
+  constructor(drops: ReadonlyMap<ColumnId, number>, filtersEveryCell: (id: ColumnId) => boolean) {
     const size = maxOf(drops.keys()) + 1
     this.#isFiltered = new Uint8Array(size)
     this.#highs = new Int32Array(size)
     this.#lows = new Uint32Array(size)
     for (const [id, droppedAtMicros] of drops) {
       this.#isFiltered[id] = 1
-      this.#highs[id] = isWhole(id) ? MAX_HIGH : highOf(droppedAtMicros)
-      this.#lows[id] = isWhole(id) ? MAX_LOW : lowOf(droppedAtMicros)
+      this.#highs[id] = filtersEveryCell(id) ? MAX_HIGH : highOf(droppedAtMicros)
+      this.#lows[id] = filtersEveryCell(id) ? MAX_LOW : lowOf(droppedAtMicros)
     }
   }
 

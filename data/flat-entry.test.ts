@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter, CorruptionError } from "./bytes.ts"
 import { FlatEntryWriter, KeyParts, KeysToNotify, flatViewOf, flatViewsOf } from "./flat-entry.ts"
 import { FlatRow } from "./flat-row.ts"
 import { readFlatRow, writeFlatRow } from "./flat-row-format.ts"
-import type { RowView } from "./local-store.ts"
+import type { KeyedRow } from "./local-store.ts"
 import { MutationWriter, mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "./mutation.ts"
 import { serializePartitionKey } from "./partition-key.ts"
 import { mergeRows } from "./reconcile.ts"
@@ -239,7 +239,7 @@ function entriesFromObjects(
   incoming: Row,
   merged: Row,
 ): Entry[] {
-  const rowView = (each: Row): RowView => ({ row: each, key: p, token: tokenOf(p) })
+  const rowView = (each: Row): KeyedRow => ({ row: each, key: p, token: tokenOf(p) })
   return keysToNotify(base, view, existing === null ? null : rowView(existing), rowView(incoming), rowView(merged)).map(
     (key) => ({
       key: key.map((value) => value.toString("latin1")),

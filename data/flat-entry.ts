@@ -68,8 +68,8 @@ export function flatViewsOf(base: TableSchema): readonly FlatView[] | null {
 
 /** Returns the layout of one view, or null if the view is not supported. */
 export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | null {
-  const usual = flatViewsOf(base)
-  if (usual !== null) for (const each of usual) if (each.view === view) return each
+  const immediateViews = flatViewsOf(base)
+  if (immediateViews !== null) for (const each of immediateViews) if (each.view === view) return each
   return makeFlatView(base, view)
 }
 
@@ -169,7 +169,7 @@ export class KeysToNotify {
   readonly rows: FlatRow[] = []
   readonly cells: number[] = []
   /** Scratch rows, one per key. Each has a single cell that holds the key form of the key's value. */
-  readonly #formed = [new FlatRow(), new FlatRow(), new FlatRow()]
+  readonly #keyFormRows = [new FlatRow(), new FlatRow(), new FlatRow()]
 
   /** Finds the keys for a write, like keysToNotify in view-entry.ts. */
   find(view: FlatView, parts: KeyParts, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow): void {
@@ -187,10 +187,10 @@ export class KeysToNotify {
 
   #addValue(view: FlatView, parts: KeyParts, row: FlatRow, underDeletion: boolean): void {
     const cell = row.find(view.newKey, 0)
-    if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || (underDeletion && row.removes(cell))) return
+    if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || (underDeletion && row.shadows(cell))) return
     if (!fits(view, parts, row, cell)) return
     if (view.keyForm === null) return this.#addNew(row, cell)
-    const formed = this.#formed[this.count] as FlatRow
+    const formed = this.#keyFormRows[this.count] as FlatRow
     const form = view.keyForm(valueOf(row, cell))
     formed.setOnly(view.newKey, form, 0, form.length)
     this.#addNew(formed, 0)
@@ -332,10 +332,10 @@ export class FlatEntryWriter {
 /** Returns true if the base row `merged` belongs at the view key (row, cell). */
 function matchesViewKey(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): boolean {
   if (view.newKey < 0) return true
-  const own = merged.find(view.newKey, 0)
-  if (own < 0 || merged.kinds[own] === CELL_KIND.tombstone) return false
-  if ((row === merged && own === cell) || compareValues(merged, own, row, cell) === 0) return true
-  return view.keyForm !== null && view.keyForm(valueOf(merged, own)).equals(valueOf(row, cell))
+  const mergedCell = merged.find(view.newKey, 0)
+  if (mergedCell < 0 || merged.kinds[mergedCell] === CELL_KIND.tombstone) return false
+  if ((row === merged && mergedCell === cell) || compareValues(merged, mergedCell, row, cell) === 0) return true
+  return view.keyForm !== null && view.keyForm(valueOf(merged, mergedCell)).equals(valueOf(row, cell))
 }
 
 /**
@@ -351,9 +351,9 @@ function writeWrittenForm(
   cell: number,
   merged: FlatRow,
 ): void {
-  const own = merged.find(view.newKey, 0)
-  if (compareValues(merged, own, row, cell) === 0) return
-  const value = valueOf(merged, own)
+  const mergedCell = merged.find(view.newKey, 0)
+  if (compareValues(merged, mergedCell, row, cell) === 0) return
+  const value = valueOf(merged, mergedCell)
   if (out.length - from + 8 + value.length > MAX_KEY_SIZE) return
   out.uint32(4 + value.length)
   out.uint32(value.length)

@@ -92,7 +92,7 @@ export class FlatRow {
   }
 
   /** Returns true if the row deletion shadows the cell at `index`. */
-  removes(index: number): boolean {
+  shadows(index: number): boolean {
     return (
       this.hasDeletion &&
       compareStamps(this.highs[index] as number, this.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0
@@ -105,9 +105,9 @@ export class FlatRow {
    */
   merge(a: FlatRow, b: FlatRow, mayDiffer: boolean): void {
     // Choose which clustering bytes to keep, like mergedClustering in reconcile.ts.
-    const forms = mayDiffer ? compareClusteringBytes(a, b) : 0
-    const shown = forms === 0 || (compareNewestTimestamps(a, b) || forms) > 0 ? a : b
-    this.clear(shown.clusteringIn, shown.clusteringStart, shown.clusteringEnd)
+    const byteOrder = mayDiffer ? compareClusteringBytes(a, b) : 0
+    const chosen = byteOrder === 0 || (compareNewestTimestamps(a, b) || byteOrder) > 0 ? a : b
+    this.clear(chosen.clusteringIn, chosen.clusteringStart, chosen.clusteringEnd)
     if (a.hasDeletion && (!b.hasDeletion || compareDeletionsOf(a, b) >= 0))
       this.setDeletion(a.deletionHigh, a.deletionLow, a.deletionTime)
     else if (b.hasDeletion) this.setDeletion(b.deletionHigh, b.deletionLow, b.deletionTime)
@@ -117,9 +117,10 @@ export class FlatRow {
     let at = 0
     let bAt = 0
     while (at < a.count || bAt < b.count) {
-      const places = at === a.count ? 1 : bAt === b.count ? -1 : (a.columns[at] as number) - (b.columns[bAt] as number)
-      if (places < 0) this.#addUnlessShadowed(a, at++)
-      else if (places > 0) this.#addUnlessShadowed(b, bAt++)
+      const columnOrder =
+        at === a.count ? 1 : bAt === b.count ? -1 : (a.columns[at] as number) - (b.columns[bAt] as number)
+      if (columnOrder < 0) this.#addUnlessShadowed(a, at++)
+      else if (columnOrder > 0) this.#addUnlessShadowed(b, bAt++)
       else {
         if (compareFlatCells(a, at, b, bAt) >= 0) this.#addUnlessShadowed(a, at)
         else this.#addUnlessShadowed(b, bAt)

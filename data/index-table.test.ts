@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
 import { analyze } from "./index-analyzer.ts"
 import {
-  KNOWN_TERMS,
+  SHORT_TERMS,
   LONG_TERMS,
   allShards,
   comparePositions,
@@ -157,7 +157,7 @@ test("an entry round-trips, omitting the parts that are too long", () => {
   expect(decodeEntry(encodeEntry(Buffer.from("a"), TOKEN, long, long)).clustering.length).toBe(0)
   expect(decodeEntry(encodeEntry(Buffer.alloc(8000), TOKEN, Buffer.alloc(0xffff), long)).key.length).toBe(0)
   expect(encodeEntry(Buffer.alloc(9000), TOKEN, int(1), int(2)).subarray(0, LONG_TERMS.length)).toEqual(LONG_TERMS)
-  expect(termPrefix(Buffer.alloc(8192)).subarray(0, KNOWN_TERMS.length)).toEqual(KNOWN_TERMS)
+  expect(termPrefix(Buffer.alloc(8192)).subarray(0, SHORT_TERMS.length)).toEqual(SHORT_TERMS)
 })
 
 test("the entries of a term, and the shards, are in token order", () => {

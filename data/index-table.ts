@@ -211,7 +211,7 @@ export function termPrefix(term: Uint8Array): Buffer {
   return encodeClustering(term.length > MAX_TERM_BYTES ? [CLASS.long, NO_BYTES] : [CLASS.term, term])
 }
 /** Clustering prefixes that select all entries of class `term` and all entries of class `long`. */
-export const KNOWN_TERMS = encodeClustering([CLASS.term])
+export const SHORT_TERMS = encodeClustering([CLASS.term])
 export const LONG_TERMS = encodeClustering([CLASS.long])
 /** Returns the clustering prefix that selects all entries for a substring (class `part`). */
 export function partPrefix(part: Uint8Array): Buffer {
@@ -236,14 +236,14 @@ export function encodeToken({ high, low }: Token): Buffer {
  * allocates only one buffer.
  */
 export function encodeEntry(
-  given: Uint8Array,
+  fullTerm: Uint8Array,
   token: Token,
   key: Uint8Array,
   row: Uint8Array,
   entryClass: EntryClass = ENTRY_CLASS.term,
 ): Buffer {
-  const isLong = entryClass === ENTRY_CLASS.long || given.length > MAX_TERM_BYTES
-  const term = isLong ? NO_BYTES : given
+  const isLong = entryClass === ENTRY_CLASS.long || fullTerm.length > MAX_TERM_BYTES
+  const term = isLong ? NO_BYTES : fullTerm
   const fixed = FIXED_BYTES + term.length
   const keptKey = fixed + key.length <= MAX_ENTRY_BYTES ? key : NO_BYTES
   const keptRow = keptKey.length === 0 || fixed + key.length + row.length > MAX_ENTRY_BYTES ? NO_BYTES : row

@@ -57,13 +57,18 @@ export function indexEntries(
   source: EntrySource,
 ): void {
   const { segment, offset } = "position" in source ? source.position : { segment: 0, offset: 0 }
-  const byLog: Marker = { timestampHigh: LOG_TIME_HIGH + segment, timestampLow: offset, ttlSeconds: 0, expiresAt: 0 }
+  const logPositionMarker: Marker = {
+    timestampHigh: LOG_TIME_HIGH + segment,
+    timestampLow: offset,
+    ttlSeconds: 0,
+    expiresAt: 0,
+  }
   const { clustering: form } = table.keyForms
   for (const index of table.indexes) {
     if ("index" in source && index !== source.index) continue
     const anyRow = row.isStatic || index.column.kind === "partition_key"
     visitTerms(table, index, key, row, (term, cell) => {
-      const marker = cell === null ? byLog : markerOfCell(cell)
+      const marker = cell === null ? logPositionMarker : markerOfCell(cell)
       const rowPart = anyRow ? NO_BYTES : form === null ? row.clustering : form(row.clustering)
       if (index.sasi === null) add(entryOf(index, analyze(index, term), ENTRY_CLASS.term, token, key, rowPart, marker))
       else

@@ -39,10 +39,10 @@ export function keyFormsOf(
     equalForms?.joined.includes(id) === true ? keyFormOf(type) : null,
   )
   const forms = clustering.map(({ id, type }) => (equalForms?.apart.includes(id) === true ? null : keyFormOf(type)))
-  const isJoined = partition.some((form) => form !== null)
-  if (!isJoined && forms.every((form) => form === null)) return NO_KEY_FORMS
+  const hasPartitionForms = partition.some((form) => form !== null)
+  if (!hasPartitionForms && forms.every((form) => form === null)) return NO_KEY_FORMS
   return {
-    partition: isJoined ? partition : null,
+    partition: hasPartitionForms ? partition : null,
     // The extra component after the last column is not part of the key, so drop it.
     clustering: (bytes) =>
       encodeClustering(
@@ -61,11 +61,14 @@ export function keyFormsOf(
  */
 export function viewEqualForms(
   columns: readonly ColumnDescriptor[],
-  held: readonly ColumnDescriptor[],
+  baseColumns: readonly ColumnDescriptor[],
 ): Pick<ViewDescriptor, "equalForms"> {
-  const find = (here: ColumnKind, there: ColumnKind): ColumnId[] =>
+  const find = (viewKind: ColumnKind, baseKind: ColumnKind): ColumnId[] =>
     columns
-      .filter(({ kind, type }, index) => kind === here && held[index]?.kind === there && keyFormOf(type) !== null)
+      .filter(
+        ({ kind, type }, index) =>
+          kind === viewKind && baseColumns[index]?.kind === baseKind && keyFormOf(type) !== null,
+      )
       .map(({ id }) => id)
   const equalForms = { joined: find("partition_key", "clustering"), apart: find("clustering", "partition_key") }
   return equalForms.joined.length + equalForms.apart.length === 0 ? {} : { equalForms }

@@ -14,7 +14,7 @@ import type { Bound } from "./range-tombstones.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
-import type { NearPlace, Nearest } from "./vector-similarity.ts"
+import type { NearestCandidate, Nearest } from "./vector-similarity.ts"
 import type { EntryStore } from "./view-groups.ts"
 
 /**
@@ -41,7 +41,7 @@ export interface SegmentHold {
  * A base table row as view derivation needs it, merged from memtables and SSTables. `row.deletion` is the strongest of
  * the row deletion and the range tombstones and partition deletion that cover the row. Data that it shadows is dropped.
  */
-export interface RowView {
+export interface KeyedRow {
   readonly row: Row
   /** The serialized partition key. */
   readonly key: Uint8Array
@@ -76,7 +76,7 @@ export interface ObligationWriter {
  * deletion, it is a row with only that deletion.
  */
 export interface Derive {
-  (table: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void
+  (table: TableSchema, existing: KeyedRow | null, incoming: KeyedRow, merged: KeyedRow, out: ObligationWriter): void
   /**
    * An optimized version for the rows and tables that it supports. If it is absent, the store calls the function above
    * for all rows.
@@ -156,7 +156,7 @@ export interface RowSink {
 
 /** The candidate rows that a vector search found on this node. */
 export interface NearestRows {
-  readonly places: readonly NearPlace[]
+  readonly places: readonly NearestCandidate[]
   /**
    * An upper bound on the similarity of rows that are not in `places`, unless the approximate graph search missed one.
    * It is -Infinity if `places` lists every row that has a vector.

@@ -28,7 +28,7 @@ const BYTES_PER_STEP = 1 << 20
  * The buffer is hashed once it reaches this size. The boundaries depend only on the rows, so equal rows give equal
  * digests on every node.
  */
-const HASHED_AT_ONCE = 64 * 1024
+const HASH_BUFFER_BYTES = 64 * 1024
 const NO_DIGEST = Buffer.alloc(16)
 const ITEM = { partition: 1, deletion: 2, rangeTombstone: 3, row: 4 } as const
 
@@ -59,7 +59,7 @@ export interface FileDigests {
    * Computes digests that cover every write applied before the call. Resolves to null if that takes longer than
    * `timeoutMs`, and to "declined" if the caller should use `digestRange` instead.
    */
-  digestFiles(table: TableId, order: RangeDigestSpec, timeoutMs: number): Promise<LeafDigest[] | null | "declined">
+  digestFiles(table: TableId, spec: RangeDigestSpec, timeoutMs: number): Promise<LeafDigest[] | null | "declined">
 }
 
 /**
@@ -126,8 +126,8 @@ class LeafDigests implements RowSink {
     if (this.#isResumed || deletion.localDeletionTime < this.#cut) return
     this.#begin(ITEM.rangeTombstone)
     this.#out.uint8((startInclusive ? 1 : 0) | (endInclusive ? 2 : 0))
-    this.#sized(this.#formed(start))
-    this.#sized(this.#formed(end))
+    this.#sized(this.#keyForm(start))
+    this.#sized(this.#keyForm(end))
     this.#deletion(deletion)
   }
 
@@ -150,7 +150,7 @@ class LeafDigests implements RowSink {
         this.#row(canonical, 0, canonical.length)
       }
     }
-    if (this.#out.length >= HASHED_AT_ONCE) this.#fold()
+    if (this.#out.length >= HASH_BUFFER_BYTES) this.#hashBuffered()
     return this.#stepBytes < BYTES_PER_STEP
   }
   partitionEnd(): void {}
@@ -164,7 +164,7 @@ class LeafDigests implements RowSink {
     this.#begin(ITEM.row)
     // Omit the item's size, because it depends on the clustering as it was written and not on its key form.
     this.#out.uint8(itemFlags(bytes, from))
-    this.#sized(this.#formed(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))))
+    this.#sized(this.#keyForm(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))))
     this.#out.copy(bytes, clusteringEnd(bytes, from), to)
   }
 
@@ -184,7 +184,7 @@ class LeafDigests implements RowSink {
     this.#out.uint32(bytes.length)
     this.#out.bytes(bytes)
   }
-  #formed(clustering: Uint8Array): Uint8Array {
+  #keyForm(clustering: Uint8Array): Uint8Array {
     const form = this.#table.keyForms.clustering
     return form === null || clustering.length === 0 ? clustering : form(clustering)
   }
@@ -200,7 +200,7 @@ class LeafDigests implements RowSink {
 
   #endLeaf(): void {
     if (this.#rows > 0 || this.#out.length > 0) {
-      this.#fold()
+      this.#hashBuffered()
       // A leaf that holds only purgeable data is treated as empty.
       if (this.#digest !== NO_DIGEST)
         this.#found.push({ leaf: this.#leaf, digest: this.#digest, rows: this.#rows, bytes: this.#bytes })
@@ -209,7 +209,7 @@ class LeafDigests implements RowSink {
     this.#rows = 0
     this.#bytes = 0
   }
-  #fold(): void {
+  #hashBuffered(): void {
     if (this.#out.length === 0) return
     this.#digest = md5(this.#digest, this.#out.view())
     this.#out.reset()

@@ -80,10 +80,10 @@ interface Edge {
   readonly bound: Bound
   readonly opens: boolean
   /** Shared by both edges of a tombstone. */
-  readonly span: Span
+  readonly span: HeapItem
 }
 
-interface Span {
+interface HeapItem {
   readonly deletion: Deletion
   isClosed: boolean
 }
@@ -110,15 +110,15 @@ export function disjointRangeTombstones(
   edges.sort((a, b) => compareBounds(a.bound, b.bound, compare))
   const result: RangeTombstone[] = []
   // The tombstones that cover the current position, as a binary heap with the strongest first.
-  const open: Span[] = []
+  const open: HeapItem[] = []
   let since: Bound | null = null
   for (let index = 0; index < edges.length;) {
     const bound = (edges[index] as Edge).bound
     const before = open[0]?.deletion ?? null
     for (; index < edges.length && compareBounds((edges[index] as Edge).bound, bound, compare) === 0; index++)
       toggle(open, edges[index] as Edge)
-    const now = open[0]?.deletion ?? null
-    if (before !== null && now !== null && compareDeletions(before, now) === 0) continue
+    const after = open[0]?.deletion ?? null
+    if (before !== null && after !== null && compareDeletions(before, after) === 0) continue
     if (before !== null && since !== null) result.push(makeTombstone(since, bound, before))
     since = bound
   }
@@ -134,11 +134,11 @@ function isAlreadyDisjoint(
   covering: Deletion | null,
   compare: CompareClustering,
 ): boolean {
-  let behind: Bound | null = null
+  let previousEnd: Bound | null = null
   for (const tombstone of tombstones) {
     const start = startBound(tombstone)
     const end = endBound(tombstone)
-    if (behind !== null && compareBounds(behind, start, compare) >= 0) return false
+    if (previousEnd !== null && compareBounds(previousEnd, start, compare) >= 0) return false
     if (compareBounds(start, end, compare) >= 0) return false
     // In the canonical form, an empty (unbounded) start or end is inclusive.
     if (
@@ -147,7 +147,7 @@ function isAlreadyDisjoint(
     )
       return false
     if (covering !== null && compareDeletions(tombstone.deletion, covering) <= 0) return false
-    behind = end
+    previousEnd = end
   }
   return true
 }
@@ -156,34 +156,34 @@ function isAlreadyDisjoint(
  * Adds a tombstone to the heap at its start edge, or marks it as closed at its end edge. A closed tombstone is removed
  * lazily, when it reaches the top, so the top is never closed.
  */
-function toggle(heap: Span[], { opens, span }: Edge): void {
+function toggle(heap: HeapItem[], { opens, span }: Edge): void {
   if (!opens) {
     span.isClosed = true
     while (heap[0]?.isClosed === true) removeTop(heap)
     return
   }
   let at = heap.length
-  while (at > 0 && isStronger(span, heap[(at - 1) >> 1] as Span)) {
-    heap[at] = heap[(at - 1) >> 1] as Span
+  while (at > 0 && isStronger(span, heap[(at - 1) >> 1] as HeapItem)) {
+    heap[at] = heap[(at - 1) >> 1] as HeapItem
     at = (at - 1) >> 1
   }
   heap[at] = span
 }
 
-function removeTop(heap: Span[]): void {
-  const last = heap.pop() as Span
+function removeTop(heap: HeapItem[]): void {
+  const last = heap.pop() as HeapItem
   if (heap.length === 0) return
   let at = 0
   for (let child = 1; child < heap.length; child = 2 * at + 1) {
-    if (child + 1 < heap.length && isStronger(heap[child + 1] as Span, heap[child] as Span)) child++
-    if (!isStronger(heap[child] as Span, last)) break
-    heap[at] = heap[child] as Span
+    if (child + 1 < heap.length && isStronger(heap[child + 1] as HeapItem, heap[child] as HeapItem)) child++
+    if (!isStronger(heap[child] as HeapItem, last)) break
+    heap[at] = heap[child] as HeapItem
     at = child
   }
   heap[at] = last
 }
 
-function isStronger(a: Span, b: Span): boolean {
+function isStronger(a: HeapItem, b: HeapItem): boolean {
   return compareDeletions(a.deletion, b.deletion) > 0
 }
 

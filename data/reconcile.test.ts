@@ -11,14 +11,14 @@ import {
   strongerDeletion,
 } from "./range-tombstones.ts"
 import {
-  compareCellPlaces,
+  compareCellPositions,
   compareCells,
   compareMarkers,
   isLive,
   mergeRows,
-  removes,
+  shadows,
   rowDifference,
-  shownClustering,
+  mergedClustering,
 } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "./row.ts"
 import { decodeRow, rowBytes } from "./row-format.ts"
@@ -105,7 +105,7 @@ describe("laws", () => {
     fc.assert(
       fc.property(rows, arbitraryDeletion, (list, over) => {
         // A covering deletion has no clustering, so it must not affect which encoding of the clustering the result has.
-        const first = { ...(list[0] as Row), clustering: Buffer.from(shownClustering(list)) }
+        const first = { ...(list[0] as Row), clustering: Buffer.from(mergedClustering(list)) }
         const inside = mergeRows(
           [...list, { ...first, marker: null, deletion: over, complexDeletions: [], cells: [] }],
           null,
@@ -142,22 +142,22 @@ describe("laws", () => {
           .flatMap((item) => item.cells)
           .filter(
             (cell) =>
-              !removes(strongest, cell.timestampHigh, cell.timestampLow) &&
-              !(cell.path !== null && removes(complexOf(cell.column), cell.timestampHigh, cell.timestampLow)),
+              !shadows(strongest, cell.timestampHigh, cell.timestampLow) &&
+              !(cell.path !== null && shadows(complexOf(cell.column), cell.timestampHigh, cell.timestampLow)),
           )
         const greatest = survivors.filter((cell) =>
-          survivors.every((other) => compareCellPlaces(cell, other) !== 0 || compareCells(cell, other) >= 0),
+          survivors.every((other) => compareCellPositions(cell, other) !== 0 || compareCells(cell, other) >= 0),
         )
         for (const cell of greatest)
           expect(
-            merged?.cells.some((kept) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0),
+            merged?.cells.some((kept) => compareCellPositions(kept, cell) === 0 && compareCells(kept, cell) === 0),
           ).toBe(true)
         for (const kept of merged?.cells ?? [])
-          expect(greatest.some((cell) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0)).toBe(
-            true,
-          )
+          expect(
+            greatest.some((cell) => compareCellPositions(kept, cell) === 0 && compareCells(kept, cell) === 0),
+          ).toBe(true)
         const markers = list.flatMap((item) =>
-          item.marker !== null && !removes(strongest, item.marker.timestampHigh, item.marker.timestampLow)
+          item.marker !== null && !shadows(strongest, item.marker.timestampHigh, item.marker.timestampLow)
             ? [item.marker]
             : [],
         )

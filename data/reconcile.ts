@@ -56,7 +56,7 @@ export function compareMarkers(a: Marker, b: Marker): number {
 }
 
 /** Orders cells by their position in a row: by column, then by path. */
-export function compareCellPlaces(a: Cell, b: Cell): number {
+export function compareCellPositions(a: Cell, b: Cell): number {
   if (a.column !== b.column) return a.column - b.column
   const x = a.path
   const y = b.path
@@ -65,7 +65,7 @@ export function compareCellPlaces(a: Cell, b: Cell): number {
 }
 
 /** Returns true if `deletion` shadows data with the given timestamp. */
-export function removes(deletion: Deletion | null, timestampHigh: number, timestampLow: number): boolean {
+export function shadows(deletion: Deletion | null, timestampHigh: number, timestampLow: number): boolean {
   return (
     deletion !== null && compareInt64(timestampHigh, timestampLow, deletion.timestampHigh, deletion.timestampLow) <= 0
   )
@@ -79,7 +79,7 @@ export function removes(deletion: Deletion | null, timestampHigh: number, timest
 export function mergeRows(rows: readonly Row[], covering: Deletion | null): Row | null {
   const first = rows[0] as Row
   if (rows.length === 1) return normalise(first, covering)
-  return normalise(union(rows, 0, rows.length, shownClustering(rows)), covering)
+  return normalise(union(rows, 0, rows.length, mergedClustering(rows)), covering)
 }
 
 /** The greatest version of everything in `rows[from, to)`. Deletions are not applied. */
@@ -106,7 +106,7 @@ function union(rows: readonly Row[], from: number, to: number, clustering: Uint8
  * newest version wins, and the greater bytes break a tie, so the result does not depend on the merge order. It has the
  * same requirements as mergeRows.
  */
-export function shownClustering(rows: readonly Row[]): Uint8Array {
+export function mergedClustering(rows: readonly Row[]): Uint8Array {
   const first = rows[0] as Row
   let haveOneForm = true
   for (let index = 1; index < rows.length && haveOneForm; index++)
@@ -153,9 +153,9 @@ function normalise(row: Row, covering: Deletion | null): Row | null {
   const deletion =
     row.deletion !== null && covering !== null && compareDeletions(row.deletion, covering) <= 0 ? null : row.deletion
   const marker =
-    row.marker !== null && removes(strongest, row.marker.timestampHigh, row.marker.timestampLow) ? null : row.marker
+    row.marker !== null && shadows(strongest, row.marker.timestampHigh, row.marker.timestampLow) ? null : row.marker
   const complexDeletions = dropCovered(row.complexDeletions, strongest)
-  const cells = dropRemoved(row.cells, strongest, complexDeletions)
+  const cells = dropShadowed(row.cells, strongest, complexDeletions)
   if (
     deletion === row.deletion &&
     marker === row.marker &&
@@ -181,7 +181,7 @@ function dropCovered(
 }
 
 /** Drops shadowed cells. Returns the same array if there are none, which is nearly always the case. */
-function dropRemoved(
+function dropShadowed(
   cells: readonly Cell[],
   strongest: Deletion | null,
   complexDeletions: readonly ComplexDeletion[],
@@ -190,15 +190,15 @@ function dropRemoved(
   for (let index = 0; index < cells.length; index++) {
     const cell = cells[index] as Cell
     const removed =
-      removes(strongest, cell.timestampHigh, cell.timestampLow) || isRemovedByComplex(cell, complexDeletions)
+      shadows(strongest, cell.timestampHigh, cell.timestampLow) || isShadowedByComplexDeletion(cell, complexDeletions)
     if (removed && kept === null) kept = cells.slice(0, index)
     else if (!removed && kept !== null) kept.push(cell)
   }
   return kept ?? cells
 }
 
-function isRemovedByComplex(cell: Cell, complexDeletions: readonly ComplexDeletion[]): boolean {
-  return removes(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
+function isShadowedByComplexDeletion(cell: Cell, complexDeletions: readonly ComplexDeletion[]): boolean {
+  return shadows(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
 }
 
 /** The deletion of a column, or null. REQUIRES: `complexDeletions` are sorted by column. */
@@ -225,7 +225,7 @@ export function mergeCells(a: readonly Cell[], b: readonly Cell[]): readonly Cel
   while (at < a.length && bAt < b.length) {
     const x = a[at] as Cell
     const y = b[bAt] as Cell
-    const places = compareCellPlaces(x, y)
+    const places = compareCellPositions(x, y)
     if (places < 0) {
       merged.push(x)
       at++
@@ -318,9 +318,10 @@ export function rowDifference(merged: Row, existing: Row | null): Row | null {
   const cells: Cell[] = []
   let at = 0
   for (const cell of merged.cells) {
-    while (at < existing.cells.length && compareCellPlaces(existing.cells[at] as Cell, cell) < 0) at++
+    while (at < existing.cells.length && compareCellPositions(existing.cells[at] as Cell, cell) < 0) at++
     const known = existing.cells[at]
-    if (known === undefined || compareCellPlaces(known, cell) !== 0 || compareCells(known, cell) !== 0) cells.push(cell)
+    if (known === undefined || compareCellPositions(known, cell) !== 0 || compareCells(known, cell) !== 0)
+      cells.push(cell)
   }
   const difference: Row = {
     isStatic: merged.isStatic,

@@ -119,11 +119,11 @@ export function resolveKeyspace(
   const tables = descriptor.tables
     .filter((table) => table.view === null)
     .map((table) => {
-      const own = viewsByBase.get(table.id)
-      const known = previous?.tableById(table.id)
-      return own === undefined && known?.descriptor === table && known.views.length === 0
-        ? known
-        : resolveTable(table, own, virtual, evaluatorOf)
+      const tableViews = viewsByBase.get(table.id)
+      const previousTable = previous?.tableById(table.id)
+      return tableViews === undefined && previousTable?.descriptor === table && previousTable.views.length === 0
+        ? previousTable
+        : resolveTable(table, tableViews, virtual, evaluatorOf)
     })
   const all = [...tables, ...views].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
@@ -152,17 +152,17 @@ export function resolveSchema(
   const keyspaces = new Map<string, KeyspaceSchema>()
   for (const keyspace of system) keyspaces.set(keyspace.name, keyspace)
   for (const keyspace of descriptor.keyspaces) {
-    const known = keyspaces.get(keyspace.name)
+    const systemKeyspace = keyspaces.get(keyspace.name)
     assert(
-      known === undefined || (system.includes(known) && keyspace.tables.length === 0),
+      systemKeyspace === undefined || (system.includes(systemKeyspace) && keyspace.tables.length === 0),
       `keyspace ${keyspace.name} appears only once`,
     )
     const { replication, durableWrites } = keyspace
     keyspaces.set(
       keyspace.name,
-      known === undefined
+      systemKeyspace === undefined
         ? resolveKeyspace(keyspace, false, evaluatorOf, previous)
-        : { ...known, replication, durableWrites },
+        : { ...systemKeyspace, replication, durableWrites },
     )
   }
   const byId = new Map<TableId, TableSchema>()
@@ -170,9 +170,9 @@ export function resolveSchema(
     for (const table of keyspace.tables.values()) {
       assert(!byId.has(table.id), `table id ${table.id} is used once`)
       byId.set(table.id, table)
-      for (const { table: entries } of table.indexes) {
-        assert(!byId.has(entries.id), `table id ${entries.id} is used once`)
-        byId.set(entries.id, entries)
+      for (const { table: indexTable } of table.indexes) {
+        assert(!byId.has(indexTable.id), `table id ${indexTable.id} is used once`)
+        byId.set(indexTable.id, indexTable)
       }
     }
   }

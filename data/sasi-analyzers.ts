@@ -22,9 +22,9 @@ export const SASI_ANALYZERS = {
 /** Longer words are not indexed. */
 const MAX_WORD_LENGTH = 255
 /** The size of the stem cache. Stemming a word takes 30 us, and most words in a text are common ones. */
-const MAX_KNOWN_STEMS = 10_000
+const MAX_CACHED_STEMS = 10_000
 /** Stems of longer words are not cached. */
-const MAX_KNOWN_WORD_LENGTH = 64
+const MAX_CACHED_WORD_LENGTH = 64
 /** The Snowball stemmer for each supported language, by ISO 639-1 code. */
 const STEMMERS: Readonly<Record<string, string>> = {
   da: "danish",
@@ -112,16 +112,16 @@ function foldCase(lower: string | undefined, upper: string | undefined): (text: 
 function stemmerOf(language: string): (word: string) => string {
   const stem = snowballStemmer(STEMMERS[language] as string)
   const stems = new Map<string, string>()
-  return (given) => {
-    const known = stems.get(given)
-    if (known !== undefined) return known
-    const isKept = given.length <= MAX_KNOWN_WORD_LENGTH
+  return (rawWord) => {
+    const cached = stems.get(rawWord)
+    if (cached !== undefined) return cached
+    const isCacheable = rawWord.length <= MAX_CACHED_WORD_LENGTH
     // Copy the word before caching it, because V8 keeps a whole string alive as long as a slice of it is.
-    const word = isKept ? given.split("").join("") : given
+    const word = isCacheable ? rawWord.split("").join("") : rawWord
     // Newer releases of the Russian Snowball stemmer make this replacement themselves.
     const found = stem(language === "ru" ? word.replaceAll("ё", "е") : word)
-    if (stems.size >= MAX_KNOWN_STEMS) stems.clear()
-    if (isKept) stems.set(word, found)
+    if (stems.size >= MAX_CACHED_STEMS) stems.clear()
+    if (isCacheable) stems.set(word, found)
     return found
   }
 }

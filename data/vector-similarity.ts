@@ -18,7 +18,7 @@ export interface Nearest {
 }
 
 /** The primary key of a candidate row, and the similarity of some version of its vector, which may be outdated. */
-export interface NearPlace {
+export interface NearestCandidate {
   readonly token: Token
   readonly key: Buffer
   readonly clustering: Buffer
@@ -29,7 +29,7 @@ export interface NearPlace {
  * Encodes a candidate row's primary key: i64 token, u16 key size, key, clustering size (clustering-size.ts),
  * clustering.
  */
-export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Array, out: ByteWriter): void {
+export function encodeCandidateKey(token: Token, key: Uint8Array, clustering: Uint8Array, out: ByteWriter): void {
   out.timestamp(token.high, token.low)
   out.uint16(key.length)
   out.bytes(key)
@@ -41,7 +41,7 @@ export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Arra
  * Decodes what `encodeCandidateKey` wrote. The key and the clustering point into the reader's buffer. Throws
  * CorruptionError.
  */
-export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
+export function decodeCandidate(reader: ByteReader, similarity: number): NearestCandidate {
   const token = { high: reader.int32("token"), low: reader.uint32("token") }
   const key = reader.bytes(reader.uint16("key size"), "key")
   const clustering = reader.bytes(readClusteringSize(reader, "clustering size"), "clustering")
@@ -57,18 +57,18 @@ export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
 export class QueryVector {
   readonly floats: Float32Array
   readonly similarity: Similarity
-  readonly #length: number
+  readonly #squaredLength: number
 
   /** `value` is the vector in the native protocol's encoding. */
   constructor(value: Buffer, dimension: number, similarity: Similarity) {
     this.floats = Float32Array.from({ length: dimension }, (_, place) => value.readFloatBE(4 * place))
     this.similarity = similarity
-    this.#length = this.floats.reduce((sum, float) => sum + float * float, 0)
+    this.#squaredLength = this.floats.reduce((sum, float) => sum + float * float, 0)
   }
 
   /** The sum of the squares of the elements. */
-  get length(): number {
-    return this.#length
+  get squaredLength(): number {
+    return this.#squaredLength
   }
   get isEuclidean(): boolean {
     return this.similarity === "euclidean"
@@ -84,7 +84,7 @@ export class QueryVector {
     const { floats: wanted, isEuclidean } = this
     const floats = new DataView(value.buffer, value.byteOffset, value.length)
     let sum = 0
-    let length = 0
+    let squaredLength = 0
     if (isEuclidean) {
       for (let place = 0; place < wanted.length; place++) {
         const difference = floats.getFloat32(4 * place) - (wanted[place] as number)
@@ -94,10 +94,10 @@ export class QueryVector {
       for (let place = 0; place < wanted.length; place++) {
         const float = floats.getFloat32(4 * place)
         sum += float * (wanted[place] as number)
-        length += float * float
+        squaredLength += float * float
       }
     }
-    return this.similarityFromSums(sum, length)
+    return this.similarityFromSums(sum, squaredLength)
   }
 
   /** Converts a distance from the vector graph (runtime/vector-graph.ts) to a similarity. */
@@ -109,10 +109,10 @@ export class QueryVector {
    * Computes the similarity from sums. `sum` is the squared distance for euclidean similarity, and the dot product
    * otherwise. `squaredLength` is the other vector's sum of squares.
    */
-  similarityFromSums(sum: number, length: number): number | null {
+  similarityFromSums(sum: number, squaredLength: number): number | null {
     if (this.similarity === "euclidean") return 1 / (1 + sum)
     if (this.similarity === "dot_product") return (1 + sum) / 2
-    const lengths = this.#length * length
+    const lengths = this.#squaredLength * squaredLength
     return lengths === 0 ? null : (1 + sum / Math.sqrt(lengths)) / 2
   }
 }

@@ -6,7 +6,7 @@
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
-import type { RowView } from "./local-store.ts"
+import type { KeyedRow } from "./local-store.ts"
 import { isLive, isLiveCell, mergeRows } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type CellKind, type Row } from "./row.ts"
 import { encodeClustering, rowBytes } from "./row-format.ts"
@@ -23,7 +23,7 @@ const TOKEN = tokenOf(P)
 const CLUSTERING = encodeClustering([Q])
 
 const toRow = (mutation: VectorMutation): Row => vectorRow(mutation, CLUSTERING)
-const rowView = (row: Row): RowView => ({ row, key: P, token: TOKEN })
+const rowView = (row: Row): KeyedRow => ({ row, key: P, token: TOKEN })
 const keyText = (key: readonly Buffer[]): string => key.map((value) => value.toString("hex")).join("/")
 
 interface Sent {

@@ -30,11 +30,11 @@
 // it, and the deletion never shadows it.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
-import type { RowView } from "./local-store.ts"
+import type { KeyedRow } from "./local-store.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "./partition-key.ts"
 import { strongerDeletion } from "./range-tombstones.ts"
 import {
-  compareCellPlaces,
+  compareCellPositions,
   compareCells,
   compareMarkers,
   isLiveCell,
@@ -42,8 +42,8 @@ import {
   mergeCells,
   mergeComplexDeletions,
   mergeRows,
-  removes,
-  shownClustering,
+  shadows,
+  mergedClustering,
 } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
@@ -62,9 +62,9 @@ const NO_VALUE = Buffer.alloc(0)
 export function keysToNotify(
   base: TableSchema,
   view: TableSchema,
-  existing: RowView | null,
-  incoming: RowView,
-  merged: RowView,
+  existing: KeyedRow | null,
+  incoming: KeyedRow,
+  merged: KeyedRow,
 ): readonly (readonly Buffer[])[] {
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
@@ -126,11 +126,11 @@ function equalKeys(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean 
 }
 
 // One write needs the same row's key for each view and each entry, so the last result is cached.
-let lastKeyRow: RowView | null = null
+let lastKeyRow: KeyedRow | null = null
 let lastKeyValues: readonly Buffer[] = []
 
 /** Returns the base row's primary key values: the partition key's, then the clustering's. */
-function baseKeyValues(base: TableSchema, row: RowView): readonly Buffer[] {
+function baseKeyValues(base: TableSchema, row: KeyedRow): readonly Buffer[] {
   if (row !== lastKeyRow) {
     lastKeyValues = [...partitionKeyValues(base, row.key), ...decodeClustering(row.row.clustering)]
     lastKeyRow = row
@@ -214,7 +214,7 @@ export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): num
  */
 function keyValue(row: Row, deletion: Deletion | null, column: ColumnId): Buffer | null {
   const cell = findCell(row, column)
-  if (cell === null || cell.value === null || removes(deletion, cell.timestampHigh, cell.timestampLow)) return null
+  if (cell === null || cell.value === null || shadows(deletion, cell.timestampHigh, cell.timestampLow)) return null
   return Buffer.isBuffer(cell.value)
     ? cell.value
     : Buffer.from(cell.value.buffer, cell.value.byteOffset, cell.value.byteLength)
@@ -252,21 +252,27 @@ function mayMatchFilters(
  * Builds the entry that the base row produces at `viewKey`: the projected row if it matches the key and the filters,
  * and a retraction otherwise.
  */
-export function projectEntry(base: TableSchema, view: TableSchema, row: RowView, viewKey: readonly Buffer[]): Row {
+export function projectEntry(base: TableSchema, view: TableSchema, row: KeyedRow, viewKey: readonly Buffer[]): Row {
   const shape = viewShape(view)
   // Drop shadowed data. A row from storage has none, and this call is then almost free.
   const source = mergeRows([row.row], null) ?? row.row
   const primaryKey = baseKeyValues(base, row)
   const key = keyOf(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
-  const name = normalizeViewKey(view, viewKey)
+  const normalizedKey = normalizeViewKey(view, viewKey)
   const matches =
-    key !== null && equalKeys(normalizeViewKey(view, key), name) && matchesFilters(base, shape, primaryKey, source)
+    key !== null &&
+    equalKeys(normalizeViewKey(view, key), normalizedKey) &&
+    matchesFilters(base, shape, primaryKey, source)
   const marker = matches && shape.newKeys.length === 0 ? source.marker : null
-  const cells = isFlat(source) ? projectFlatCells(shape, source, matches) : projectCells(shape, source, matches)
+  const cells = hasNoCellPaths(source)
+    ? projectPathlessCells(shape, source, matches)
+    : projectCells(shape, source, matches)
   if (matches) insertCell(cells, witnessCell(shape, cells, marker))
   return {
     isStatic: false,
-    clustering: matches ? writtenClustering(view, key) : encodeClustering(name.slice(view.partitionKey.length)),
+    clustering: matches
+      ? writtenClustering(view, key)
+      : encodeClustering(normalizedKey.slice(view.partitionKey.length)),
     marker,
     deletion: source.deletion,
     complexDeletions: matches ? projectComplexDeletions(shape, source.complexDeletions) : [],
@@ -275,7 +281,7 @@ export function projectEntry(base: TableSchema, view: TableSchema, row: RowView,
 }
 
 /** Returns true if no cell has a path, so that each column has at most one cell. */
-function isFlat(row: Row): boolean {
+function hasNoCellPaths(row: Row): boolean {
   for (const cell of row.cells) if (cell.path !== null) return false
   return true
 }
@@ -284,11 +290,11 @@ function isFlat(row: Row): boolean {
  * Projects a row without collections. Iterating in view column order avoids the sort in `projectCells` and halves the
  * cost. Nearly all rows take this path.
  */
-function projectFlatCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
+function projectPathlessCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
   const cells: Cell[] = []
   for (const { base, view, isVirtual } of matches ? shape.projections : shape.contextProjections) {
     const cell = findCell(source, base)
-    if (cell === null || removes(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
+    if (cell === null || shadows(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
     cells.push(projectCell(cell, view, isVirtual))
   }
   return cells
@@ -297,7 +303,7 @@ function projectFlatCells(shape: ViewShape, source: Row, matches: boolean): Cell
 function projectCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
   const cells: Cell[] = []
   for (const cell of source.cells) {
-    if (removes(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
+    if (shadows(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
     const context = cell.path === null ? shape.contextOf.get(cell.column) : undefined
     if (context !== undefined) cells.push(projectCell(cell, context, false))
     if (!matches) continue
@@ -306,7 +312,7 @@ function projectCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
     const virtual = shape.virtualOf.get(cell.column)
     if (virtual !== undefined) cells.push(projectCell(cell, virtual, true))
   }
-  return cells.sort(compareCellPlaces)
+  return cells.sort(compareCellPositions)
 }
 
 function projectCell(cell: Cell, column: ColumnId, isVirtual: boolean): Cell {
@@ -381,23 +387,23 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const shape = viewShape(view)
   const context = shape.contextColumns.map((column) => greatestCell(rows, column))
   let deletion: Deletion | null = null
-  const witnesses: Row[] = []
+  const witnessedVersions: Row[] = []
   let marker: Marker | null = null
   let cells: readonly Cell[] = []
   let complexDeletions: readonly ComplexDeletion[] = []
   for (const row of rows) {
     deletion = strongerDeletion(deletion, row.deletion)
     if (!hasContext(row, shape, context)) continue
-    if (findCell(row, shape.witness) !== null) witnesses.push(row)
+    if (findCell(row, shape.witness) !== null) witnessedVersions.push(row)
     if (row.marker !== null && (marker === null || compareMarkers(row.marker, marker) > 0)) marker = row.marker
     complexDeletions = mergeComplexDeletions(complexDeletions, row.complexDeletions)
     cells = mergeCells(cells, row.cells)
   }
-  const standing = context.filter(
-    (cell) => cell !== null && !removes(deletion, cell.timestampHigh, cell.timestampLow),
+  const unshadowedContext = context.filter(
+    (cell) => cell !== null && !shadows(deletion, cell.timestampHigh, cell.timestampLow),
   ) as Cell[]
   // The witness shows that this context matched the key, but the deletion may have shadowed a context cell since.
-  const matches = witnesses.length > 0 && standing.length === context.length
+  const matches = witnessedVersions.length > 0 && unshadowedContext.length === context.length
   if (!matches)
     return {
       ...first,
@@ -405,7 +411,7 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
       marker: null,
       deletion,
       complexDeletions: [],
-      cells: standing,
+      cells: unshadowedContext,
     }
   const others = cells.filter((cell) => cell.column !== shape.witness)
   const merged = mergeRows([{ ...first, marker, deletion, complexDeletions, cells: others }], null)
@@ -414,11 +420,11 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const isDead = kept.length === 0 && keptMarker === null && (merged?.complexDeletions.length ?? 0) === 0
   return {
     ...first,
-    clustering: isDead ? invisibleClustering(view, first) : shownClustering(witnesses),
+    clustering: isDead ? invisibleClustering(view, first) : mergedClustering(witnessedVersions),
     marker: keptMarker,
     deletion,
     complexDeletions: merged?.complexDeletions ?? [],
-    cells: [...kept, witnessCell(shape, kept, keptMarker)].sort(compareCellPlaces),
+    cells: [...kept, witnessCell(shape, kept, keptMarker)].sort(compareCellPositions),
   }
 }
 

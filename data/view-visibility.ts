@@ -19,7 +19,7 @@ export class ViewVisibility {
    * True if the in-place check supports this view: it has no filters and at most one new key column, which is not part
    * of a composite partition key.
    */
-  readonly #isPlain: boolean
+  readonly #checksInPlace: boolean
   readonly #witness: number
   readonly #newKeys: number
   /**
@@ -39,12 +39,13 @@ export class ViewVisibility {
     this.#keyIndex = newKeys[0]?.keyIndex ?? -1
     const inKey = this.#keyIndex >= 0 && this.#keyIndex < view.partitionKey.length
     const hasFilters = filters.length > 0 || nonEmpty.length > 0
-    this.#isPlain = !hasFilters && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
+    this.#checksInPlace = !hasFilters && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
   }
 
   /** Returns true if readers see the merged entry at `bytes[from, ...)`, which belongs to the partition `key`. */
   isVisible(key: Buffer, bytes: Buffer, from: number, nowSeconds: number): boolean {
-    if (this.#isPlain && (itemFlags(bytes, from) & FLAG.simple) !== 0) return this.#isSimpleVisible(key, bytes, from)
+    if (this.#checksInPlace && (itemFlags(bytes, from) & FLAG.simple) !== 0)
+      return this.#isSimpleVisible(key, bytes, from)
     const entry = decodeRow(new ByteReader(bytes, from))
     return entryVisible(
       this.view,
@@ -59,16 +60,16 @@ export class ViewVisibility {
     const count = bytes.readUInt16BE(columnsAt)
     let at = columnsAt + 2 + 2 * count
     let witnessed = false
-    let evidence = this.#newKeys > 0 ? false : (itemFlags(bytes, from) & FLAG.marker) !== 0
+    let isAlive = this.#newKeys > 0 ? false : (itemFlags(bytes, from) & FLAG.marker) !== 0
     for (let index = 0; index < count; index++) {
       const id = bytes.readUInt16BE(columnsAt + 2 + 2 * index)
       const length = bytes.readInt32BE(at)
       if (id === this.#witness) witnessed = true
-      else if (this.#newKeys === 0) evidence = true
-      else if (id === this.#context) evidence = this.#keyIndex < 0 || this.#equalsKey(key, bytes, from, at + 4, length)
+      else if (this.#newKeys === 0) isAlive = true
+      else if (id === this.#context) isAlive = this.#keyIndex < 0 || this.#equalsKey(key, bytes, from, at + 4, length)
       at += 4 + length
     }
-    return witnessed && evidence
+    return witnessed && isAlive
   }
 
   /** Returns true if `bytes[start, start + length)` equals the value of the new key column in the view's key. */

@@ -72,14 +72,14 @@ function kindOf(code: number): Kind {
  * A cache for the Basic Multilingual Plane. Each element is the character's kind plus one, or 0 if it is not computed
  * yet.
  */
-const known = new Uint8Array(0x10000)
+const kindCache = new Uint8Array(0x10000)
 
-function knownKind(code: number): Kind {
+function cachedKindOf(code: number): Kind {
   if (code > 0xffff) return kindOf(code)
-  const found = known[code] as number
+  const found = kindCache[code] as number
   if (found > 0) return (found - 1) as Kind
   const kind = kindOf(code)
-  known[code] = kind + 1
+  kindCache[code] = kind + 1
   return kind
 }
 
@@ -153,13 +153,13 @@ class Scan {
         const middle = this.at
         if (next === KIND.other || middle >= this.#text.length) return isWord
         this.#step()
-        const behind = this.#kind(this.at)
-        if (!bridges(previous, next, behind)) {
+        const after = this.#kind(this.at)
+        if (!bridges(previous, next, after)) {
           this.at = middle
           return isWord
         }
         this.#step()
-        previous = behind
+        previous = after
         continue
       }
       previous = next
@@ -168,7 +168,7 @@ class Scan {
   }
 
   #kind(at: number): Kind {
-    return at < this.#text.length ? knownKind(this.#text.codePointAt(at) as number) : KIND.other
+    return at < this.#text.length ? cachedKindOf(this.#text.codePointAt(at) as number) : KIND.other
   }
 
   /** Advances past one character and its combining marks. */

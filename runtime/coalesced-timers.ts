@@ -17,7 +17,7 @@ export class CoalescedTimers {
   readonly #clock: Clock
   /** The Unix epoch, expressed on the clock's `monotonicMs` scale. */
   readonly #originMs: number
-  readonly #repetitions = new Set<PeriodicTimer>()
+  readonly #periodicTimers = new Set<PeriodicTimer>()
   #timer: Timer | null = null
   #dueMs = Infinity
   #minPeriodMs = 0
@@ -28,15 +28,15 @@ export class CoalescedTimers {
   }
 
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
-    const repetition: PeriodicTimer = {
+    const periodic: PeriodicTimer = {
       brand: "timer",
       periodMs,
       fn,
       dueMs: this.#nextTickAfter(this.#clock.monotonicMs(), periodMs),
     }
-    this.#repetitions.add(repetition)
-    this.#wakeAt(repetition.dueMs)
-    return repetition
+    this.#periodicTimers.add(periodic)
+    this.#wakeAt(periodic.dueMs)
+    return periodic
   }
 
   /** Implements `Clock.setIdle`. Leaving the idle state brings forward the ticks that were scheduled while idle. */
@@ -44,19 +44,16 @@ export class CoalescedTimers {
     this.#minPeriodMs = isIdle ? IDLE_TICK_MS : 0
     if (isIdle) return
     const nowMs = this.#clock.monotonicMs()
-    for (const repetition of this.#repetitions) {
-      repetition.dueMs = Math.min(
-        repetition.dueMs,
-        this.#nextTickAfter(nowMs + repetition.periodMs / 2, repetition.periodMs),
-      )
-      this.#wakeAt(repetition.dueMs)
+    for (const periodic of this.#periodicTimers) {
+      periodic.dueMs = Math.min(periodic.dueMs, this.#nextTickAfter(nowMs + periodic.periodMs / 2, periodic.periodMs))
+      this.#wakeAt(periodic.dueMs)
     }
   }
 
   /** Returns false if the timer was not created by `every`, or was already cancelled. */
   cancel(timer: Timer): boolean {
-    if (!this.#repetitions.delete(timer as PeriodicTimer)) return false
-    if (this.#repetitions.size === 0) this.#disarm()
+    if (!this.#periodicTimers.delete(timer as PeriodicTimer)) return false
+    if (this.#periodicTimers.size === 0) this.#disarm()
     return true
   }
 
@@ -66,19 +63,19 @@ export class CoalescedTimers {
     this.#timer = null
     this.#dueMs = Infinity
     try {
-      for (const repetition of this.#repetitions) {
-        const { periodMs, fn, dueMs } = repetition
+      for (const periodic of this.#periodicTimers) {
+        const { periodMs, fn, dueMs } = periodic
         if (dueMs > tickMs) continue
         // Read the clock again, because the previous callbacks may have been slow.
         const nowMs = Math.max(this.#clock.monotonicMs(), tickMs)
         // Skip a tick that is less than half a period away. Otherwise a late call would be followed immediately by
         // another, which misleads callers that measure time by counting calls.
-        repetition.dueMs = this.#nextTickAfter(nowMs + periodMs / 2, Math.max(periodMs, this.#minPeriodMs))
+        periodic.dueMs = this.#nextTickAfter(nowMs + periodMs / 2, Math.max(periodMs, this.#minPeriodMs))
         fn(nowMs - dueMs)
       }
     } finally {
       let nextMs = Infinity
-      for (const { dueMs } of this.#repetitions) nextMs = Math.min(nextMs, dueMs)
+      for (const { dueMs } of this.#periodicTimers) nextMs = Math.min(nextMs, dueMs)
       this.#wakeAt(nextMs)
     }
   }

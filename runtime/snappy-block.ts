@@ -10,11 +10,11 @@ const SHORT_LITERAL = 60
 
 export function isSnappyBlock(block: Buffer): boolean {
   let at = 0
-  let promised = 0
+  let declaredSize = 0
   for (let byte = 0x80; byte >= 0x80; at++) {
     if (at === block.length || at === 5) return false
     byte = block[at] as number
-    promised += (byte & 0x7f) * 2 ** (7 * at)
+    declaredSize += (byte & 0x7f) * 2 ** (7 * at)
   }
   let size = 0
   while (at < block.length) {
@@ -33,5 +33,5 @@ export function isSnappyBlock(block: Buffer): boolean {
       size += kind === 1 ? (upper & 7) + 4 : upper + 1
     }
   }
-  return at === block.length && size === promised
+  return at === block.length && size === declaredSize
 }

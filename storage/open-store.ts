@@ -172,7 +172,7 @@ async function forgetDropped(
 function removeOrphans(
   { disk, tablesPath }: DataDirectory,
   manifest: Manifest,
-  refused: (error: DiskError) => void,
+  onFailure: (error: DiskError) => void,
 ): void {
   const live = new Map(manifest.state.tables.map(({ id, sstables }) => [String(id), sstables]))
   const remove = (how: "remove" | "removeTree", path: string): void => {
@@ -180,7 +180,7 @@ function removeOrphans(
       disk[how](path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      refused(error)
+      onFailure(error)
     }
   }
   for (const name of disk.list(tablesPath)) {
@@ -212,7 +212,7 @@ function openSSTables(
     table.replayFrom = replayFrom
     table.deferred.restore(deferred ?? [])
     table.late.restore(purgedUpTo, late)
-    for (const place of sstables) table.manifestEntries.set(place.number, place)
+    for (const entry of sstables) table.manifestEntries.set(entry.number, entry)
     for (const { number } of sstables) {
       try {
         table.sstables.push(

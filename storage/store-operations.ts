@@ -99,8 +99,8 @@ export class StoreOperations implements FileDigests {
   }
 
   /** Suspends purging before rows are streamed into the table. Call the returned function when streaming has ended. */
-  beginCopy(table: TableId): () => void {
-    return this.#files.beginCopy(this.#table(table))
+  suspendPurging(table: TableId): () => void {
+    return this.#files.suspendPurging(this.#table(table))
   }
   /** Adds streamed rows to the table as a new SSTable. REQUIRES: the table has no views or indexes to update. */
   async ingest(id: TableId, rows: readonly CopiedRows[]): Promise<void> {
@@ -112,8 +112,8 @@ export class StoreOperations implements FileDigests {
     await this.#files.ingest(table, rows)
   }
 
-  digestFiles(table: TableId, order: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {
-    return digestFiles(this.#state, this.#files, this.#table(table), order, timeoutMs)
+  digestFiles(table: TableId, digestSpec: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {
+    return digestFiles(this.#state, this.#files, this.#table(table), digestSpec, timeoutMs)
   }
 
   cacheStats(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheStats>> {

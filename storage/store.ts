@@ -120,7 +120,7 @@ export class Store implements LocalStore {
       if (admitted !== null) return this.#applyLater(admitted, bytes, source, derive)
     }
     if (hasViews && derive !== null) {
-      const waiting = this.#state.readPolicy.shouldWait() ? this.#loadExistingRows(bytes) : null
+      const waiting = this.#state.readPolicy.shouldReadAsync() ? this.#loadExistingRows(bytes) : null
       if (waiting !== null) return this.#applyLater(this.#loaded(waiting), bytes, source, derive)
       return this.#writes.apply(bytes, derive)
     }
@@ -150,8 +150,8 @@ export class Store implements LocalStore {
     // Loop, because other waiting writes may have taken the room.
     while (this.#space.isOverfull) await this.#files.waitForRoom(copy.length, sinceMs, timeoutMs)
     // Often it is a TRUNCATE that has freed the room, and its table must not receive this write.
-    const left = this.#withoutTruncated(waiting)
-    return left === copy ? this.apply(copy, source, derive) : this.#applyRemainder(left, source, derive)
+    const remainder = this.#withoutTruncated(waiting)
+    return remainder === copy ? this.apply(copy, source, derive) : this.#applyRemainder(remainder, source, derive)
   }
 
   /**
@@ -168,8 +168,8 @@ export class Store implements LocalStore {
     const { copy } = waiting
     await wait
     if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
-    const left = this.#withoutTruncated(waiting)
-    if (left !== copy) return this.#applyRemainder(left, source, derive)
+    const remainder = this.#withoutTruncated(waiting)
+    if (remainder !== copy) return this.#applyRemainder(remainder, source, derive)
     if (this.#space.isOverfull) return this.apply(copy, source, derive)
     if (checkMutation(copy, 0, this.#tables) && derive !== null) return this.#writes.apply(copy, derive)
     return this.#logAndApply(copy)
@@ -188,8 +188,8 @@ export class Store implements LocalStore {
     return keepUpdates(copy, (id) => generations.get(id) === this.#tables.get(id)?.generation)
   }
   /** Applies the updates to the remaining tables, and then reports the truncation to the caller. */
-  async #applyRemainder(left: Buffer | null, source: ApplySource, derive: Derive | null): Promise<never> {
-    if (left !== null) await this.apply(left, source, derive)
+  async #applyRemainder(remainder: Buffer | null, source: ApplySource, derive: Derive | null): Promise<never> {
+    if (remainder !== null) await this.apply(remainder, source, derive)
     throw new TableTruncatedError()
   }
 
@@ -224,21 +224,21 @@ export class Store implements LocalStore {
     const table = this.#table(id, "a read")
     const { target } = command
     if (target.kind === "range") return this.#range(table, command, sink, null)
-    if (table.sstables.length > 0 && this.#state.readPolicy.shouldWait()) {
-      const own = copyReadCommand(command)
+    if (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()) {
+      const commandCopy = copyReadCommand(command)
       const { high, low } = target.token
-      const key = asBuffer(own.target.kind === "partition" ? own.target.key : target.key)
+      const key = asBuffer(commandCopy.target.kind === "partition" ? commandCopy.target.key : target.key)
       const waiting = loadMissingPartitionBlocks(table, (sstable, into) =>
-        sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into),
+        sstable.missing(table.schema, high, low, key, commandCopy.slices ?? EVERY_ROW, commandCopy.reversed, into),
       )
-      if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(own, sink, null))
+      if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(commandCopy, sink, null))
     }
     return this.#run(command, sink, null)
   }
 
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const table = this.#table(read.table.id, "a read")
-    if (table.sstables.length > 0 && this.#state.readPolicy.shouldWait()) return false
+    if (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()) return false
     try {
       return this.#directReader.read(table, read, sink)
     } catch (error) {
@@ -369,13 +369,16 @@ export class Store implements LocalStore {
   /** Runs a range read. While the disk is slow, first prefetches the data for one page into the page cache. */
   #range(table: TableStore, command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): MaybePromise<void> {
     const { target } = command
-    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.readPolicy.shouldWait())
+    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.readPolicy.shouldReadAsync())
       return this.#run(command, sink, isEnough)
-    const own = copyReadCommand(command)
-    const from = own.after?.token ?? target.range.start
-    return warm(table.sstables, from.high, from.low, Math.min(own.limit, this.#state.options.rowsPerChunk)).then(() =>
-      this.#run(own, sink, isEnough),
-    )
+    const commandCopy = copyReadCommand(command)
+    const from = commandCopy.after?.token ?? target.range.start
+    return warm(
+      table.sstables,
+      from.high,
+      from.low,
+      Math.min(commandCopy.limit, this.#state.options.rowsPerChunk),
+    ).then(() => this.#run(commandCopy, sink, isEnough))
   }
 
   #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): MaybePromise<void> {

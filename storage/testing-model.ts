@@ -112,9 +112,9 @@ export class Model {
 
   #partition(key: string, read: Read, left: number, lines: string[]): number {
     const found: string[] = []
-    const fixed = this.row(key, null)
-    const staticIsLive = fixed !== null && isLive(fixed, read.nowSeconds)
-    if (fixed !== null) found.push(rowLine("static", fixed, read.nowSeconds))
+    const staticRow = this.row(key, null)
+    const staticIsLive = staticRow !== null && isLive(staticRow, read.nowSeconds)
+    if (staticRow !== null) found.push(rowLine("static", staticRow, read.nowSeconds))
     let live = 0
     const all = [...Array(CLUSTERINGS).keys()].filter(
       (clustering) => read.slices?.some(([start, end]) => clustering >= start && clustering <= end) ?? true,
@@ -142,9 +142,9 @@ function greater(a: number | null, b: number | null): number | null {
   return a === null ? b : b === null ? a : Math.max(a, b)
 }
 export function covers(range: RangeSpec, clustering: number): boolean {
-  const behindStart =
+  const isPastStart =
     range.start === null || (range.startInclusive ? clustering >= range.start : clustering > range.start)
-  return behindStart && (range.end === null || (range.endInclusive ? clustering <= range.end : clustering < range.end))
+  return isPastStart && (range.end === null || (range.endInclusive ? clustering <= range.end : clustering < range.end))
 }
 function modelCell(cell: CellSpec, timestamp: number): ModelCell {
   if (cell.value === undefined) return { timestamp, kind: 2, expiresAt: timestamp, value: "" }

@@ -88,6 +88,6 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   if (addresses.size < new Set(members.map((member) => `${member.address} ${member.port}`)).size) {
     throw new Error("Nodes share an address: name their admin ports with --hosts")
   }
-  const own = members.find(({ hostId }) => hostId === self)?.address
-  return [...addresses].map((address) => ({ host: address === own ? host : address, port }))
+  const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
+  return [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
 }

@@ -1,6 +1,6 @@
 // Finds the nodes that a backup can reach, before any client is paused.
 import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
-import type { ListedMember } from "../nodetool/member-verbs.ts"
+import type { ListedMember } from "../nodetool/member-commands.ts"
 
 /** Without a timeout, a request to a powered-off host or a frozen process would hang instead of failing. */
 const STATUS_TIMEOUT_MS = 10_000

@@ -42,9 +42,9 @@ export interface BackupResult {
  * Writes a backup to `directory`, which must be empty or absent. `endpoints` must include the admin endpoint of every
  * live node. Throws an Error whose message is meant for the user.
  */
-export async function takeBackup(given: readonly Target[], directory: string): Promise<BackupResult> {
+export async function takeBackup(endpoints: readonly Target[], directory: string): Promise<BackupResult> {
   if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
-  const { targets, isPartial } = await reachableNodes(given)
+  const { targets, isPartial } = await reachableNodes(endpoints)
   // Only the owner gets access, because the directory will hold all data and all password hashes.
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const partial: Parameters = isPartial ? [["partial", ""]] : []

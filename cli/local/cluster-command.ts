@@ -93,11 +93,11 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
   const { copySnapshot, findFreeAddresses } = await import("./cluster-copies.ts")
   const target = resolve(into ?? `${resolve(data)}-${name}`)
   const numbers = await copySnapshot(resolve(data), name, target)
-  const place = await findFreeAddresses(maxOf(numbers))
+  const addresses = await findFreeAddresses(maxOf(numbers))
   const { start } = await import("./start.ts")
   process.exit(
     await start({
-      ...place,
+      ...addresses,
       ...(firstAddress === undefined ? {} : { firstAddress }),
       nodes: numbers.length,
       data: target,
@@ -177,22 +177,22 @@ export async function sendControlRequest(
   body?: unknown,
 ): Promise<Record<string, unknown>> {
   const directory = resolve(data)
-  const place = readControlEndpoint(directory)
-  if (place === null)
+  const endpoint = readControlEndpoint(directory)
+  if (endpoint === null)
     throw new Error(
       `no cluster is running in ${directory}: \`npm start\` or \`belvedere start\` starts one; use --data to name another data directory`,
     )
-  const headers = { authorization: `Bearer ${place.token}` }
+  const headers = { authorization: `Bearer ${endpoint.token}` }
   const request = {
     method,
     headers,
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     signal: AbortSignal.timeout(method === "GET" ? STATUS_TIMEOUT_MS : COMMAND_TIMEOUT_MS),
   }
-  const response = await fetch(place.url + path, request).catch(() => null)
+  const response = await fetch(endpoint.url + path, request).catch(() => null)
   // A 403 also means that the cluster is gone: another program may be listening on its port.
-  if (response === null || response.status === 403) throw new Error(clusterGoneText(directory, place))
-  const answer = (await response.json().catch(() => ({ error: clusterGoneText(directory, place) }))) as Record<
+  if (response === null || response.status === 403) throw new Error(clusterGoneText(directory, endpoint))
+  const answer = (await response.json().catch(() => ({ error: clusterGoneText(directory, endpoint) }))) as Record<
     string,
     unknown
   >

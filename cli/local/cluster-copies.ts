@@ -157,19 +157,19 @@ export async function findFreeAddresses(nodes: number): Promise<ClusterAddresses
   for (let step = 1; step < 20; step++) {
     const shift = hasOwnAddresses ? 0 : 100 * step
     const firstAddress = hasOwnAddresses ? addressAfter("127.0.0.1", 10 * step) : "127.0.0.1"
-    const place = {
+    const candidate = {
       firstAddress,
       nativePort: nativePort + shift,
       listenPort: listenPort + shift,
       adminPort: adminPort + shift,
     }
-    const ports = [place.nativePort, place.listenPort, place.adminPort]
+    const ports = [candidate.nativePort, candidate.listenPort, candidate.adminPort]
     const wanted = Array.from({ length: nodes }, (_, node) =>
       ports.map((port) =>
         hasOwnAddresses ? ([addressAfter(firstAddress, node), port] as const) : ([firstAddress, port + node] as const),
       ),
     ).flat()
-    if ((await Promise.all(wanted.map(([address, port]) => canBind(address, port)))).every(Boolean)) return place
+    if ((await Promise.all(wanted.map(([address, port]) => canBind(address, port)))).every(Boolean)) return candidate
   }
   throw new Error("no free addresses or ports for another cluster: choose an address with --first-address")
 }

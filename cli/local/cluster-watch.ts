@@ -65,23 +65,23 @@ const MAX_VIEW_KEYS = 3
 
 export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterWatch, "faults" | "events">> {
   const answers = await Promise.all(cluster.nodes.map((node) => fetchNodeWatch(node)))
-  const nameOf = names(cluster.nodes)
+  const nameOf = nameLookup(cluster.nodes)
   const nodes = cluster.nodes.map((node, index): WatchedNode => {
     const { name, address, nativePort, adminPort, state, isPaused } = node
-    const given = answers[index] ?? null
-    const shown = {
+    const report = answers[index] ?? null
+    const common = {
       name,
       address,
       nativePort,
       admin: `http://${address}:${adminPort}`,
       state: isPaused ? ("paused" as const) : state,
     }
-    if (given === null) return { ...shown, figures: null }
-    if (given.stoppedBy !== null) return { ...shown, state: "failed", figures: null }
-    const { ring: _, ...stats } = given
+    if (report === null) return { ...common, figures: null }
+    if (report.stoppedBy !== null) return { ...common, state: "failed", figures: null }
+    const { ring: _, ...stats } = report
     const up = stats.up.map(nameOf)
     const sent = Object.fromEntries(Object.entries(stats.sent).map(([place, count]) => [nameOf(place), count]))
-    return { ...shown, figures: { ...stats, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
+    return { ...common, figures: { ...stats, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
   })
   const ring = answers.find((answer) => answer !== null)?.ring ?? []
   return {
@@ -104,7 +104,7 @@ export function levelsOf(nodes: number, up: number): readonly string[] {
 }
 
 function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
-  const nameOf = names(nodes)
+  const nameOf = nameLookup(nodes)
   return nodes.flatMap((node) =>
     Object.entries(faults.of(node)?.links ?? {})
       .filter(([, { losesSent, delayMs, jitterMs, dropShare }]) => losesSent || delayMs + jitterMs + dropShare > 0)
@@ -119,7 +119,7 @@ function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
 }
 
 /** Returns a function that maps a node's "address:port" to its name. */
-function names(nodes: readonly LocalNode[]): (place: string) => string {
+function nameLookup(nodes: readonly LocalNode[]): (place: string) => string {
   const byPlace = new Map(nodes.map(({ address, listenPort, name }) => [`${address}:${listenPort}`, name]))
   return (place) => byPlace.get(place) ?? place
 }
@@ -162,7 +162,7 @@ export interface FoundKey {
 export async function findReplicas(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
   if (node === undefined) throw new Error("no node is running")
-  const nameOf = names(cluster.nodes)
+  const nameOf = nameLookup(cluster.nodes)
   const find = async (
     of: string,
     given: readonly string[] | string,

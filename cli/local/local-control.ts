@@ -157,16 +157,16 @@ async function fetchVoters(nodes: readonly LocalNode[]): Promise<readonly (strin
  * otherwise `other` runs removenode for it. Calling this again after an interruption continues the removal.
  */
 async function leave(node: LocalNode, other: LocalNode): Promise<void> {
-  const [own, others] = [targetOf(node), targetOf(other)]
+  const [leavingTarget, otherTarget] = [targetOf(node), targetOf(other)]
   const isMember = async (): Promise<boolean> => {
-    const { members } = (await askNode(others, "status", [])) as {
+    const { members } = (await askNode(otherTarget, "status", [])) as {
       members: readonly { readonly address: string; readonly port: number }[]
     }
     return members.some(({ address, port }) => address === node.address && port === node.listenPort)
   }
   if (!(await isMember())) return
-  if (node.state === "running") await askNode(own, "decommission", [])
-  else await askNode(others, "removenode", [["host", `${node.address}:${node.listenPort}`]])
+  if (node.state === "running") await askNode(leavingTarget, "decommission", [])
+  else await askNode(otherTarget, "removenode", [["host", `${node.address}:${node.listenPort}`]])
   while (await isMember()) await new Promise((resolve) => setTimeout(resolve, MEMBER_POLL_MS))
 }
 
@@ -193,7 +193,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
     server.once("error", reject)
     server.listen(0, "127.0.0.1", resolve)
   })
-  const place: ControlEndpoint = {
+  const endpoint: ControlEndpoint = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     token,
     pid: process.pid,
@@ -201,7 +201,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
   const path = `${directory}/${CONTROL_FILE}`
   // Delete a file left by a killed cluster: it may have other permissions, which overwriting would keep.
   rmSync(path, { force: true })
-  writeFileSync(path, JSON.stringify(place) + "\n", { mode: 0o600 })
+  writeFileSync(path, JSON.stringify(endpoint) + "\n", { mode: 0o600 })
   return {
     close() {
       rmSync(path, { force: true })
@@ -298,16 +298,17 @@ async function commandNode(
       status: 404,
       body: { error: `there is no ${name}; the nodes are ${cluster.nodes.map((each) => each.name).join(", ")}` },
     }
-  const known = NODE_VERBS.find((each) => each === verb)
-  if (known === undefined) return { status: 404, body: { error: `known verbs (use POST): ${NODE_VERBS.join(", ")}` } }
+  const nodeVerb = NODE_VERBS.find((each) => each === verb)
+  if (nodeVerb === undefined)
+    return { status: 404, body: { error: `known verbs (use POST): ${NODE_VERBS.join(", ")}` } }
   const action = query.get("on-stale-data")
-  if (action !== null && (!["start", "restart"].includes(known) || !["replace", "keep"].includes(action))) {
+  if (action !== null && (!["start", "restart"].includes(nodeVerb) || !["replace", "keep"].includes(action))) {
     return {
       status: 400,
       body: { error: "on-stale-data must be replace or keep, and applies only to start and restart" },
     }
   }
-  return done(parts, await NODE_ACTIONS[known](node, cluster, action === null ? [] : ["--on-stale-data", action]))
+  return done(parts, await NODE_ACTIONS[nodeVerb](node, cluster, action === null ? [] : ["--on-stale-data", action]))
 }
 
 async function addNode(cluster: LocalCluster): Promise<string> {

@@ -3,17 +3,17 @@
 import { Command, Option } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { type PrintingRequester, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
-import { addClusterVerbs } from "./cluster-verbs.ts"
-import { addControlVerbs } from "./control-verbs.ts"
-import { addMemberVerbs } from "./member-verbs.ts"
-import { addNodeVerbs } from "./node-verbs.ts"
-import { addOwnershipVerbs } from "./ownership-verbs.ts"
-import { addRecoveryVerb } from "./recovery-verb.ts"
-import { addRepairVerb } from "./repair-verb.ts"
+import { addClusterCommands } from "./cluster-commands.ts"
+import { addControlCommands } from "./control-commands.ts"
+import { addMemberCommands } from "./member-commands.ts"
+import { addNodeCommands } from "./node-commands.ts"
+import { addOwnershipCommands } from "./ownership-commands.ts"
+import { addRecoveryCommand } from "./recovery-command.ts"
+import { addRepairCommand } from "./repair-command.ts"
 import { type Format, formatted } from "./report.ts"
-import { addSnapshotVerbs } from "./snapshot-verbs.ts"
-import { addStatisticsVerbs } from "./statistics-verbs.ts"
-import { addTableVerbs } from "./table-verbs.ts"
+import { addSnapshotCommands } from "./snapshot-commands.ts"
+import { addStatisticsCommands } from "./statistics-commands.ts"
+import { addTableCommands } from "./table-commands.ts"
 
 /** Maps nodetool's multi-letter short options, which commander does not support, to long options. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
@@ -71,16 +71,16 @@ function nodetoolCommand(): Command {
     return (last = await askNode(tool.opts<Target>(), verb, parameters))
   }
   ask.print = (text) => void (format === undefined && process.stdout.write(text))
-  addTableVerbs(tool, ask)
-  addSnapshotVerbs(tool, ask)
-  addMemberVerbs(tool, ask)
-  addClusterVerbs(tool, ask)
-  addStatisticsVerbs(tool, ask)
-  addNodeVerbs(tool, ask)
-  addRepairVerb(tool, ask)
-  addOwnershipVerbs(tool, ask)
-  addControlVerbs(tool, ask)
-  addRecoveryVerb(tool, ask)
+  addTableCommands(tool, ask)
+  addSnapshotCommands(tool, ask)
+  addMemberCommands(tool, ask)
+  addClusterCommands(tool, ask)
+  addStatisticsCommands(tool, ask)
+  addNodeCommands(tool, ask)
+  addRepairCommand(tool, ask)
+  addOwnershipCommands(tool, ask)
+  addControlCommands(tool, ask)
+  addRecoveryCommand(tool, ask)
   // Add --format to the commands that do not come from `addReport`. They may send several requests, so they print the
   // node's last response.
   for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {

@@ -11,7 +11,7 @@ import { WORKLOADS } from "../../simulation/workloads/find-workload.ts"
 import { type SeedOptions, runCommand, runSeeds, seedCommand } from "./run-seeds.ts"
 
 /** The options that affect the generated scenario, and that the replay command must therefore repeat. */
-const DRAWING = ["nodes", "workload", "faults", "knobs"] as const
+const GENERATION_OPTIONS = ["nodes", "workload", "faults", "knobs"] as const
 /**
  * The operator workload (simulation/operator/) performs cluster operations such as adding and removing nodes. It
  * chooses its own faults as it runs, so it is not one of the workloads that a scenario can load.
@@ -89,7 +89,7 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
 function replayArgs(options: SimulateOptions): string[] {
   return [
     "simulate",
-    ...DRAWING.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])])),
+    ...GENERATION_OPTIONS.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])])),
   ]
 }
 

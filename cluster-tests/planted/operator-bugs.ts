@@ -9,8 +9,8 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
     name: "too-few-sources",
     symptom: LOST,
     file: "coordinator/moves/copy-sources.ts",
-    right: "readReplication(snapshot, keyspace), ordered), going)",
-    wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), going)",
+    right: "readReplication(snapshot, keyspace), ordered), losingRange)",
+    wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), losingRange)",
   },
   {
     name: "fresh-paxos-lifetime",
@@ -51,7 +51,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
     file: "node/members/peer-checks.ts",
     right: "const verdict = this.#options.judge.judge(hello)",
     wrong: 'const found = this.#options.judge.judge(hello), verdict = found?.why === "old" ? null : found',
-    more: [{ file: "node/wiring/stale-data.ts", right: "void this.#askMissing()", wrong: "" }],
+    more: [{ file: "node/wiring/stale-data.ts", right: "void this.#askDownPeers()", wrong: "" }],
   },
   {
     name: "counter-led-by-former-owner",

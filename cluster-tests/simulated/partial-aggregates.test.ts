@@ -111,7 +111,7 @@ test("partial aggregates reflect entries that a view scrub removes, that are str
   const mutation = mutationOf({ view, key: KEY }, last)
   const memory = new SharedArrayBuffer(mutation.length)
   mutation.copy(Buffer.from(memory))
-  const endCopy = store(1).operations.beginCopy(view.id)
+  const endCopy = store(1).operations.suspendPurging(view.id)
   await cluster.wait(
     store(1).operations.ingest(view.id, [{ memory: new Uint8Array(memory), isTruncatedOrDropped: () => false }]),
   )

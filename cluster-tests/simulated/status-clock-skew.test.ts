@@ -1,7 +1,7 @@
 // Tests the clock skew warnings of `nodetool status`.
 import { expect, test } from "vitest"
 import { membersOf } from "../../node/admin/member-operations.ts"
-import { statusText } from "../../cli/nodetool/member-verbs.ts"
+import { statusText } from "../../cli/nodetool/member-commands.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS } from "./members.ts"

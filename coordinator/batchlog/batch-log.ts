@@ -80,16 +80,16 @@ export class BatchLog {
     this.replay.stop()
   }
 
-  async keepsAny(): Promise<boolean> {
+  async hasStoredBatches(): Promise<boolean> {
     const page = new BatchSink(this.#table(), (id) => this.#tracker.seen(id))
     await this.#deps.store.read(batchesCommand(this.#table(), 1, null), page)
     return page.batches.length > 0
   }
 
-  /** Writes a logged batch. The bytes are copied before this returns. See Coordinator.write for `readAt`. */
-  write(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readAt: Epoch = 0): void {
-    const own = parts.map(({ keyspace, bytes, count }) => ({ keyspace, bytes: Buffer.from(bytes), count }))
-    for (const { keyspace, bytes } of own) {
+  /** Writes a logged batch. The bytes are copied before this returns. See Coordinator.write for `readEpoch`. */
+  write(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readEpoch: Epoch = 0): void {
+    const copies = parts.map(({ keyspace, bytes, count }) => ({ keyspace, bytes: Buffer.from(bytes), count }))
+    for (const { keyspace, bytes } of copies) {
       for (const mutation of split(bytes)) {
         const error = this.#writes.unavailable(keyspace, mutation, consistency)
         if (error === null) continue
@@ -97,31 +97,31 @@ export class BatchLog {
         return
       }
     }
-    this.#attempt(own, consistency, completion, readAt)
+    this.#attempt(copies, consistency, completion, readEpoch)
   }
 
-  #attempt(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readAt: Epoch): void {
-    const madeAt = readAt === 0 ? this.#view.snapshot().epoch : readAt
+  #attempt(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readEpoch: Epoch): void {
+    const createdEpoch = readEpoch === 0 ? this.#view.snapshot().epoch : readEpoch
     const { tracing } = this.#deps.router
     const { trace } = tracing
     trace?.event("Determining replicas for atomic batch")
     const batch: LoggedBatch = {
       id: this.#ids.next(),
-      epoch: madeAt,
+      epoch: createdEpoch,
       mutations: parts.flatMap(({ bytes }) => split(bytes)),
     }
-    const keepers = this.#batchLogNodes()
+    const logNodes = this.#batchLogNodes()
     const name = batch.id.toString("latin1")
     this.#open.add(name)
     const written: Completion = {
       done: (error) => {
         this.#open.delete(name)
         // After a failure the row stays in the batch log, so that replay completes the batch.
-        if (error === null) tracing.run(trace, () => this.#remove(batch.id, keepers))
+        if (error === null) tracing.run(trace, () => this.#remove(batch.id, logNodes))
         // UnavailableError would imply that nothing is written, but the batch is logged and will be replayed.
         if (error instanceof UnavailableError) {
           completion.done(new WriteTimeoutError(consistency, 0, error.required, "BATCH"))
-        } else if (error !== null || readAt !== 0 || !this.#isTruncated(batch)) completion.done(error)
+        } else if (error !== null || readEpoch !== 0 || !this.#isTruncated(batch)) completion.done(error)
         else if (this.#hasUnknownTable(batch)) completion.done(this.#droppedError(consistency))
         else tracing.run(trace, () => this.#attempt(parts, consistency, completion, 0))
       },
@@ -130,17 +130,17 @@ export class BatchLog {
       done: (error) => {
         if (error !== null) {
           this.#open.delete(name)
-          completion.done(logError(error, keepers.length))
+          completion.done(batchLogTimeout(error, logNodes.length))
           return
         }
         const group = new GroupCompletion(parts.length, written)
         tracing.run(trace, () => {
           for (const { keyspace, bytes, count } of parts)
-            this.#coordinator.write(keyspace, bytes, count, consistency, "BATCH", group, madeAt)
+            this.#coordinator.write(keyspace, bytes, count, consistency, "BATCH", group, createdEpoch)
         })
       },
     }
-    this.#deliver(batchMutation(this.#table(), batch), keepers, stored)
+    this.#deliver(batchMutation(this.#table(), batch), logNodes, stored)
   }
 
   #isTruncated({ epoch, mutations }: LoggedBatch): boolean {
@@ -191,12 +191,12 @@ export class BatchLog {
     )
     if (others.length === 0) return [view.self]
     const shift = this.#deps.random.below(others.length)
-    const turned = [...others.slice(shift), ...others.slice(0, shift)]
-    const elsewhere = turned.filter(({ rack }) => rack !== own?.rack)
-    const first = elsewhere[0] ?? turned[0]
+    const rotated = [...others.slice(shift), ...others.slice(0, shift)]
+    const elsewhere = rotated.filter(({ rack }) => rack !== own?.rack)
+    const first = elsewhere[0] ?? rotated[0]
     const second =
       elsewhere.find(({ rack, node }) => node !== first?.node && rack !== first?.rack) ??
-      [...elsewhere, ...turned].find(({ node }) => node !== first?.node)
+      [...elsewhere, ...rotated].find(({ node }) => node !== first?.node)
     return [first, second].flatMap((chosen) => (chosen === undefined ? [] : [chosen.node])).slice(0, COPIES)
   }
 
@@ -229,7 +229,7 @@ function split(bytes: Buffer): Buffer[] {
  * The client's error when not every batch log node acknowledged the batch. It is a timeout, because any node that did
  * store the batch will replay it.
  */
-function logError(error: RequestError, copies: number): RequestError {
+function batchLogTimeout(error: RequestError, copies: number): RequestError {
   const level = copies === 1 ? CONSISTENCY.one : CONSISTENCY.two
   const received = (error as Partial<WriteFailureError>).received
   return new WriteTimeoutError(level, Math.min(received ?? 0, copies - 1), copies, "BATCH_LOG")

@@ -45,7 +45,7 @@ export class BatchReplay {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #writes: WritePath
-  readonly #kept: BatchTracker
+  readonly #tracker: BatchTracker
   readonly #isCoordinating: (id: Buffer) => boolean
   readonly #remove: (id: Buffer) => void
   /**
@@ -71,7 +71,7 @@ export class BatchReplay {
     this.#deps = deps
     this.#view = view
     this.#writes = writes
-    this.#kept = kept
+    this.#tracker = kept
     this.#isCoordinating = isCoordinating
     this.#remove = remove
     this.#schedule()
@@ -84,12 +84,12 @@ export class BatchReplay {
 
   #schedule(): void {
     this.#timer = this.#deps.clock.after(INTERVAL_MS, () => {
-      this.replay(this.#kept.takeOverdue((id) => this.#isOverdue(id))).then(
+      this.replay(this.#tracker.takeOverdue((id) => this.#isOverdue(id))).then(
         () => {
           if (!this.#stopped) this.#schedule()
         },
         (error: unknown) => {
-          this.#kept.requireFullScan()
+          this.#tracker.requireFullScan()
           // A failed disk read is retried in the next pass. A bug is reported, not thrown: one bad batch must not crash
           // every node that stores it.
           failureCodeOf(error, this.#deps.reportBug, ACTIVITY)
@@ -116,7 +116,7 @@ export class BatchReplay {
     const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
     let after: ReadCommand["after"] = null
     do {
-      const page: BatchSink = new BatchSink(table, (id) => this.#kept.seen(id), batchLogPageBytes)
+      const page: BatchSink = new BatchSink(table, (id) => this.#tracker.seen(id), batchLogPageBytes)
       await this.#deps.store.read(batchesCommand(table, batchLogPage, after), page)
       yield page
       after = page.count < batchLogPage && !page.isFull ? null : page.last
@@ -126,7 +126,7 @@ export class BatchReplay {
   async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
     const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
     for (let next = 0; next < ids.length && !this.#stopped;) {
-      const page = new BatchSink(table, (id) => this.#kept.seen(id), batchLogPageBytes)
+      const page = new BatchSink(table, (id) => this.#tracker.seen(id), batchLogPageBytes)
       for (const end = Math.min(ids.length, next + batchLogPage); next < end && !page.isFull; next++) {
         await this.#deps.store.read(batchCommand(table, ids[next] as Buffer), page)
       }
@@ -151,7 +151,7 @@ export class BatchReplay {
     return Math.abs(this.#ageMs(id)) >= 2 * this.#deps.timeouts.writeMs && !this.#isCoordinating(id)
   }
   #ageMs(id: Buffer): number {
-    return (this.#deps.clock.nowMicros() - this.#kept.writtenAtMicros(id)) / 1000
+    return (this.#deps.clock.nowMicros() - this.#tracker.writtenAtMicros(id)) / 1000
   }
 
   #throttle({ mutations }: LoggedBatch): Promise<void> {
@@ -168,7 +168,7 @@ export class BatchReplay {
   async #write(batch: LoggedBatch): Promise<boolean> {
     const name = batch.id.toString("latin1")
     const members = this.#liveMembers()
-    if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#maxLifeMs(batch)) return false
+    if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#maxReplayWindowMs(batch)) return false
     this.#sentToLive.delete(name)
     const outcomes = await Promise.all(batch.mutations.map((mutation) => this.#writeOne(batch, mutation)))
     if (outcomes.every((outcome) => outcome === "done")) return true
@@ -179,25 +179,25 @@ export class BatchReplay {
   async #writeOne({ id, epoch }: LoggedBatch, mutation: Buffer): Promise<Outcome> {
     const snapshot = this.#view.snapshot()
     const ageMs = this.#ageMs(id)
-    const kept = keepUpdates(
+    const stillValid = keepUpdates(
       mutation,
-      (table) => !isTruncatedOrDropped(table, epoch, snapshot) && ageMs < this.#lifeMs(table),
+      (table) => !isTruncatedOrDropped(table, epoch, snapshot) && ageMs < this.#replayWindowMs(table),
     )
-    const keyspace = kept === null ? undefined : snapshot.schema.tableById(firstTable(kept))?.keyspace
-    if (kept === null || keyspace === undefined) return "done"
-    if (this.#writes.unavailable(keyspace, kept, CONSISTENCY.quorum) === null) {
-      const writtenAtSeconds = this.#kept.writtenAtMicros(id) / 1e6
+    const keyspace = stillValid === null ? undefined : snapshot.schema.tableById(firstTable(stillValid))?.keyspace
+    if (stillValid === null || keyspace === undefined) return "done"
+    if (this.#writes.unavailable(keyspace, stillValid, CONSISTENCY.quorum) === null) {
+      const writtenAtSeconds = this.#tracker.writtenAtMicros(id) / 1e6
       const isWritten = await this.#succeeds((completion) =>
-        this.#writes.replay(keyspace, kept, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds),
+        this.#writes.replay(keyspace, stillValid, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds),
       )
       return isWritten ? "done" : "failed"
     }
     // No hints are stored: the batch stays in the log for the replicas that are down.
-    const { write } = snapshot.placement(keyspace, mutationTokenHigh(kept), mutationTokenLow(kept))
+    const { write } = snapshot.placement(keyspace, mutationTokenHigh(stillValid), mutationTokenLow(stillValid))
     const sent = write
       .filter((node) => this.#view.isAlive(node))
       .map((node) =>
-        this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, kept, epoch, node, completion)),
+        this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, stillValid, epoch, node, completion)),
       )
     return (await Promise.all(sent)).includes(false) ? "failed" : "at live replicas"
   }
@@ -219,11 +219,13 @@ export class BatchReplay {
     return `${epoch}: ${[...nodes.keys()].filter((node) => this.#view.isAlive(node)).join()}`
   }
 
-  #lifeMs(table: TableId): number {
+  #replayWindowMs(table: TableId): number {
     const graceSeconds = this.#view.snapshot().schema.tableById(table)?.options.gcGraceSeconds ?? 0
     return 1000 * Math.max(graceSeconds, MIN_GRACE_SECONDS)
   }
-  #maxLifeMs({ mutations }: LoggedBatch): number {
-    return mutations.flatMap((mutation) => tablesOf(mutation)).reduce((ms, id) => Math.max(ms, this.#lifeMs(id)), 0)
+  #maxReplayWindowMs({ mutations }: LoggedBatch): number {
+    return mutations
+      .flatMap((mutation) => tablesOf(mutation))
+      .reduce((ms, id) => Math.max(ms, this.#replayWindowMs(id)), 0)
   }
 }

@@ -120,20 +120,20 @@ export class BatchSink implements RowSink {
   count = 0
   last: ReadCommand["after"] = null
   #bytesLeft: number
-  readonly #mutations: number
-  readonly #version: number
-  readonly #seen: (id: Buffer) => void
+  readonly #mutationsColumnId: number
+  readonly #versionColumnId: number
+  readonly #onBatchRead: (id: Buffer) => void
   #id = Buffer.alloc(0)
 
   /**
    * `onBatchRead` is called with each batch's id, so that the caller can register it with BatchTracker. The read stops
    * after the batch that reaches `maxBytes`.
    */
-  constructor(table: TableSchema, seen: (id: Buffer) => void, maxBytes = Infinity) {
+  constructor(table: TableSchema, onBatchRead: (id: Buffer) => void, maxBytes = Infinity) {
     this.#bytesLeft = maxBytes
-    this.#seen = seen
-    this.#mutations = columnId(table, "mutations")
-    this.#version = columnId(table, "version")
+    this.#onBatchRead = onBatchRead
+    this.#mutationsColumnId = columnId(table, "mutations")
+    this.#versionColumnId = columnId(table, "version")
   }
 
   get isFull(): boolean {
@@ -153,10 +153,10 @@ export class BatchSink implements RowSink {
       cells
         .filter((cell) => cell.column === column && cell.value !== null)
         .map(({ value }) => Buffer.from(value as Uint8Array))
-    const version = values(this.#version)[0]
+    const version = values(this.#versionColumnId)[0]
     if (version === undefined) return true
-    this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutations) })
-    this.#seen(this.#id)
+    this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutationsColumnId) })
+    this.#onBatchRead(this.#id)
     this.#bytesLeft -= to - from
     return !this.isFull
   }

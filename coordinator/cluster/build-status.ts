@@ -9,8 +9,8 @@ export function buildStatus(
   { id, view }: TableSchema,
   node: number,
 ): "STARTED" | "SUCCESS" | null {
-  const own = viewBuilds.get(id)?.get(node) ?? null
+  const status = viewBuilds.get(id)?.get(node) ?? null
   const join = view?.join
-  if (own !== "SUCCESS" || join === undefined || join.right === join.rightTable) return own
+  if (status !== "SUCCESS" || join === undefined || join.right === join.rightTable) return status
   return viewBuilds.get(join.right)?.get(node) ?? "STARTED"
 }

@@ -11,7 +11,7 @@ export class ClusterView {
   readonly #metadata: ClusterMetadata
   readonly #liveness: Liveness
   /** The snapshot from which `#dataCenter` was cached. */
-  #seen: Snapshot | null = null
+  #dataCenterSnapshot: Snapshot | null = null
   #dataCenter = ""
 
   constructor(self: NodeId, metadata: ClusterMetadata, liveness: Liveness) {
@@ -83,8 +83,8 @@ export class ClusterView {
 
   #ownDataCenter(): string {
     const current = this.snapshot()
-    if (current !== this.#seen) {
-      this.#seen = current
+    if (current !== this.#dataCenterSnapshot) {
+      this.#dataCenterSnapshot = current
       this.#dataCenter = this.dataCenterOf(this.self)
     }
     return this.#dataCenter

@@ -25,8 +25,8 @@ import type { DroppedReplicas, Move, MoveChange, Ownership } from "./move.ts"
  * The caller sets the state's `epoch` and `ringEpoch`.
  */
 export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
-  if (change.kind === "beginMove") return begin(state, change, epoch)
-  if (change.kind === "giveUp") return giveUp(state, change, epoch)
+  if (change.kind === "beginMove") return beginMove(state, change, epoch)
+  if (change.kind === "giveUp") return markLost(state, change, epoch)
   const { move } = state
   if (move === null || move.epoch !== change.move) throw new StaleSchemaError("the move is not the one in progress")
   switch (change.kind) {
@@ -67,7 +67,7 @@ export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: 
   )
 }
 
-function begin(
+function beginMove(
   state: Ownership,
   { move, descriptor }: MoveChange & { kind: "beginMove" },
   epoch: Epoch,
@@ -109,7 +109,7 @@ function replaceInMove(
   epoch: Epoch,
 ): Partial<Ownership> {
   if (move.kind !== "replication" || move.step !== "copy") throw new StaleSchemaError("the move is at another step")
-  const dead = state.nodes.find(({ node, state: own }) => node === replaced && own !== "joining")
+  const dead = state.nodes.find(({ node, state: nodeState }) => node === replaced && nodeState !== "joining")
   if (dead === undefined) throw new StaleSchemaError(`node ${replaced} owns nothing`)
   if (state.nodes.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) {
     throw new StaleSchemaError(`node ${descriptor.node} is a member`)
@@ -137,7 +137,7 @@ export function checkNoLostNodes({ nodes }: Ownership): void {
  * Marks a node as lost (declared permanently gone by an operator), and restarts or abandons the move in progress if its
  * copy step depends on that node.
  */
-function giveUp(
+function markLost(
   state: Ownership,
   { node: number, fate }: MoveChange & { kind: "giveUp" },
   epoch: Epoch,

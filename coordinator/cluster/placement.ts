@@ -55,8 +55,8 @@ interface OwnedToken {
   readonly low: number
   readonly node: NodeDescriptor
   /** Whether the token is on the current ring (`isCurrent`) and on the future ring (`isFuture`). */
-  readonly isNow: boolean
-  readonly isLater: boolean
+  readonly isCurrent: boolean
+  readonly isFuture: boolean
 }
 
 /** The precomputed replicas of every token range of every keyspace. Immutable. */
@@ -75,9 +75,9 @@ export class TokenRing {
     replications: ReadonlyMap<string, Replication>,
     ringEpoch: Epoch,
     isSwitched = false,
-    ofSameNodes: TokenRing | null = null,
+    previousRing: TokenRing | null = null,
   ) {
-    const earlier = ofSameNodes === null ? null : ofSameNodes.#shared
+    const earlier = previousRing === null ? null : previousRing.#shared
     let owned: OwnedToken[] | null = null
     for (const [keyspace, replication] of replications) {
       const options = [replication, replication.readers].map(
@@ -147,8 +147,8 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): OwnedToken[] {
       owned.push({
         ...token,
         node,
-        isNow: state !== "joining" && tokens.includes(text),
-        isLater: state !== "leaving" && nextTokens.includes(text),
+        isCurrent: state !== "joining" && tokens.includes(text),
+        isFuture: state !== "leaving" && nextTokens.includes(text),
       })
     }
   }
@@ -162,7 +162,7 @@ function buildRing(
   since: Epoch,
   isSwitched: boolean,
 ): KeyspaceRing {
-  const [now, later] = [owned.filter(({ isNow }) => isNow), owned.filter(({ isLater }) => isLater)]
+  const [now, later] = [owned.filter(({ isCurrent }) => isCurrent), owned.filter(({ isFuture }) => isFuture)]
   const [readRing, otherRing] = isSwitched ? [later, now] : [now, later]
   const { readers } = replication
   const moving = readers !== null || now.length !== owned.length || later.length !== owned.length

@@ -24,7 +24,7 @@ export function ringPieces(
   const { target, after } = command
   const wanted = target.kind === "range" ? unwrap(target.range) : []
   const pieces: RingPiece[] = []
-  let last = ""
+  let previousLive = ""
   for (const part of wanted) {
     for (const placed of flattened(ring)) {
       const start = later(part.start, placed.range.start)
@@ -37,10 +37,10 @@ export function ringPieces(
         .sort((a, b) => a - b)
         .join()
       const before = pieces.at(-1)
-      if (before !== undefined && last === live && equalTokens(before.range.end, start)) {
+      if (before !== undefined && previousLive === live && equalTokens(before.range.end, start)) {
         pieces[pieces.length - 1] = { range: { start: before.range.start, end }, placement: before.placement }
       } else pieces.push({ range: { start, end }, placement: placed.placement })
-      last = live
+      previousLive = live
     }
   }
   return pieces

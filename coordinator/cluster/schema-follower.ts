@@ -26,7 +26,7 @@ export function storedTables(snapshot: Snapshot): TableSchema[] {
  * truncation at its next start, since `next` is committed. `barrier` holds writes to these tables until the new epoch
  * is applied.
  */
-export async function truncateFirst(
+export async function truncateThenPersist(
   store: LocalStore,
   barrier: TruncationBarrier,
   next: Snapshot,

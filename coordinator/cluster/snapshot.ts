@@ -139,11 +139,11 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
   const epoch = state.epoch + 1
   switch (change.kind) {
     case "schema":
-      return withOwner(state, applySchema(state, change.expected, change.schema, epoch), change.owner)
+      return withPermissionsUpdated(state, applySchema(state, change.expected, change.schema, epoch), change.owner)
     case "schemaPatch":
       // Check the epoch first, because a patch only applies to the schema from which it was computed.
       checkSchemaEpoch(state, change.expected)
-      return withOwner(
+      return withPermissionsUpdated(
         state,
         applySchema(state, change.expected, patchSchema(state.schema, change.patch), epoch),
         change.owner,
@@ -167,7 +167,7 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     case "replaceInMove":
     case "abortMove":
     case "abandonMove": {
-      const restored = change.kind === "abortMove" ? formerReplication(state, epoch) : {}
+      const restored = change.kind === "abortMove" ? revertReplications(state, epoch) : {}
       const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
       const members = next.nodes.map(({ node }) => node)
       return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
@@ -200,7 +200,7 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
 }
 
 /** Reverts the ALTER KEYSPACE changes whose data is still moving, and returns the updated fields of the state. */
-function formerReplication(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
+function revertReplications(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
   const former = new Map(Object.entries(state.readReplications ?? {}))
   if (former.size === 0) return {}
   const keyspaces = state.schema.keyspaces.map((keyspace) => ({
@@ -227,7 +227,11 @@ function checkSchemaEpoch({ schemaEpoch }: MetadataState, expected: Epoch): void
     throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${expected}`)
 }
 
-function withOwner(before: MetadataState, after: MetadataState, owner: string | null = null): MetadataState {
+function withPermissionsUpdated(
+  before: MetadataState,
+  after: MetadataState,
+  owner: string | null = null,
+): MetadataState {
   if (before.roles === undefined) return after
   const roles = rolesAfterSchema(before.roles, before.schema, after.schema, owner)
   return roles === before.roles ? after : { ...after, roles, rolesEpoch: after.epoch }
@@ -275,17 +279,17 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
  */
 function touchedTables(before: ReadonlyMap<TableId, TableDescriptor>, schema: SchemaDescriptor): Set<TableId> {
   const touched = new Set<TableId>()
-  const left = new Map(before)
+  const unmatched = new Map(before)
   for (const { tables } of schema.keyspaces) {
     for (const table of tables) {
-      const old = left.get(table.id)
-      left.delete(table.id)
+      const old = unmatched.get(table.id)
+      unmatched.delete(table.id)
       if (old !== undefined && (old === table || content(old) === content(table))) continue
       touched.add(table.id)
       if (table.view !== null) touched.add(table.view.baseTable)
     }
   }
-  for (const dropped of left.values()) if (dropped.view !== null) touched.add(dropped.view.baseTable)
+  for (const dropped of unmatched.values()) if (dropped.view !== null) touched.add(dropped.view.baseTable)
   return touched
 }
 
@@ -325,8 +329,8 @@ function movesData({ schema: { keyspaces } }: MetadataState, schema: SchemaDescr
   })
 }
 
-function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): MetadataState {
-  const node = { ...given, epoch }
+function applyNode(state: MetadataState, descriptor: NodeDescriptor, epoch: Epoch): MetadataState {
+  const node = { ...descriptor, epoch }
   const old = state.nodes.find((other) => other.node === node.node)
   // Two successive leaders may have assigned the same node id to different hosts.
   if (old !== undefined && old.hostId !== node.hostId) throw new StaleSchemaError(`node ${node.node} is ${old.hostId}`)

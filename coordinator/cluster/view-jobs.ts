@@ -185,9 +185,9 @@ export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescript
 }
 
 /** Updates the job state after views have been built, altered or dropped. `before` is the schema before that change. */
-export function applyViewChanges(given: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
+export function applyViewChanges(initial: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
   const [views, earlier] = [viewsOf(cluster.schema), viewsOf(before)]
-  let state = given
+  let state = initial
   for (const old of earlier.values()) {
     const view = views.get(old.id)
     if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred))
@@ -249,12 +249,15 @@ function withOutcome(state: ViewJobsState, { kind, view, scope, refresh }: ViewJ
   if (kind === "prune" || scope !== undefined) return state
   if (refresh === undefined) return { ...state, repairedAtMs: { ...state.repairedAtMs, [view]: atMs } }
   const { dirty: _, ...reached } = refresh
-  const known = state.refreshed[view]
-  if (known === undefined) return state
+  const lastRefresh = state.refreshed[view]
+  if (lastRefresh === undefined) return state
   // Node clocks differ. The refresh time must not go backwards, or readers would see expired rows reappear.
   return {
     ...state,
-    refreshed: { ...state.refreshed, [view]: { ...reached, atSeconds: Math.max(known.atSeconds, reached.atSeconds) } },
+    refreshed: {
+      ...state.refreshed,
+      [view]: { ...reached, atSeconds: Math.max(lastRefresh.atSeconds, reached.atSeconds) },
+    },
   }
 }
 

@@ -19,7 +19,7 @@ import { MutationWriter, mutationKey, mutationTokenHigh, mutationTokenLow } from
 import { decodeUpdates } from "../../data/mutation-parts.ts"
 import { firstTable, tablesOf } from "../../data/mutation-updates.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { compareCellPlaces } from "../../data/reconcile.ts"
+import { compareCellPositions } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { Epoch, Schema, TableSchema } from "../../data/schema.ts"
@@ -41,7 +41,7 @@ import { OwnShard } from "./own-shard.ts"
 export interface Resolved {
   readonly mutation: Buffer
   /** Metadata epoch when the shards were read. */
-  readonly readAt: Epoch
+  readonly readEpoch: Epoch
 }
 
 export class CounterLeader {
@@ -50,7 +50,7 @@ export class CounterLeader {
   readonly #local: LocalWrites
   readonly #tracing: CurrentTrace
   readonly #self: NodeId
-  readonly #own: OwnShard
+  readonly #ownShard: OwnShard
   /** Serializes updates by partition key alone, because one mutation may write several tables. */
   readonly #queue = new PartitionQueue()
   /**
@@ -67,7 +67,7 @@ export class CounterLeader {
     this.#clocks = new WriteTimestamps(clock)
     this.#tracing = router.tracing
     this.#self = self
-    this.#own = new OwnShard(deps)
+    this.#ownShard = new OwnShard(deps)
   }
 
   /**
@@ -90,8 +90,8 @@ export class CounterLeader {
   async #apply(mutation: Buffer, schema: Schema, trace: Trace | null): Promise<Resolved | null> {
     if (!this.#owns(mutation, schema)) return null
     const tables = tablesOf(mutation)
-    const path = this.#own.path(tables)
-    const readAt = this.#metadata.current().epoch
+    const path = this.#ownShard.path(tables)
+    const readEpoch = this.#metadata.current().epoch
     const key = Buffer.from(mutationKey(mutation))
     const writer = new MutationWriter(256)
     writer.begin(key, 0, key.length)
@@ -101,16 +101,16 @@ export class CounterLeader {
       const rows: Row[] = []
       for (const row of update.rows) rows.push(await this.#resolve(table, key, row, path, trace))
       writer.beginUpdate(table.id)
-      if (update.deletion !== null) writer.partitionDeletion(this.#deletion(update.deletion))
+      if (update.deletion !== null) writer.partitionDeletion(this.#raisedDeletion(update.deletion))
       for (const tombstone of update.tombstones)
-        writer.rangeTombstone({ ...tombstone, deletion: this.#deletion(tombstone.deletion) })
+        writer.rangeTombstone({ ...tombstone, deletion: this.#raisedDeletion(tombstone.deletion) })
       for (const row of rows) writer.row(row)
       writer.endUpdate()
     }
-    if (!this.#owns(mutation, schema) || this.#own.path(tables) !== path) return null
+    if (!this.#owns(mutation, schema) || this.#ownShard.path(tables) !== path) return null
     const resolved = Buffer.from(writer.end())
-    await this.#tracing.run(trace, () => this.#local.apply(resolved, readAt, "client"))
-    return { mutation: resolved, readAt }
+    await this.#tracing.run(trace, () => this.#local.apply(resolved, readEpoch, "client"))
+    return { mutation: resolved, readEpoch }
   }
 
   #owns(mutation: Buffer, schema: Schema): boolean {
@@ -129,24 +129,24 @@ export class CounterLeader {
     if (!row.cells.some(isDelta)) {
       const complexDeletions = row.complexDeletions.map(({ column, deletion }) => ({
         column,
-        deletion: this.#deletion(deletion),
+        deletion: this.#raisedDeletion(deletion),
       }))
-      return { ...row, deletion: row.deletion === null ? null : this.#deletion(row.deletion), complexDeletions }
+      return { ...row, deletion: row.deletion === null ? null : this.#raisedDeletion(row.deletion), complexDeletions }
     }
     const existing = new ShardSink(row.isStatic, path)
     await this.#tracing.run(trace, () => this.#store.read(rowCommand(table, key, row), existing))
-    const cells = row.cells.map((cell) => (isDelta(cell) ? this.#shard(cell, existing) : cell))
-    return { ...row, cells: cells.toSorted(compareCellPlaces) }
+    const cells = row.cells.map((cell) => (isDelta(cell) ? this.#incrementedShard(cell, existing) : cell))
+    return { ...row, cells: cells.toSorted(compareCellPositions) }
   }
 
   /** Raises a deletion's timestamp to the last clock issued, so that it covers the increments that preceded it. */
-  #deletion(deletion: Deletion): Deletion {
+  #raisedDeletion(deletion: Deletion): Deletion {
     const micros = toNumber(deletion.timestampHigh, deletion.timestampLow)
     const last = this.#clocks.lastMicros()
     return micros >= last ? deletion : { ...deletion, timestampHigh: highOf(last), timestampLow: lowOf(last) }
   }
 
-  #shard(delta: Cell, existing: ShardSink): Cell {
+  #incrementedShard(delta: Cell, existing: ShardSink): Cell {
     const shard = existing.shards.get(delta.column)
     const micros = Math.max(this.#clocks.nextMicros(), existing.newestMicros + 1)
     this.#clocks.follow(micros)
@@ -203,16 +203,16 @@ class ShardSink implements RowSink {
   }
 
   partition(_token: unknown, _key: Uint8Array, deletion: Deletion | null): void {
-    this.#see(deletion)
+    this.#noteDeletion(deletion)
   }
   rangeTombstone({ deletion }: RangeTombstone): void {
-    if (!this.#isStatic) this.#see(deletion)
+    if (!this.#isStatic) this.#noteDeletion(deletion)
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     if (row.isStatic !== this.#isStatic) return true
-    this.#see(row.deletion)
-    for (const { deletion } of row.complexDeletions) this.#see(deletion)
+    this.#noteDeletion(row.deletion)
+    for (const { deletion } of row.complexDeletions) this.#noteDeletion(deletion)
     for (const cell of row.cells) {
       if (cell.path === null || !this.path.equals(cell.path) || cell.value === null) continue
       this.shards.set(cell.column, cell)
@@ -225,7 +225,7 @@ class ShardSink implements RowSink {
   /**
    * Notes a deletion's timestamp. One above 2^53 is ignored, so it shadows the increment as it would any other write.
    */
-  #see(deletion: Deletion | null): void {
+  #noteDeletion(deletion: Deletion | null): void {
     if (deletion === null) return
     const micros = toNumber(deletion.timestampHigh, deletion.timestampLow)
     if (Number.isSafeInteger(micros)) this.newestMicros = Math.max(this.newestMicros, micros)

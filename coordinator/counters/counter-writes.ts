@@ -26,7 +26,7 @@ import type { Epoch } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { afterCatchUp, epochNeeded } from "../requests/catch-up.ts"
+import { afterCatchUp, requiredEpochOf } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, reportUnexpected } from "../requests/failure.ts"
@@ -82,14 +82,14 @@ export class CounterWrites {
       VERB.counterWrite,
       afterCatchUp(
         deps,
-        epochNeeded,
+        requiredEpochOf,
         deps.timeouts.writeMs / 2,
         (message) => this.#receive(message),
         () => undefined,
       ),
     )
-    deps.router.handle(VERB.counterAck, (message) => this.#answered(message, null))
-    deps.router.handle(VERB.counterFailed, (message) => this.#answered(message, message.bytes))
+    deps.router.handle(VERB.counterAck, (message) => this.#onResponse(message, null))
+    deps.router.handle(VERB.counterFailed, (message) => this.#onResponse(message, message.bytes))
   }
 
   /** Writes `count` concatenated counter mutations of one keyspace. The bytes are copied. */
@@ -176,7 +176,7 @@ export class CounterWrites {
         }
         const written: Completion = {
           done: (error) => {
-            const again = error === null ? this.#truncatedPart(mutation, resolved.readAt) : null
+            const again = error === null ? this.#truncatedPart(mutation, resolved.readEpoch) : null
             // Replicas went down after the local increment. UnavailableError would imply that nothing was added, and
             // drivers would retry and count twice.
             if (error instanceof UnavailableError)
@@ -186,7 +186,7 @@ export class CounterWrites {
           },
         }
         tracing.run(trace, () =>
-          this.#writes.write(keyspace, resolved.mutation, 1, consistency, "COUNTER", written, resolved.readAt),
+          this.#writes.write(keyspace, resolved.mutation, 1, consistency, "COUNTER", written, resolved.readEpoch),
         )
       },
       (error: unknown) => {
@@ -205,13 +205,14 @@ export class CounterWrites {
   }
 
   /**
-   * Returns the part of the mutation whose tables were truncated or dropped after `readAt`, or null if there is none.
+   * Returns the part of the mutation whose tables were truncated or dropped after `readEpoch`, or null if there is
+   * none.
    */
-  #truncatedPart(mutation: Buffer, readAt: Epoch): Buffer | null {
+  #truncatedPart(mutation: Buffer, readEpoch: Epoch): Buffer | null {
     const snapshot = this.#view.snapshot()
-    return snapshot.epoch === readAt
+    return snapshot.epoch === readEpoch
       ? null
-      : keepUpdates(mutation, (table) => isTruncatedOrDropped(table, readAt, snapshot))
+      : keepUpdates(mutation, (table) => isTruncatedOrDropped(table, readEpoch, snapshot))
   }
 
   #failure(consistency: Consistency, code: number): WriteFailureError {
@@ -237,13 +238,13 @@ export class CounterWrites {
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
       trace?.end()
-      this.#answer(from, requestId, new WriteTimeoutError(consistency, 0, 1, "COUNTER"))
+      this.#respond(from, requestId, new WriteTimeoutError(consistency, 0, 1, "COUNTER"))
       return
     }
     const answered: Completion = {
       done: (error) => {
         trace?.end()
-        if (waiting.end()) this.#answer(from, requestId, error)
+        if (waiting.end()) this.#respond(from, requestId, error)
       },
     }
     this.#deps.router.tracing.run(trace, () =>
@@ -251,7 +252,7 @@ export class CounterWrites {
     )
   }
 
-  #answer(to: NodeId, requestId: number, error: RequestError | null): void {
+  #respond(to: NodeId, requestId: number, error: RequestError | null): void {
     const { router, store, reportBug } = this.#deps
     if (error === null) {
       store.writeOut()
@@ -273,7 +274,7 @@ export class CounterWrites {
     router.send(to)
   }
 
-  #answered(message: Message, failure: Buffer | null): void {
+  #onResponse(message: Message, failure: Buffer | null): void {
     const request = this.#requests.get(message.requestId)
     if (!(request instanceof ForwardedUpdate)) return
     this.#requests.remove(request)

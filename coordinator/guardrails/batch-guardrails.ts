@@ -20,8 +20,8 @@ export interface BatchLimits {
 }
 
 export function batchLimits(settings: GuardrailSettings = {}): BatchLimits {
-  const limit = (name: string, usual: number): number =>
-    name in settings ? (limitOf(settings, name) ?? Infinity) : usual
+  const limit = (name: string, defaultValue: number): number =>
+    name in settings ? (limitOf(settings, name) ?? Infinity) : defaultValue
   return {
     warnBytes: limit("batch_size_warn_threshold", 5 * 1024),
     failBytes: limit("batch_size_fail_threshold", 50 * 1024),

@@ -51,7 +51,7 @@ export class Guard {
   }
 
   /** Checks table properties or consistency levels against the guardrail's disallowed, ignored and warned lists. */
-  values(name: keyof typeof LISTS, given: readonly string[]): void {
+  values(name: keyof typeof LISTS, used: readonly string[]): void {
     for (const [level, verdict] of [
       ["disallowed", "allowed"],
       ["ignored", "supported"],
@@ -59,7 +59,7 @@ export class Guard {
     ]) {
       const listed = this.#settings[`${name}_${level}`]
       if (typeof listed !== "object") continue
-      const found = given.filter((value) => listed.includes(value)).sort()
+      const found = used.filter((value) => listed.includes(value)).sort()
       if (found.length === 0) continue
       const subject =
         level === "ignored"

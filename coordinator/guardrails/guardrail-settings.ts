@@ -34,7 +34,7 @@ export function parseGuardrail(name: string, text: string): GuardrailSettings[st
     if (text !== "true" && text !== "false") throw new Error(`${name} must be true or false`)
     return text === "true"
   }
-  if (/_(warned|ignored|disallowed)$/.test(name)) return listOf(name, text)
+  if (/_(warned|ignored|disallowed)$/.test(name)) return parseList(name, text)
   if (text === "-1") return -1
   if (/(column_value|collection|batch|partition|term|disk)_size/.test(name))
     return inUnit(text, name, SIZE_UNITS, "64KiB")
@@ -51,7 +51,7 @@ export function limitOf(settings: GuardrailSettings, name: string): number | nul
   return typeof value === "number" && value > 0 ? value : null
 }
 
-function listOf(name: string, text: string): string[] {
+function parseList(name: string, text: string): string[] {
   const words = text.split(/[\s,]+/).filter((word) => word !== "")
   if (name.startsWith("table_properties")) return words.map((word) => word.toLowerCase())
   const levels = words.map((word) => word.toUpperCase())

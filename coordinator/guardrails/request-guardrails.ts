@@ -201,15 +201,15 @@ function usageOf(statement: Statement, plan: Plan): Usage {
     non_partition_restricted_index_query_enabled:
       plan instanceof SelectPlan && plan.definition.where.usesIndex && plan.definition.where.keys === null,
   }
-  const given = kind === "alterTable" ? statement.alteration : statement
+  const definition = kind === "alterTable" ? statement.alteration : statement
   const hasProperties =
-    given.kind === "options" ||
-    given.kind === "createTable" ||
-    given.kind === "createView" ||
-    given.kind === "alterView"
+    definition.kind === "options" ||
+    definition.kind === "createTable" ||
+    definition.kind === "createView" ||
+    definition.kind === "alterView"
   return {
     features: (Object.keys(uses) as Feature[]).filter((feature) => uses[feature]),
-    properties: hasProperties ? given.properties.map(({ name }) => name) : [],
+    properties: hasProperties ? definition.properties.map(({ name }) => name) : [],
     filtersSeveral: plan instanceof SelectPlan && filtersSeveral(plan),
   }
 }

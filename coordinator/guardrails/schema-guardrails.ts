@@ -50,18 +50,18 @@ function guardDefinition(
   next: KeyspaceDescriptor,
 ): void {
   const isNamed = (each: { readonly name: string }): boolean => each.name === name
-  const isPlain = (keyspace?: KeyspaceDescriptor): boolean =>
+  const isUncompressed = (keyspace?: KeyspaceDescriptor): boolean =>
     keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
-  if (isPlain(next) && !isPlain(old)) guard.feature("uncompressed_tables_enabled")
+  if (isUncompressed(next) && !isUncompressed(old)) guard.feature("uncompressed_tables_enabled")
   if (isTwcsWithoutTtl(next.tables.find(isNamed)) && !isTwcsWithoutTtl(old?.tables.find(isNamed)))
     guard.feature("zero_ttl_on_twcs_enabled")
   const partsOf = (keyspace?: KeyspaceDescriptor) => [
     ...(keyspace?.tables.find(isNamed)?.columns ?? []),
     ...(keyspace?.types.find(isNamed)?.fields ?? []),
   ]
-  const known = new Set(partsOf(old).map((part) => part.name))
+  const oldNames = new Set(partsOf(old).map((part) => part.name))
   for (const part of partsOf(next))
-    if (!known.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
+    if (!oldNames.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
 }
 
 /**
@@ -129,13 +129,19 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
 }
 
 function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Measurement[] {
-  const known = new Set((before?.indexes ?? []).map(({ name }) => name))
+  const oldNames = new Set((before?.indexes ?? []).map(({ name }) => name))
   const indexes = table.indexes ?? []
-  const made = indexes.find(({ name }) => !known.has(name))
+  const newIndex = indexes.find(({ name }) => !oldNames.has(name))
   const measurements: Measurement[] =
-    made === undefined
+    newIndex === undefined
       ? []
-      : [{ name: "secondary_indexes_per_table", what: `${made.name} on table ${table.name}`, value: indexes.length }]
+      : [
+          {
+            name: "secondary_indexes_per_table",
+            what: `${newIndex.name} on table ${table.name}`,
+            value: indexes.length,
+          },
+        ]
   if (table.columns.length > (before?.columns.length ?? 0))
     measurements.push({ name: "columns_per_table", what: table.name, value: table.columns.length })
   return measurements

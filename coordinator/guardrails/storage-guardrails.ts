@@ -51,10 +51,10 @@ export class StorageGuardrails {
     const name = `partition_${measure}` as const
     const [warn, fail] = this.#thresholds(name)
     // Clients choose the keys, so replace control characters to prevent forged log lines.
-    const shown = keyText(table, key)
+    const printableKey = keyText(table, key)
       .slice(0, MAX_KEY_TEXT)
       .replaceAll(/\p{Cc}/gu, "?")
-    const what = `${table.keyspace}.${table.name}:${shown} on sstable ${path}`
+    const what = `${table.keyspace}.${table.name}:${printableKey} on sstable ${path}`
     if (value > fail) this.#log.error(violation(name, THRESHOLDS[name].failure(what, value, fail)))
     else this.#log.warn(violation(name, THRESHOLDS[name].warning(what, value, warn)))
   }

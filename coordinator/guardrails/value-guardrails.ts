@@ -42,10 +42,11 @@ function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): vo
         : type.kind === "tuple" || ("frozen" in type && type.frozen)
           ? "frozen"
           : "string"
-    const judge = (term: Uint8Array | null): void => guard.threshold(`sai_${kind}_term_size`, name, term?.length ?? 0)
+    const checkTerm = (term: Uint8Array | null): void =>
+      guard.threshold(`sai_${kind}_term_size`, name, term?.length ?? 0)
     // A vector index stores no terms, so the cell value is measured instead.
-    if (kind === "vector") judge(row.cells.find(({ column }) => column === id)?.value ?? null)
-    else visitTerms(table, index, key, row, judge)
+    if (kind === "vector") checkTerm(row.cells.find(({ column }) => column === id)?.value ?? null)
+    else visitTerms(table, index, key, row, checkTerm)
   }
 }
 

@@ -40,7 +40,7 @@ const MAX_PAUSE_MS = 60_000
 export type DeliverHint = (
   keyspace: string,
   mutation: Buffer,
-  madeAt: Epoch,
+  createdEpoch: Epoch,
   to: NodeId,
   completion: Completion,
   writtenAtSeconds: number,
@@ -106,7 +106,7 @@ export class HintDelivery {
     const content = readAll(disk, file.path)
     try {
       while (file.deliveredTo < content.length) {
-        const end = await this.#deliverSome(peer, file, content)
+        const end = await this.#deliverBatch(peer, file, content)
         if (end < 0 || isStopped()) return false
         // No progress means a torn tail, which ends the file.
         if (end === file.deliveredTo) break
@@ -116,11 +116,11 @@ export class HintDelivery {
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       log(`hint file ${file.path} is damaged; the rest of it is quarantined: ${error.message}`)
-      await this.#tryLater(peer, file)
+      await this.#requeueFailed(peer, file)
       peer.quarantine(file)
       return true
     }
-    await this.#tryLater(peer, file)
+    await this.#requeueFailed(peer, file)
     peer.remove(file)
     return true
   }
@@ -128,7 +128,7 @@ export class HintDelivery {
   /**
    * Delivers one batch. Returns the offset up to which the file is handled, or -1 if the peer responded to none of it.
    */
-  async #deliverSome(peer: PeerHints, file: HintFile, content: Buffer): Promise<number> {
+  async #deliverBatch(peer: PeerHints, file: HintFile, content: Buffer): Promise<number> {
     const { clock, log } = this.#options
     const hints: HintRecord[] = []
     const waiting: Promise<HintOutcome>[] = []
@@ -165,14 +165,14 @@ export class HintDelivery {
     const mutation = keepUpdates(
       hint.mutation,
       (id) =>
-        !isTruncatedOrDropped(id, hint.madeAt, snapshot) &&
+        !isTruncatedOrDropped(id, hint.createdEpoch, snapshot) &&
         ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0),
     )
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
     return new Promise((resolve) => {
       const completion: Completion = { done: (error) => resolve(outcomeOf(error)) }
-      deliver(keyspace, mutation, hint.madeAt, to, completion, hint.writtenAtSeconds)
+      deliver(keyspace, mutation, hint.createdEpoch, to, completion, hint.writtenAtSeconds)
     })
   }
 
@@ -180,11 +180,12 @@ export class HintDelivery {
    * Appends a file's failed hints to the end of the peer's queue and syncs them. This must finish before the file is
    * removed, or a crash in between would lose them.
    */
-  async #tryLater(peer: PeerHints, file: HintFile): Promise<void> {
+  async #requeueFailed(peer: PeerHints, file: HintFile): Promise<void> {
     if (file.refused.length === 0) return
     // Write out other buffered hints first, so that a failure to write those is handled as usual and not thrown here.
     this.#options.writeOut()
-    for (const { mutation, madeAt, writtenAtSeconds } of file.refused) peer.append(mutation, madeAt, writtenAtSeconds)
+    for (const { mutation, createdEpoch, writtenAtSeconds } of file.refused)
+      peer.append(mutation, createdEpoch, writtenAtSeconds)
     peer.writeOut(this.#options.clock.nowMicros())
     await peer.synced()
   }

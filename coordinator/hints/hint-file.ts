@@ -43,7 +43,7 @@ export interface HintRecord {
    * The metadata epoch (the version of the cluster metadata) at which the mutation was created. The hint is not
    * delivered to a table that was truncated after it.
    */
-  readonly madeAt: Epoch
+  readonly createdEpoch: Epoch
   readonly writtenAtSeconds: number
   /** A slice of the file's buffer, not a copy. */
   readonly mutation: Buffer
@@ -72,10 +72,10 @@ export function decodeHintHeader(bytes: Buffer): HintHeader | null {
   return { node: bytes.readUInt32BE(8), createdAtMicros: Number(bytes.readBigInt64BE(12)) }
 }
 
-export function encodeHint(mutation: Buffer, madeAt: Epoch, writtenAtSeconds: number): Buffer {
+export function encodeHint(mutation: Buffer, createdEpoch: Epoch, writtenAtSeconds: number): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_HEADER_SIZE + RECORD_FIELDS_SIZE + mutation.length)
   bytes.writeUInt32BE(RECORD_FIELDS_SIZE + mutation.length, 0)
-  bytes.writeUInt32BE(madeAt, 8)
+  bytes.writeUInt32BE(createdEpoch, 8)
   bytes.writeUInt32BE(writtenAtSeconds, 12)
   mutation.copy(bytes, 16)
   bytes.writeUInt32BE(crc32(bytes.subarray(RECORD_HEADER_SIZE)), 4)
@@ -92,7 +92,7 @@ export function decodeHint(file: Buffer, at: number): HintRecord | null {
   if (size < RECORD_FIELDS_SIZE || crc32(file.subarray(from, end)) !== file.readUInt32BE(at + 4))
     throw new CorruptionError("CRC mismatch in a hint", at)
   return {
-    madeAt: file.readUInt32BE(from),
+    createdEpoch: file.readUInt32BE(from),
     writtenAtSeconds: file.readUInt32BE(from + 4),
     mutation: file.subarray(from + RECORD_FIELDS_SIZE, end),
     end,

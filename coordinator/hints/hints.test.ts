@@ -437,7 +437,12 @@ describe("the hint file", () => {
   })
   test("is read back", () => {
     expect(decodeHintHeader(file)).toEqual({ node: 2, createdAtMicros: 1_735_689_600_000_000 })
-    expect(decodeHint(file, 24)).toEqual({ madeAt: 7, writtenAtSeconds: 1_735_689_600, mutation, end: file.length })
+    expect(decodeHint(file, 24)).toEqual({
+      createdEpoch: 7,
+      writtenAtSeconds: 1_735_689_600,
+      mutation,
+      end: file.length,
+    })
     expect(decodeHint(file, file.length)).toBe(null)
   })
   test("any flipped bit is noticed", () => {

@@ -70,7 +70,7 @@ export class Hints implements HintSink {
   #truncations = 0
   readonly #options: HintsOptions
   readonly #peers = new Map<NodeId, PeerHints>()
-  readonly #dirty = new Set<PeerHints>()
+  readonly #peersWithBufferedHints = new Set<PeerHints>()
   #delivery: HintDelivery | null = null
   #timer: Timer | null = null
   #stopped = false
@@ -96,7 +96,7 @@ export class Hints implements HintSink {
     }
   }
 
-  add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds = Infinity): boolean {
+  add(node: NodeId, mutation: Buffer, createdEpoch: Epoch, writtenAtSeconds = Infinity): boolean {
     const { clock, maxBytesPerPeer = MAX_BYTES_PER_PEER, maxWindowMs = MAX_WINDOW_MS } = this.#options
     if (this.#stopped || !this.isEnabled) return false
     const peer = this.#peer(node)
@@ -106,16 +106,16 @@ export class Hints implements HintSink {
       nowMicros - Math.max(peer.oldestMicros, peer.heardAtMicros) > maxWindowMs * 1000
     )
       return false
-    peer.append(mutation, madeAt, Math.max(0, Math.floor(Math.min(writtenAtSeconds, nowMicros / 1_000_000))))
-    if (this.#dirty.size === 0) clock.atTurnEnd(() => this.writeOut())
-    this.#dirty.add(peer)
+    peer.append(mutation, createdEpoch, Math.max(0, Math.floor(Math.min(writtenAtSeconds, nowMicros / 1_000_000))))
+    if (this.#peersWithBufferedHints.size === 0) clock.atTurnEnd(() => this.writeOut())
+    this.#peersWithBufferedHints.add(peer)
     return true
   }
 
   /** Writes all buffered hints to their files. Returns false if any were lost to a disk error. */
   writeOut(): boolean {
     let areKept = true
-    for (const peer of this.#dirty) {
+    for (const peer of this.#peersWithBufferedHints) {
       try {
         peer.writeOut(this.#options.clock.nowMicros())
       } catch (error) {
@@ -128,7 +128,7 @@ export class Hints implements HintSink {
         this.#options.diskFailed(error)
       }
     }
-    this.#dirty.clear()
+    this.#peersWithBufferedHints.clear()
     return areKept
   }
 
@@ -202,7 +202,7 @@ export class Hints implements HintSink {
     const peer = this.#peers.get(node)
     if (peer === undefined) return
     peer.pausedUntilMs = 0
-    this.#begin(peer)
+    this.#startDelivery(peer)
   }
 
   get #isHalted(): boolean {
@@ -215,7 +215,7 @@ export class Hints implements HintSink {
     this.#truncations++
     while (!this.#stopped && chosen().some(({ isDelivering }) => isDelivering)) await this.#options.clock.sleep(10)
     this.#truncations--
-    for (const peer of chosen()) this.#forget(peer)
+    for (const peer of chosen()) this.#deleteHints(peer)
   }
 
   /** The size of the hints stored for a peer. */
@@ -284,11 +284,11 @@ export class Hints implements HintSink {
   }
 
   #tick(): void {
-    for (const peer of this.#peers.values()) this.#begin(peer)
+    for (const peer of this.#peers.values()) this.#startDelivery(peer)
   }
 
   /** Deletes all of a peer's hints, at an operator's request. */
-  #forget(peer: PeerHints): void {
+  #deleteHints(peer: PeerHints): void {
     if (peer.isDelivering) return
     this.writeOut()
     peer.seal()
@@ -303,7 +303,7 @@ export class Hints implements HintSink {
     }
   }
 
-  #begin(peer: PeerHints): void {
+  #startDelivery(peer: PeerHints): void {
     const delivery = this.#delivery
     if (this.#isHalted || delivery === null || peer.isDelivering || peer.isEmpty) return
     if (!this.#options.liveness.isAlive(peer.node) && this.#options.metadata.current().nodes.has(peer.node)) return

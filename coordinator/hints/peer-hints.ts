@@ -84,8 +84,8 @@ export class PeerHints {
     this.#sequence = Math.max(this.#sequence, sequence + 1)
   }
 
-  append(mutation: Buffer, madeAt: Epoch, writtenAtSeconds: number): void {
-    const record = encodeHint(mutation, madeAt, writtenAtSeconds)
+  append(mutation: Buffer, createdEpoch: Epoch, writtenAtSeconds: number): void {
+    const record = encodeHint(mutation, createdEpoch, writtenAtSeconds)
     this.#buffer.bytes(record)
     this.bytes += record.length
   }
@@ -190,7 +190,7 @@ export class PeerHints {
     const file = this.#disk.appendFile(path)
     try {
       if (file.size === 0) file.write(encodeHintHeader({ node: this.node, createdAtMicros: nowMicros }))
-      file.write(encodeHint(hint.mutation, hint.madeAt, hint.writtenAtSeconds))
+      file.write(encodeHint(hint.mutation, hint.createdEpoch, hint.writtenAtSeconds))
     } finally {
       file.close()
     }

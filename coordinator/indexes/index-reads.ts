@@ -309,10 +309,10 @@ export class IndexReads {
     for await (const found of this.#entries.search({ ...this.#query(read, placement), target, after: null, batch })) {
       for (const position of found) {
         if (!rangeContains(part, position.token.high, position.token.low)) continue
-        const its = shardOf(position.token)
-        if (its !== shard) await flush()
+        const positionShard = shardOf(position.token)
+        if (positionShard !== shard) await flush()
         if (read.rows.isDone) return null
-        shard = its
+        shard = positionShard
         positions.push(position)
         bytes += position.key.length + position.clustering.length
       }

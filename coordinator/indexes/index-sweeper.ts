@@ -172,20 +172,20 @@ export class IndexSweeper {
     const clusterings = entries.map(({ row }) =>
       form === null ? row.clustering : normalizeEntry(row.clustering, form),
     )
-    const isMade = new Uint8Array(entries.length)
+    const isStillProduced = new Uint8Array(entries.length)
     let at = -1
     for (const stored of await this.#rowsOf(table, entries[0] as StoredRow)) {
       await this.#spend(sweep, stored.bytes >>> ROW_BYTES_SHIFT)
-      for (const made of entriesOf(table, index, stored)) {
-        for (const { row } of made) {
+      for (const produced of entriesOf(table, index, stored)) {
+        for (const { row } of produced) {
           at = indexOf(clusterings, row.clustering, index.table, at + 1)
-          if (at >= 0) isMade[at] = 1
+          if (at >= 0) isStillProduced[at] = 1
         }
-        await this.#spend(sweep, made.length)
+        await this.#spend(sweep, produced.length)
       }
     }
     await this.#spend(sweep, WORK_PER_READ)
-    return entries.filter((_, place) => isMade[place] === 0)
+    return entries.filter((_, place) => isStillProduced[place] === 0)
   }
 
   async #spend(sweep: Sweep, work: number): Promise<void> {

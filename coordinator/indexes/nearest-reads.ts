@@ -14,7 +14,7 @@ import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { isLiveCell } from "../../data/reconcile.ts"
 import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { NearPlace, Nearest } from "../../data/vector-similarity.ts"
+import type { NearestCandidate, Nearest } from "../../data/vector-similarity.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { validateForRead } from "../cluster/consistency.ts"
@@ -126,7 +126,7 @@ function unlessExpected(error: unknown): null {
   return null
 }
 
-function rowCommand(command: ReadCommand, { token, key, clustering }: NearPlace): ReadCommand {
+function rowCommand(command: ReadCommand, { token, key, clustering }: NearestCandidate): ReadCommand {
   const slices =
     clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
   return {
@@ -140,7 +140,7 @@ function rowCommand(command: ReadCommand, { token, key, clustering }: NearPlace)
 }
 
 /** Sorts the candidates in token order and then in clustering order. */
-function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): NearPlace[] {
+function sortedPlaces({ table }: ReadCommand, places: readonly NearestCandidate[]): NearestCandidate[] {
   return places.toSorted(
     (a, b) =>
       comparePartitions(a.token, a.key, b.token, b.key) ||

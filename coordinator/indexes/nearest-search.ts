@@ -7,7 +7,7 @@ import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { NearestRows } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { NearPlace, Nearest } from "../../data/vector-similarity.ts"
+import type { NearestCandidate, Nearest } from "../../data/vector-similarity.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { readNearest } from "../reads/nearest-response.ts"
@@ -62,7 +62,7 @@ async function searchReplica(
 
 /** Merges the responses into the nearest `count` rows, and a bound on the similarity of all other rows. */
 function mergeResponses(answers: readonly NearestRows[], count: number): NearestRows {
-  const rows = new Map<string, NearPlace>()
+  const rows = new Map<string, NearestCandidate>()
   for (const place of answers.flatMap(({ places }) => places).toSorted((a, b) => b.similarity - a.similarity)) {
     const name = `${place.key.toString("hex")} ${place.clustering.toString("hex")}`
     if (!rows.has(name)) rows.set(name, place)

@@ -72,7 +72,7 @@ export class RowLookups {
         next = commands.next()
         if (buffer.isStopped || lookups.length === this.#sizes.indexConcurrentReads) break
       }
-      if (lookups.length > 0) await this.#passOn(lookups)
+      if (lookups.length > 0) await this.#forwardInOrder(lookups)
       else {
         await this.#stream(next.value as ReadCommand)
         next = commands.next()
@@ -107,7 +107,7 @@ export class RowLookups {
     this.out.close()
   }
 
-  async #passOn(lookups: readonly Lookup[]): Promise<void> {
+  async #forwardInOrder(lookups: readonly Lookup[]): Promise<void> {
     await Promise.all(lookups.map(({ done }) => done))
     let bytes = 0
     for (const { command, buffer } of lookups) {

@@ -60,10 +60,10 @@ export class Checkpoint {
   /** Splits the ranges so that none wraps around, and returns each with its saved progress. */
   rangesOf(table: TableId, since: Epoch, ranges: readonly TokenRange[]): CopiedRange[] {
     const saved = this.#tables[table]
-    const known = new Map(
+    const savedPositions = new Map(
       (saved?.since === since ? saved.ranges : []).map(({ start, end, upTo }) => [`${start} ${end}`, parseToken(upTo)]),
     )
-    return ranges.flatMap(unwrap).map((range) => ({ range, upTo: known.get(nameOf(range)) ?? range.start }))
+    return ranges.flatMap(unwrap).map((range) => ({ range, upTo: savedPositions.get(nameOf(range)) ?? range.start }))
   }
 
   /** Saves a table's progress, and resolves when it is durable. REQUIRES: no other save is in progress. */

@@ -27,7 +27,7 @@ export class CopiedPage implements RowSink {
     return this.#out.length
   }
   /** Copies the page into shared memory that a worker thread can read. Reuses `spare` if it is large enough. */
-  shared(spare: SharedArrayBuffer | undefined): Uint8Array<SharedArrayBuffer> {
+  copyToSharedMemory(spare: SharedArrayBuffer | undefined): Uint8Array<SharedArrayBuffer> {
     const { length } = this.#out
     const memory = new Uint8Array(
       spare !== undefined && spare.byteLength >= length ? spare : new SharedArrayBuffer(length + (length >> 3)),
@@ -43,24 +43,24 @@ export class CopiedPage implements RowSink {
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     this.#rows.partition(Buffer.from(key), token)
-    if (deletion !== null) this.#take(this.#rows.partitionDeletion(deletion))
+    if (deletion !== null) this.#append(this.#rows.partitionDeletion(deletion))
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#take(this.#rows.rangeTombstone(tombstone))
+    this.#append(this.#rows.rangeTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const source = bytes as Buffer
-    this.#take(this.#rows.item(source, from))
+    this.#append(this.#rows.item(source, from))
     if ((itemFlags(source, from) & FLAG.static) !== 0) return true
     this.rows++
     this.rowBytes += to - from
     return true
   }
   partitionEnd(): void {
-    this.#take(this.#rows.flush())
+    this.#append(this.#rows.flush())
   }
 
-  #take(made: Iterable<{ readonly mutation: Buffer }>): void {
+  #append(made: Iterable<{ readonly mutation: Buffer }>): void {
     for (const { mutation } of made) this.#out.bytes(mutation)
   }
 }

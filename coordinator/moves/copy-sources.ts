@@ -36,12 +36,12 @@ export function sourcesOfMove(
   { read, next }: Placement,
   isView: boolean,
 ): Sources {
-  const left = read.filter((node) => !isLost(snapshot, node))
-  const going = left.filter((node) => liveness.isAlive(node) && !next.includes(node))
-  const preferred = [...going, ...left.filter((node) => next.includes(node))]
-  const ordered = [...preferred, ...left.filter((node) => !preferred.includes(node))]
+  const remaining = read.filter((node) => !isLost(snapshot, node))
+  const losingRange = remaining.filter((node) => liveness.isAlive(node) && !next.includes(node))
+  const preferred = [...losingRange, ...remaining.filter((node) => next.includes(node))]
+  const ordered = [...preferred, ...remaining.filter((node) => !preferred.includes(node))]
   if (isView) return choose(liveness, [{ owners: ordered, factor: 1 }], [])
-  return choose(liveness, quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered), going)
+  return choose(liveness, quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered), losingRange)
 }
 
 /** The sources for `nodetool rebuild`. If `dataCenter` is null, they may be in any data centre. */

@@ -12,7 +12,7 @@ import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
-import { awaitedNodes, droppedReplicas, isKnownByQuorums } from "./move-ranges.ts"
+import { awaitedNodes, droppedReplicas, isTrueOfQuorums } from "./move-ranges.ts"
 
 export interface MoveLeaderOptions {
   readonly self: NodeId
@@ -47,12 +47,12 @@ export class MoveLeader {
 
   #nextStep(snapshot: Snapshot, move: Move): MoveChange | null {
     const { metadata, needsLeaver, log } = this.#options
-    const isLegacy = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
+    const hasOlderMember = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
-    const waitingFor = awaitedNodes(snapshot, isLegacy)
+    const waitingFor = awaitedNodes(snapshot, hasOlderMember)
     if (waitingFor === null) {
       if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
-      return move.kind === "replication" && !isLegacy ? { ...change, dropped: droppedReplicas(snapshot) } : change
+      return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
     if (!waitingFor.every((node) => move.done.includes(node))) return null
     // Commands reject a change that leaves a keyspace without replicas, but two concurrent commands on different nodes
@@ -60,9 +60,9 @@ export class MoveLeader {
     const stranded =
       move.step === "copy" && (move.kind === "replication" || move.kind === "leave") ? strandedKeyspace(snapshot) : null
     if (stranded === null) return change
-    if (isLegacy && move.kind === "replication") return null
+    if (hasOlderMember && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
-    return { kind: isLegacy ? "abandonMove" : "abortMove", move: move.epoch }
+    return { kind: hasOlderMember ? "abandonMove" : "abortMove", move: move.epoch }
   }
 
   /**
@@ -71,11 +71,11 @@ export class MoveLeader {
    */
   #isSwitchApplied(snapshot: Snapshot, { since }: Move): boolean {
     const { self, liveness, metadata } = this.#options
-    const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
+    const hasApplied = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
     // Nodes that have been declared permanently lost serve no reads, so they count as having applied the step.
     return (
-      isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node)) &&
-      [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
+      isTrueOfQuorums(snapshot, (node) => isLost(snapshot, node) || hasApplied(node)) &&
+      [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || hasApplied(node))
     )
   }
 }

@@ -13,17 +13,17 @@ import { quorum, weakensQuorums } from "../cluster/consistency.ts"
 /** The keyspace's token ranges that satisfy `isWanted`. Adjacent ranges with the same owners are merged. */
 function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: PlacedRange) => boolean): TokenRange[] {
   const wanted: TokenRange[] = []
-  let owners = ""
+  let previousOwners = ""
   for (const range of snapshot.ranges(keyspace) as readonly PlacedRange[]) {
     if (!isWanted(range)) continue
     const start: Token = { high: range.startHigh, low: range.startLow }
     const end: Token = { high: range.endHigh, low: range.endLow }
     const before = wanted.at(-1)
-    const own = `${range.placement.read.toSorted().join()}/${range.placement.next.toSorted().join()}`
-    if (before !== undefined && own === owners && equalTokens(before.end, start))
+    const rangeOwners = `${range.placement.read.toSorted().join()}/${range.placement.next.toSorted().join()}`
+    if (before !== undefined && rangeOwners === previousOwners && equalTokens(before.end, start))
       wanted[wanted.length - 1] = { start: before.start, end }
     else wanted.push({ start, end })
-    owners = own
+    previousOwners = rangeOwners
   }
   return wanted
 }
@@ -81,13 +81,13 @@ export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly Nod
 }
 
 /** Whether, for every range, a quorum of the old owners and a quorum of the new owners satisfy `predicate`. */
-export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => boolean): boolean {
+export function isTrueOfQuorums(snapshot: Snapshot, predicate: (node: NodeId) => boolean): boolean {
   return [...snapshot.schema.keyspaces.keys()].every((keyspace) =>
     snapshot
       .ranges(keyspace)
       .every(({ placement }) =>
         [placement.read, placement.next].every(
-          (owners) => owners.length === 0 || owners.filter(knows).length >= quorum(owners.length),
+          (owners) => owners.length === 0 || owners.filter(predicate).length >= quorum(owners.length),
         ),
       ),
   )

@@ -13,7 +13,7 @@ import { isLost } from "../cluster/moves.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
-import { awaitedNodes, isKnownByQuorums, missingRanges } from "./move-ranges.ts"
+import { awaitedNodes, isTrueOfQuorums, missingRanges } from "./move-ranges.ts"
 import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
@@ -104,7 +104,7 @@ export class Mover {
    */
   #awaitedBySwitch(snapshot: Snapshot): NodeId[] {
     const mayKnow = (node: NodeId): boolean => this.#options.liveness.isAlive(node) || isLost(snapshot, node)
-    return snapshot.move === null || isKnownByQuorums(snapshot, mayKnow) ? [] : [...snapshot.nodes.keys()]
+    return snapshot.move === null || isTrueOfQuorums(snapshot, mayKnow) ? [] : [...snapshot.nodes.keys()]
   }
 
   /**
@@ -209,10 +209,10 @@ export class Mover {
     await this.#copied
     await this.#rebuild.settledBefore(since)
     const deadlineMs = clock.monotonicMs() + SENDERS_TIMEOUT_MS
-    const isBehind = (node: NodeId): boolean => liveness.isAlive(node) && metadata.appliedEpoch(node) < since
+    const hasNotApplied = (node: NodeId): boolean => liveness.isAlive(node) && metadata.appliedEpoch(node) < since
     while (
       shouldContinue() &&
-      [...metadata.current().nodes.keys()].some(isBehind) &&
+      [...metadata.current().nodes.keys()].some(hasNotApplied) &&
       clock.monotonicMs() < deadlineMs
     ) {
       await clock.sleep(PAUSE_MS)

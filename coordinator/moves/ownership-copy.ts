@@ -100,17 +100,17 @@ export class OwnershipCopy {
     const retries = new PageRetries(paxosTable(schema), range)
     for (; isWanted(); await this.#deps.clock.sleep(RETRY_MS)) {
       const sources = (await this.#sources(keyspace, range, false)) ?? []
-      let asked = sources
+      let queriedNodes = sources
       try {
         for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
-        asked = [this.#deps.self]
+        queriedNodes = [this.#deps.self]
         if (isWanted()) await reapplyCommits(this.#deps, schema, keyspace, range, this.#deps.self)
         return
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
         retries.failed(
           error,
-          asked.map((node) => nodes.get(node)?.listenAddress ?? ""),
+          queriedNodes.map((node) => nodes.get(node)?.listenAddress ?? ""),
         )
       }
     }
@@ -139,14 +139,14 @@ export class OwnershipCopy {
     if (wanted.length === 0) return
     const { since } = snapshot.placement(table.keyspace, 0, 0)
     const ranges = checkpoint.rangesOf(table.id, since, wanted)
-    const now = (): TableSchema | null => metadata.current().schema.tableById(table.id)
+    const currentSchema = (): TableSchema | null => metadata.current().schema.tableById(table.id)
     const copy = new TableCopy(this.#deps, {
       table,
       ranges,
-      now,
+      currentSchema,
       sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
       // Stop if the table is dropped.
-      shouldContinue: () => shouldContinue() && now() !== null,
+      shouldContinue: () => shouldContinue() && currentSchema() !== null,
       saveProgress: () => checkpoint.save(table.id, since, ranges),
     })
     this.stats.push(copy.stats)

@@ -76,8 +76,8 @@ async function applyPages(
       limit = Math.ceil(limit / 16)
       continue
     }
-    const time = deps.beginCopy()
-    for (const mutation of page.mutations) await time.apply(mutation)
+    const session = deps.openSession()
+    for (const mutation of page.mutations) await session.apply(mutation)
     if (page.live < limit) return
     after = page.last
     limit = Math.min(deps.sizes.paxosPageRows, 2 * limit)

@@ -28,7 +28,7 @@ export class StepFailure {
   readonly #options: StepFailureOptions
   #last: { readonly move: Move; readonly reason: string; readonly atMs: number } | null = null
   /** The current step, and when this node first saw it. */
-  #seen = { since: 0, atMs: 0 }
+  #currentStep = { since: 0, atMs: 0 }
 
   constructor(options: StepFailureOptions) {
     this.#options = options
@@ -43,7 +43,7 @@ export class StepFailure {
     const { move, nodes } = metadata.current()
     const reasons = new Map(Object.entries(move?.failures ?? {}).map(([node, reason]) => [Number(node), reason]))
     if (this.#last !== null && this.#last.move.since === move?.since) reasons.set(self, this.#last.reason)
-    if (this.#seen.since === move?.since && clock.monotonicMs() - this.#seen.atMs >= APPLY_TIMEOUT_MS) {
+    if (this.#currentStep.since === move?.since && clock.monotonicMs() - this.#currentStep.atMs >= APPLY_TIMEOUT_MS) {
       for (const { node, tokens } of nodes.values()) {
         if (tokens.length > 0 && liveness.isAlive(node) && metadata.appliedEpoch(node) < move.since) {
           reasons.set(node, NOT_APPLIED)
@@ -54,7 +54,7 @@ export class StepFailure {
   }
 
   observe({ since }: Move): void {
-    if (this.#seen.since !== since) this.#seen = { since, atMs: this.#options.clock.monotonicMs() }
+    if (this.#currentStep.since !== since) this.#currentStep = { since, atMs: this.#options.clock.monotonicMs() }
   }
 
   failed(move: Move, title: string, error: Error): void {

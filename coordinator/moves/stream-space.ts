@@ -27,27 +27,27 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
   const claim = (bytes: number): void => {
     if (bytes > budgetBytes) {
       const { freeBytes, sstableBytes, memtableBytes } = measure()
-      const keptBytes =
+      const reservedBytes =
         memtableBytes +
         Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
-      if (bytes > freeBytes - keptBytes) {
+      if (bytes > freeBytes - reservedBytes) {
         throw new StreamSpaceError(
-          `not enough disk space: ${freeBytes} bytes are free, and ${keptBytes} are kept for flushes and metadata`,
+          `not enough disk space: ${freeBytes} bytes are free, and ${reservedBytes} are kept for flushes and metadata`,
         )
       }
-      budgetBytes = Math.min(freeBytes - keptBytes, bytes + MEASURE_EVERY_BYTES)
+      budgetBytes = Math.min(freeBytes - reservedBytes, bytes + MEASURE_EVERY_BYTES)
     }
     budgetBytes -= bytes
   }
-  const guarded: Pick<CopierDeps, "beginCopy" | "files"> = {
-    beginCopy: () => {
-      const time = deps.beginCopy()
+  const guarded: Pick<CopierDeps, "files" | "openSession"> = {
+    openSession: () => {
+      const session = deps.openSession()
       return {
-        isTruncatedOrDropped: (table) => time.isTruncatedOrDropped(table),
+        isTruncatedOrDropped: (table) => session.isTruncatedOrDropped(table),
         apply: (mutation) => {
           // The mutation is written twice: to the commit log, and to an SSTable when it is flushed.
           claim(2 * mutation.length)
-          return time.apply(mutation)
+          return session.apply(mutation)
         },
       }
     },
@@ -55,7 +55,7 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
       files === null
         ? null
         : {
-            beginCopy: (table) => files.beginCopy(table),
+            suspendPurging: (table) => files.suspendPurging(table),
             ingest: async (table, rows) => {
               claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))
               await files.ingest(table, rows)

@@ -43,7 +43,7 @@ export interface RowFiles {
    * tombstone that covers it were purged first. Call it before the first row is read, and call the returned function
    * after the last row has arrived.
    */
-  beginCopy(table: TableId): () => void
+  suspendPurging(table: TableId): () => void
   ingest(
     table: TableId,
     rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean }[],
@@ -61,7 +61,7 @@ export interface CopierDeps {
    * Captures the current metadata epoch. Call it before reading rows, so that the session can discard them if the table
    * is truncated or dropped before they are applied.
    */
-  beginCopy(): CopySession
+  openSession(): CopySession
   /** Null if the store cannot ingest rows as SSTables. */
   readonly files: RowFiles | null
   /** Resolves when all mutations applied so far are synced to disk. */
@@ -80,7 +80,7 @@ export interface CopyPlan {
   readonly table: TableSchema
   readonly ranges: readonly CopiedRange[]
   /** The table's current schema, or null if it has been dropped. */
-  now(): TableSchema | null
+  currentSchema(): TableSchema | null
   /**
    * Waits until enough sources are up, and returns them. The list is empty if the range has no owner left. Returns null
    * if the copy is no longer needed.
@@ -104,14 +104,14 @@ export interface CopyStats {
 
 interface ReadPage {
   readonly page: CopiedPage
-  readonly time: CopySession
+  readonly session: CopySession
   /** The position at which the next page starts, or null if this is the last page of its range. */
   readonly end: ReadPosition | null
 }
 
 interface ChunkPage {
   readonly memory: Uint8Array<SharedArrayBuffer>
-  readonly time: CopySession
+  readonly session: CopySession
   isTruncatedOrDropped(): boolean
 }
 
@@ -119,7 +119,7 @@ export class TableCopy {
   readonly stats: CopyStats
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
-  readonly #left: CopiedRange[]
+  readonly #remainingRanges: CopiedRange[]
   /** The pages that are not durable yet. `#reached` holds the token that they reach in each range. */
   #chunk: ChunkPage[] = []
   #chunkBytes = 0
@@ -140,14 +140,14 @@ export class TableCopy {
     this.#deps = deps
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
-    this.#left = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
+    this.#remainingRanges = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
     this.stats = {
       keyspace: table.keyspace,
       table: table.name,
       rows: 0,
       bytes: 0,
       ranges: ranges.length,
-      rangesDone: ranges.length - this.#left.length,
+      rangesDone: ranges.length - this.#remainingRanges.length,
     }
   }
 
@@ -155,7 +155,7 @@ export class TableCopy {
    * Resolves when all ranges are durable or the copy is no longer needed. Rejects on a disk error or a stalled page.
    */
   async run(): Promise<void> {
-    const end = this.#deps.files?.beginCopy(this.#plan.table.id)
+    const end = this.#deps.files?.suspendPurging(this.#plan.table.id)
     try {
       // Wait for all workers before throwing, so that none of them overlaps with a retry.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
@@ -174,7 +174,7 @@ export class TableCopy {
    * index may be created at any time.
    */
   get #files(): RowFiles | null {
-    const table = this.#plan.now()
+    const table = this.#plan.currentSchema()
     return table?.views.length === 0 && table.indexes.length === 0 ? this.#deps.files : null
   }
 
@@ -185,7 +185,11 @@ export class TableCopy {
   async #work(): Promise<void> {
     const out = new ByteWriter(1024)
     try {
-      for (let next = this.#left.shift(); next !== undefined && this.#shouldContinue; next = this.#left.shift())
+      for (
+        let next = this.#remainingRanges.shift();
+        next !== undefined && this.#shouldContinue;
+        next = this.#remainingRanges.shift()
+      )
         await this.#copy(next, out)
     } catch (error) {
       if (error instanceof StreamStalledError) this.#stall ??= error
@@ -199,12 +203,12 @@ export class TableCopy {
     while (this.#shouldContinue) {
       const found = await this.#read(range, from, out)
       if (found === null) return
-      await this.#take(found.page, found.time)
+      await this.#storePage(found.page, found.session)
       from = found.end
       // The last partition may continue on the next page, so only the tokens before it are complete.
       this.#reached.set(part, from === null ? range.end : before(from.token, range.start))
       while (this.#chunkBytes >= this.#deps.sizes.streamChunkBytes && this.#failure === null) {
-        await (this.#saving ?? this.#saveMeanwhile())
+        await (this.#saving ?? this.#saveInBackground())
       }
       if (from !== null) continue
       this.stats.rangesDone++
@@ -212,22 +216,22 @@ export class TableCopy {
     }
   }
 
-  async #take(page: CopiedPage, time: CopySession): Promise<void> {
+  async #storePage(page: CopiedPage, session: CopySession): Promise<void> {
     const { id } = this.#plan.table
     this.stats.rows += page.rows
     this.stats.bytes += page.bytes
     if (page.bytes === 0) return
     if (this.#files !== null)
       this.#chunk.push({
-        memory: page.shared(this.#spare.pop()),
-        time,
-        isTruncatedOrDropped: () => time.isTruncatedOrDropped(id),
+        memory: page.copyToSharedMemory(this.#spare.pop()),
+        session,
+        isTruncatedOrDropped: () => session.isTruncatedOrDropped(id),
       })
-    else for (const mutation of page.mutations()) await time.apply(mutation)
+    else for (const mutation of page.mutations()) await session.apply(mutation)
     this.#chunkBytes += page.bytes
   }
 
-  #saveMeanwhile(): void {
+  #saveInBackground(): void {
     this.#saving = this.#save()
       .catch((error: unknown) => void (this.#failure ??= error))
       .finally(() => (this.#saving = null))
@@ -246,8 +250,8 @@ export class TableCopy {
     if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
     // Check again: if an index was created during the ingest, its build has not seen the new SSTable.
     if (this.#files === null)
-      for (const { memory, time } of chunk)
-        for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
+      for (const { memory, session } of chunk)
+        for (const mutation of mutationsIn(Buffer.from(memory))) await session.apply(mutation)
     for (const { memory } of chunk) this.#spare.push(memory.buffer)
     await this.#deps.durable()
     for (const [part, token] of reached) part.upTo = token
@@ -267,18 +271,18 @@ export class TableCopy {
       const waitedSinceMs = clock.monotonicMs()
       const sources = await this.#plan.sources(range)
       if (sources === null) return null
-      const askedMs = clock.monotonicMs()
-      if (askedMs - waitedSinceMs >= SOURCE_WAIT_MS) retries.reset()
+      const sentMs = clock.monotonicMs()
+      if (sentMs - waitedSinceMs >= SOURCE_WAIT_MS) retries.reset()
       // Open the session before reading, so that a TRUNCATE between the read and the write discards this page.
-      const time = this.#deps.beginCopy()
+      const session = this.#deps.openSession()
       if (sources.length === 0) {
         log(`No replica is left to copy a range of ${table.keyspace}.${table.name} from`)
-        return { page, time, end: null }
+        return { page, session, end: null }
       }
       try {
         const end = await this.#readOnce(range, from, sources, page)
-        this.#pageSize.received(page.rows, page.rowBytes, clock.monotonicMs() - askedMs)
-        return { page, time, end }
+        this.#pageSize.received(page.rows, page.rowBytes, clock.monotonicMs() - sentMs)
+        return { page, session, end }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
         retries.failed(
@@ -299,7 +303,7 @@ export class TableCopy {
     sources: readonly NodeId[],
     sink: RowSink,
   ): Promise<ReadPosition | null> {
-    const table = this.#plan.now() ?? this.#plan.table
+    const table = this.#plan.currentSchema() ?? this.#plan.table
     const nowSeconds = Math.floor(this.#deps.clock.nowMicros() / 1e6)
     const { rows: limit, maxBytes: pageBytes } = this.#pageSize
     const page = new ScanPage({ table, nowSeconds, range, limit, pageBytes, isBulk: true }, from, sink)

@@ -105,10 +105,10 @@ export function propose(
   // This is a retransmission whose first response was lost or is late.
   if (settled !== null && equalBallots(settled, ballot))
     return { state, answer: { accepted: true, superseded: false, ballot } }
-  const fits = isAfter(ballot, promised) || (promised !== null && equalBallots(promised, ballot))
+  const isAllowed = isAfter(ballot, promised) || (promised !== null && equalBallots(promised, ballot))
   // "Never accepted" allows the proposer to retry its update, so report that only if no later proposal could have
   // overwritten an acceptance.
-  if (!fits) return { state, answer: { accepted: false, superseded: !isAfter(ballot, settled), ballot: promised } }
+  if (!isAllowed) return { state, answer: { accepted: false, superseded: !isAfter(ballot, settled), ballot: promised } }
   return {
     state: { ...state, promised: ballot, accepted: proposal, settled: ballot },
     answer: { accepted: true, superseded: false, ballot },
@@ -131,11 +131,11 @@ export function prepareAndPropose(
     const accepted = settled !== null && equalBallots(settled, ballot)
     return { state, answer: { accepted, superseded: settled !== null && isAfter(settled, ballot), ballot: promised } }
   }
-  const knowsTheSame =
+  const matchesProposer =
     !isUnfinished(state) &&
     committed?.ballot.micros === request.committed?.micros &&
     digest?.equals(request.digest) === true
-  return knowsTheSame
+  return matchesProposer
     ? propose(state, request.proposal)
     : { state: { ...state, promised: ballot }, answer: { accepted: false, superseded: false, ballot } }
 }

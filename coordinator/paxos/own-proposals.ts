@@ -70,7 +70,7 @@ export class OwnProposals {
     if (!isAfter(committed.ballot, first.ballot)) return "not decided"
     // The lineage proves nothing if it may have been restarted by a TRUNCATE or a change of owners. Both advance the
     // metadata epoch, so a commit from a later epoch is not trusted.
-    const isComplete = committed.epoch <= first.epoch && committed.lineage.some((name) => name < first.ballot.micros)
+    const isComplete = committed.epoch <= first.epoch && committed.lineage.some((id) => id < first.ballot.micros)
     if (!isComplete) return "overtaken"
     this.#open = this.#open.filter(({ ballot }) => isAfter(ballot, committed.ballot))
     return "not decided"

@@ -27,7 +27,7 @@ import type { PaxosReplica } from "./paxos-replica.ts"
 import type { Effect, ProposerRound } from "./proposer-round.ts"
 import { ownedSince } from "./voters.ts"
 
-const NOT_ASKED: ProposeResponse = { accepted: false, superseded: false, ballot: null }
+const LOCAL_DECLINE: ProposeResponse = { accepted: false, superseded: false, ballot: null }
 
 export class PaxosMessenger {
   readonly #deps: CoordinatorDeps
@@ -47,7 +47,7 @@ export class PaxosMessenger {
 
   prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {
     const head = this.#head(attempt, round.ballot)
-    return this.#ask(attempt, round, {
+    return this.#runPhase(attempt, round, {
       send: (node, requestId, timeoutMs) => {
         if (node === this.#view.self)
           this.#takeLocalResponse(
@@ -66,7 +66,7 @@ export class PaxosMessenger {
 
   propose(attempt: Attempt, round: ProposerRound, proposal: Proposal): Promise<Effect> {
     const head = this.#head(attempt, round.ballot)
-    return this.#ask(attempt, round, {
+    return this.#runPhase(attempt, round, {
       send: (node, requestId, timeoutMs) => {
         if (node === this.#view.self)
           this.#takeLocalResponse(requestId, this.#replica.propose(attempt.table, attempt.key, proposal), (answer) =>
@@ -102,12 +102,12 @@ export class PaxosMessenger {
       if (effect !== "confirmed") return effect
       // The owners have changed. A new owner may already have copied this acceptor's state and would miss a later
       // acceptance, so do not accept locally.
-      if (ownedSince(this.#view, attempt) !== since) return take(self, NOT_ASKED, requestId)
+      if (ownedSince(this.#view, attempt) !== since) return take(self, LOCAL_DECLINE, requestId)
       const own = router.tracing.run(attempt.trace, () => this.#replica.propose(attempt.table, attempt.key, proposal))
       this.#takeLocalResponse(requestId, own, (given) => take(self, given, requestId))
       return null
     }
-    return this.#ask(attempt, round, {
+    return this.#runPhase(attempt, round, {
       send: (node, requestId, timeoutMs) => {
         const out = this.#begin(VERB.paxosPrepare, head, requestId, timeoutMs)
         writeFastPathRequest(request, out)
@@ -141,7 +141,7 @@ export class PaxosMessenger {
     return out
   }
 
-  #ask<E extends Effect>({ trace }: Attempt, round: PendingRound<E>, request: PaxosRequest<E>): Promise<E> {
+  #runPhase<E extends Effect>({ trace }: Attempt, round: PendingRound<E>, request: PaxosRequest<E>): Promise<E> {
     const { tracing } = this.#deps.router
     const traced = (): PaxosRequest<E> => ({
       ...request,

@@ -309,14 +309,14 @@ export class PaxosReplica {
       all.admit(message)
       const begun = all.begin(message)
       waiting = begun
-      const behind = caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
-      if (isPromise(behind)) await behind
+      const catchingUp = caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
+      if (isPromise(catchingUp)) await catchingUp
       const isLate = (): boolean => {
         // Check again once the step is dequeued, because the range may have changed owners while it waited.
-        this.#table(table, key, requiredEpoch)
+        this.#checkedTable(table, key, requiredEpoch)
         return begun.isLate
       }
-      const answer = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), isLate))
+      const answer = await router.tracing.run(trace, () => work(this.#checkedTable(table, key, requiredEpoch), isLate))
       waiting = null
       trace?.end()
       if (!begun.end()) return
@@ -335,7 +335,7 @@ export class PaxosReplica {
    * Looks up the table. Throws Refusal if it is gone or being truncated, or if the sender missed a TRUNCATE or a change
    * of owners. `senderEpoch` comes from the payload, because a resent request may have a newer epoch in its envelope.
    */
-  #table(id: number, key: Buffer, senderEpoch: number): TableSchema {
+  #checkedTable(id: number, key: Buffer, senderEpoch: number): TableSchema {
     const snapshot = this.#deps.metadata.current()
     const table = snapshot.schema.tableById(id)
     if (table === null) throw new Refusal(FAILURE.unknownTable)

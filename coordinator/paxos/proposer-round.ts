@@ -134,13 +134,13 @@ export class ProposerRound {
       this.#unfinished = accepted
       return this.#propose({ ...accepted, ballot: this.ballot }, "finishing")
     }
-    const behind = committed === null ? [] : this.#behind(committed)
+    const behind = committed === null ? [] : this.#replicasMissing(committed)
     if (committed !== null && behind.length > 0) return this.#repair(committed, behind)
     this.#phase = "ready"
     return { kind: "ready" }
   }
 
-  #behind({ ballot }: Proposal): number[] {
+  #replicasMissing({ ballot }: Proposal): number[] {
     return [...this.#promises]
       .filter(([, promise]) => isAfter(ballot, promise.committed?.ballot ?? null))
       .map(([node]) => node)

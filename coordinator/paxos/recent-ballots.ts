@@ -14,8 +14,8 @@ type Uses = Map<number, Map<number, boolean>>
 
 export class RecentBallots {
   readonly #clock: Clock
-  #now: Uses = new Map()
-  #before: Uses = new Map()
+  #current: Uses = new Map()
+  #previous: Uses = new Map()
   #sinceMs: number
 
   constructor(clock: Clock) {
@@ -38,15 +38,15 @@ export class RecentBallots {
   #find({ micros, node }: Ballot): boolean | undefined {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#sinceMs >= REMEMBERED_MS) {
-      this.#before = nowMs - this.#sinceMs < 2 * REMEMBERED_MS ? this.#now : new Map()
-      this.#now = new Map()
+      this.#previous = nowMs - this.#sinceMs < 2 * REMEMBERED_MS ? this.#current : new Map()
+      this.#current = new Map()
       this.#sinceMs = nowMs
     }
-    return this.#now.get(node)?.get(micros) ?? this.#before.get(node)?.get(micros)
+    return this.#current.get(node)?.get(micros) ?? this.#previous.get(node)?.get(micros)
   }
 
   #note({ micros, node }: Ballot, isUsed: boolean): void {
-    const ofNode = this.#now.get(node) ?? new Map<number, boolean>()
-    this.#now.set(node, ofNode.set(micros, isUsed))
+    const ofNode = this.#current.get(node) ?? new Map<number, boolean>()
+    this.#current.set(node, ofNode.set(micros, isUsed))
   }
 }

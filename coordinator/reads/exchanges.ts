@@ -35,7 +35,7 @@ export class Exchanges {
   readonly #latency: ReplicaLatency
   readonly #askSpare = (exchange: ReadExchange): void => {
     exchange.trace?.event("Speculating: replicas did not respond in time")
-    this.#ask(exchange, exchange.spares.shift(), false)
+    this.#contact(exchange, exchange.spares.shift(), false)
   }
 
   constructor(
@@ -126,15 +126,15 @@ export class Exchanges {
   }
 
   /** Contacts one more replica. This runs from timers and message handlers, so it restores the exchange's trace. */
-  #ask(exchange: ReadExchange, node: NodeId | undefined, digest: boolean): void {
+  #contact(exchange: ReadExchange, node: NodeId | undefined, digest: boolean): void {
     if (node === undefined) return
     exchange.waiting.push(node)
     const { tracing } = this.#deps.router
-    if (exchange.trace === tracing.trace) this.#askNow(exchange, node, digest)
-    else tracing.run(exchange.trace, () => this.#askNow(exchange, node, digest))
+    if (exchange.trace === tracing.trace) this.#contactNow(exchange, node, digest)
+    else tracing.run(exchange.trace, () => this.#contactNow(exchange, node, digest))
   }
 
-  #askNow(exchange: ReadExchange, node: NodeId, digest: boolean): void {
+  #contactNow(exchange: ReadExchange, node: NodeId, digest: boolean): void {
     if (node === this.#view.self) this.#readLocalReplica(exchange)
     else
       this.#send(
@@ -158,7 +158,7 @@ export class Exchanges {
     const limit = flagsOfPageBytes(this.#maxBytes(exchange))
     const out = router.begin(VERB.read, flags | limit, exchange.requestId, timeoutMs)
     encodeReadCommand(command, this.#requiredEpoch(command), out)
-    if (!router.send(node)) this.#settleFailure(exchange, node, FAILURE.timeout)
+    if (!router.send(node)) this.#recordFailure(exchange, node, FAILURE.timeout)
   }
 
   /** The metadata epoch (the version of the cluster metadata) that a replica must have before it serves the read. */
@@ -177,13 +177,13 @@ export class Exchanges {
     const { self } = this.#view
     const writer = new LocalResponse(exchange, this.#maxBytes(exchange))
     const finished = (): void => {
-      if (writer.isWhole()) this.#settle(exchange, self, writer.out.view(), false)
+      if (writer.chargeRemainder()) this.#recordResponse(exchange, self, writer.out.view(), false)
       else this.#finish(exchange, overloadedByReads())
     }
     const failed = (error: unknown): void => {
       const refused = localRejection(error, this.#deps.reportBug, "a read that this node coordinates")
       if (refused !== null) this.#finish(exchange, refused)
-      else this.#settleFailure(exchange, self, FAILURE.unknown)
+      else this.#recordFailure(exchange, self, FAILURE.unknown)
     }
     let reading: MaybePromise<void>
     try {
@@ -203,7 +203,7 @@ export class Exchanges {
       this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
     exchange.trace?.event(`READ_RSP message received from /${this.#view.addressOf(message.from)}`)
     if (exchange.hold(message.bytes.length - message.at))
-      this.#settle(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
+      this.#recordResponse(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
     else this.#finish(exchange, overloadedByReads())
   }
 
@@ -212,24 +212,24 @@ export class Exchanges {
     if (!(exchange instanceof ReadExchange)) return
     const code = message.bytes.readUInt16BE(message.at)
     if (code === FAILURE.staleEpoch) exchange.staleEpoch = Math.max(exchange.staleEpoch, message.epoch)
-    this.#settleFailure(exchange, message.from, code)
+    this.#recordFailure(exchange, message.from, code)
   }
 
-  #settle(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
+  #recordResponse(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
     if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest)) return
     if (exchange.isSatisfied()) this.#finish(exchange, null)
     // Every contacted replica has responded, but none with data, so ask a spare.
-    else if (exchange.waiting.length === 0) this.#replace(exchange)
+    else if (exchange.waiting.length === 0) this.#trySpareOrFail(exchange)
   }
 
-  #settleFailure(exchange: ReadExchange, node: NodeId, code: number): void {
+  #recordFailure(exchange: ReadExchange, node: NodeId, code: number): void {
     if (exchange.isDone || !exchange.fail(node, this.#view.addressOf(node), clientFailureCode(code))) return
-    this.#replace(exchange)
+    this.#trySpareOrFail(exchange)
   }
 
-  #replace(exchange: ReadExchange): void {
+  #trySpareOrFail(exchange: ReadExchange): void {
     if (exchange.isHopeless()) this.#finish(exchange, exchange.failure())
-    else if (exchange.spares.length > 0) this.#ask(exchange, exchange.spares.shift(), false)
+    else if (exchange.spares.length > 0) this.#contact(exchange, exchange.spares.shift(), false)
   }
 
   #finish(exchange: ReadExchange, error: RequestError | null): void {

@@ -19,15 +19,15 @@ export class LocalResponse extends ResponseWriter {
 
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const shouldContinue = super.row(bytes, from, to, live)
-    return this.out.length - this.#countedBytes < STEP_BYTES ? shouldContinue : this.#count()
+    return this.out.length - this.#countedBytes < STEP_BYTES ? shouldContinue : this.#charge()
   }
 
   /** Charges the remaining bytes, and returns false if the response did not fit. Call it once, at the end. */
-  isWhole(): boolean {
-    return !this.isStopped && this.#count()
+  chargeRemainder(): boolean {
+    return !this.isStopped && this.#charge()
   }
 
-  #count(): boolean {
+  #charge(): boolean {
     const { length } = this.out
     // A finished exchange has released its bytes and must not be charged more.
     if (this.#exchange.isDone || !this.#exchange.hold(length - this.#countedBytes)) this.stop()

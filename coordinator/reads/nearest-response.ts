@@ -8,7 +8,12 @@
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { LocalStore, NearestRows } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
-import { type NearPlace, type Nearest, decodePlace, encodePlace } from "../../data/vector-similarity.ts"
+import {
+  type NearestCandidate,
+  type Nearest,
+  decodeCandidate,
+  encodeCandidateKey,
+} from "../../data/vector-similarity.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
 /** Runs the search on the local store and encodes the result. */
@@ -23,7 +28,7 @@ export async function writeNearest(
   writeDouble(rows.bound, out)
   for (const { similarity, token, key, clustering } of rows.places) {
     writeDouble(similarity, out)
-    encodePlace(token, key, clustering, out)
+    encodeCandidateKey(token, key, clustering, out)
   }
 }
 
@@ -32,8 +37,8 @@ export function readNearest(response: Buffer): NearestRows | null {
   if (response.length === 0) return null
   const reader = new ByteReader(response)
   const bound = reader.bytes(8, "bound").readDoubleBE()
-  const places: NearPlace[] = []
-  while (reader.remaining > 0) places.push(decodePlace(reader, reader.bytes(8, "similarity").readDoubleBE()))
+  const places: NearestCandidate[] = []
+  while (reader.remaining > 0) places.push(decodeCandidate(reader, reader.bytes(8, "similarity").readDoubleBE()))
   return { places, bound }
 }
 

@@ -22,7 +22,7 @@ interface OpenPartition {
 }
 
 export class PagedRead implements RowSink {
-  readonly #whole: ReadCommand
+  readonly #wholeCommand: ReadCommand
   readonly #sink: RowSink
   readonly #encoded = new ByteWriter(64)
   #open: OpenPartition | null = null
@@ -39,7 +39,7 @@ export class PagedRead implements RowSink {
 
   /** `whole` is the complete read. It is retained, so it must not refer to borrowed buffers. */
   constructor(whole: ReadCommand, sink: RowSink) {
-    this.#whole = whole
+    this.#wholeCommand = whole
     this.#sink = sink
     this.#left = whole.limit
   }
@@ -55,14 +55,14 @@ export class PagedRead implements RowSink {
     this.#tombstones = new Set()
     if (open === null) return null
     const position = { token: open.token, key: open.key, bound: bound ?? null }
-    const limit = Math.min(this.#left, this.#whole.perPartitionLimit) - open.liveRows
-    const rest = limit > 0 && !this.#isStopped ? restOfPartition(this.#whole, position) : null
+    const limit = Math.min(this.#left, this.#wholeCommand.perPartitionLimit) - open.liveRows
+    const rest = limit > 0 && !this.#isStopped ? restOfPartition(this.#wholeCommand, position) : null
     if (rest !== null) {
       this.#isRest = true
       return { ...rest, limit, perPartitionLimit: NO_LIMIT }
     }
     this.#close()
-    const later = hasMore && this.#left > 0 && !this.#isStopped ? laterPartitions(this.#whole, position) : null
+    const later = hasMore && this.#left > 0 && !this.#isStopped ? laterPartitions(this.#wholeCommand, position) : null
     return later === null ? null : { ...later, limit: this.#left }
   }
 

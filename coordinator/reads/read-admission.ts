@@ -46,8 +46,8 @@ export class ReadAdmission {
   readonly #clock: Clock
   readonly #timeoutMs: number
   readonly #maxBytes: number
-  readonly #first = new Map<WaitingRead, Timer>()
-  readonly #others = new Map<WaitingRead, Timer>()
+  readonly #priorityQueue = new Map<WaitingRead, Timer>()
+  readonly #normalQueue = new Map<WaitingRead, Timer>()
   #bytes = 0
   /** The moving average of response bytes per read, only for tables with large responses. */
   readonly #averageBytes = new Map<TableId, number>()
@@ -75,7 +75,7 @@ export class ReadAdmission {
   }
 
   wait(read: WaitingRead): void {
-    const queue = read.holdsPart ? this.#first : this.#others
+    const queue = read.holdsPart ? this.#priorityQueue : this.#normalQueue
     const timer = this.#clock.after(this.#timeoutMs, () => {
       queue.delete(read)
       read.refuse(overloadedByReads())
@@ -94,27 +94,27 @@ export class ReadAdmission {
    * Charges more bytes to a read that already has `chargedBytes`. Returns false if there is no room, and the caller
    * must then drop the bytes.
    */
-  add(table: TableId, bytes: number, own: number): boolean {
+  add(table: TableId, bytes: number, chargedBytes: number): boolean {
     // Mark the table as large before this read finishes, because many reads may start in one event loop iteration.
     if (bytes >= LARGE_BYTES && !this.#averageBytes.has(table)) this.#averageBytes.set(table, bytes)
     // Count only the other reads' bytes, so that a single read larger than the limit can still complete.
-    if (this.#bytes - own > 2 * this.#maxBytes && bytes >= LARGE_BYTES) return false
+    if (this.#bytes - chargedBytes > 2 * this.#maxBytes && bytes >= LARGE_BYTES) return false
     this.#bytes += bytes
     return true
   }
 
   /** Releases the `bytes` charged to a finished read. `actualBytes` is the size of its responses. */
-  release(table: TableId, bytes: number, weight: number): void {
+  release(table: TableId, bytes: number, actualBytes: number): void {
     this.#bytes -= bytes
     assert(this.#bytes >= 0, "a response is released only once")
-    if (weight > 0 && this.#averageBytes.size > 0) this.#learn(table, weight)
-    if (this.#first.size + this.#others.size > 0) this.#beginAtTurnEnd()
+    if (actualBytes > 0 && this.#averageBytes.size > 0) this.#learn(table, actualBytes)
+    if (this.#priorityQueue.size + this.#normalQueue.size > 0) this.#beginAtTurnEnd()
   }
 
-  #learn(table: TableId, weight: number): void {
+  #learn(table: TableId, actualBytes: number): void {
     const averageBytes = this.#averageBytes.get(table)
     if (averageBytes === undefined) return
-    const next = averageBytes + Math.trunc((weight - averageBytes) / SMOOTHING_DIVISOR)
+    const next = averageBytes + Math.trunc((actualBytes - averageBytes) / SMOOTHING_DIVISOR)
     if (next < LARGE_BYTES / 2) this.#averageBytes.delete(table)
     else this.#averageBytes.set(table, next)
   }
@@ -137,13 +137,13 @@ export class ReadAdmission {
       // Cleared only now: a read that fails at once calls `release`, which must not schedule a pass while the loop
       // runs.
       this.#willBegin = false
-      if (this.#first.size + this.#others.size > 0) this.#beginAtTurnEnd()
+      if (this.#priorityQueue.size + this.#normalQueue.size > 0) this.#beginAtTurnEnd()
     }
   }
 
   #next(): WaitingRead | null {
     if (this.#bytes >= this.#maxBytes) return null
-    const queue = this.#first.size > 0 ? this.#first : this.#others
+    const queue = this.#priorityQueue.size > 0 ? this.#priorityQueue : this.#normalQueue
     for (const [read, timer] of queue) {
       queue.delete(read)
       this.#clock.cancel(timer)

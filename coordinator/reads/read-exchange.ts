@@ -47,8 +47,8 @@ export class ReadExchange implements InFlight {
    * The bytes charged to admission control (read-admission.ts). This starts as an estimate, and grows once the
    * responses exceed it.
    */
-  #counted: number
-  #weight = 0
+  #chargedBytes: number
+  #actualBytes = 0
   #done = false
 
   constructor(
@@ -61,7 +61,7 @@ export class ReadExchange implements InFlight {
     admission: ReadAdmission,
   ) {
     this.#admission = admission
-    this.#counted = admission.expect(command.table.id)
+    this.#chargedBytes = admission.expect(command.table.id)
     this.command = command
     this.consistency = consistency
     this.required = required
@@ -76,22 +76,22 @@ export class ReadExchange implements InFlight {
 
   /** Accounts for more response bytes. Returns false if admission control has no room for them. */
   hold(bytes: number): boolean {
-    const more = this.#weight + bytes - this.#counted
+    const more = this.#actualBytes + bytes - this.#chargedBytes
     if (more > 0) {
-      if (!this.#admission.add(this.command.table.id, more, this.#counted)) return false
-      this.#counted += more
+      if (!this.#admission.add(this.command.table.id, more, this.#chargedBytes)) return false
+      this.#chargedBytes += more
     }
-    this.#weight += bytes
+    this.#actualBytes += bytes
     return true
   }
 
   /** Returns the responses' bytes to admission control. Calling it again has no effect. */
   release(): void {
-    const counted = this.#counted
-    const weight = this.#weight
-    this.#counted = 0
-    this.#weight = 0
-    this.#admission.release(this.command.table.id, counted, weight)
+    const chargedBytes = this.#chargedBytes
+    const actualBytes = this.#actualBytes
+    this.#chargedBytes = 0
+    this.#actualBytes = 0
+    this.#admission.release(this.command.table.id, chargedBytes, actualBytes)
   }
 
   /** Records a response. Returns false if none was expected from this node. */

@@ -169,10 +169,10 @@ class Merger {
       rows: [],
       tombstones: disjointRangeTombstones(tombstones, deletion, table.compareClustering),
     }
-    const ours = versions.map((version) => ({ version, rows: new Map<MergedRow, Row>() }))
-    this.#mergeRows(versions, merged, end, ours)
+    const replicaVersions = versions.map((version) => ({ version, rows: new Map<MergedRow, Row>() }))
+    this.#mergeRows(versions, merged, end, replicaVersions)
     if (table.kind === "view" || table.options.readRepair === "NONE") return merged
-    ours.forEach(({ version, rows }, index) => {
+    replicaVersions.forEach(({ version, rows }, index) => {
       const { node } = answers[index] as DecodedResponse
       for (const mutation of repairsOf(this.#command, merged, version, rows)) repairs.push({ node, mutation })
     })
@@ -184,7 +184,7 @@ class Merger {
     versions: readonly (ResponsePartition | null)[],
     merged: MergedPartition,
     end: Bound | null,
-    ours: readonly { rows: Map<MergedRow, Row> }[],
+    replicaVersions: readonly { rows: Map<MergedRow, Row> }[],
   ): void {
     const at = versions.map(() => 0)
     const next = versions.map((version) => version?.rows[0] ?? null)
@@ -205,7 +205,7 @@ class Merger {
       )
       if (row === null) continue
       merged.rows.push(row)
-      for (const member of group) ours[member.index]?.rows.set(row, member.row)
+      for (const member of group) replicaVersions[member.index]?.rows.set(row, member.row)
     }
   }
 

@@ -82,7 +82,7 @@ export class ReadPath {
       return
     }
     const placement = snapshot.placement(table.keyspace, target.token.high, target.token.low)
-    if (placement === LOCAL_PLACEMENT || this.#isEnough(table.keyspace, placement, consistency))
+    if (placement === LOCAL_PLACEMENT || this.#isLocalEnough(table.keyspace, placement, consistency))
       this.#readHere(command, consistency, sink, completion)
     else this.#readReplicas(command, placement.read, consistency, sink, completion)
   }
@@ -121,7 +121,7 @@ export class ReadPath {
   }
 
   /** Whether this node's response alone satisfies the consistency level. */
-  #isEnough(keyspace: string, placement: Placement, consistency: Consistency): boolean {
+  #isLocalEnough(keyspace: string, placement: Placement, consistency: Consistency): boolean {
     return this.isOneEnough(keyspace, consistency) && placement.read.includes(this.#view.self)
   }
 
@@ -196,7 +196,7 @@ export class ReadPath {
     const { tracing } = this.#deps.router
     const { trace } = tracing
     trace?.event("Waiting for other large reads")
-    const own = copyReadCommand(command)
+    const copy = copyReadCommand(command)
     this.#exchanges.admission.wait({
       get isUnwanted() {
         return completion.isUnwanted === true
@@ -204,7 +204,7 @@ export class ReadPath {
       holdsPart: completion.holdsPart === true,
       begin: () => {
         try {
-          tracing.run(trace, () => this.#readAgain(own, consistency, sink, completion))
+          tracing.run(trace, () => this.#readAgain(copy, consistency, sink, completion))
         } catch (error) {
           this.#failHere(error, consistency, completion)
         }
@@ -238,7 +238,7 @@ export class ReadPath {
     try {
       const data = exchange.answers.find(({ isDigest }) => !isDigest)
       assert(data !== undefined, "a satisfied exchange has data")
-      const isEqual = areEqual(exchange, data, read.command.table)
+      const isEqual = digestsMatch(exchange, data, read.command.table)
       if (!isEqual || isCutResponse(data.bytes)) {
         this.#settle(this.#finishSlowly(read, exchange, data, isEqual), read.consistency, read.completion)
         return
@@ -335,7 +335,7 @@ export class ReadPath {
       return
     }
     const pieces = ringPieces(command, snapshot.ranges(table.keyspace), (node) => this.#view.isAlive(node))
-    if (pieces.every(({ placement }) => this.#isEnough(table.keyspace, placement, consistency))) {
+    if (pieces.every(({ placement }) => this.#isLocalEnough(table.keyspace, placement, consistency))) {
       if (pieces.length === 0 && snapshot.ranges(table.keyspace).length === 0) {
         completion.done(new UnavailableError(consistency, this.#view.requiredForRead(table.keyspace, consistency), 0))
       } else this.#readHere(command, consistency, sink, completion)
@@ -379,7 +379,7 @@ export class ReadPath {
           this.#view.snapshot().placement(command.table.keyspace, range.end.high, range.end.low).since !==
           placement.since
         if (hasMoved) this.#readRange(part, consistency, counting, completion)
-        else if (this.#isEnough(command.table.keyspace, placement, consistency))
+        else if (this.#isLocalEnough(command.table.keyspace, placement, consistency))
           this.#readHere(part, consistency, counting, completion)
         else this.#readReplicas(part, placement.read, consistency, counting, completion)
       })
@@ -389,7 +389,7 @@ export class ReadPath {
 }
 
 /** Whether every response has the same digest as the data response. */
-function areEqual({ answers }: ReadExchange, data: ReplicaResponse, table: TableSchema): boolean {
+function digestsMatch({ answers }: ReadExchange, data: ReplicaResponse, table: TableSchema): boolean {
   if (answers.length === 1) return true
   const digest = digestResponse(data.bytes, table)
   return answers.every(

@@ -163,12 +163,12 @@ export class ReadReconciler {
 
   /**
    * Sends read repairs and waits for all of them, so that a later read at this level cannot see older data. They carry
-   * `readAt`, the epoch of the read, so a TRUNCATE since then invalidates them.
+   * `readEpoch`, the epoch of the read, so a TRUNCATE since then invalidates them.
    */
   async #repair(
     command: ReadCommand,
     repairs: readonly PartitionRepair[],
-    readAt: Epoch,
+    readEpoch: Epoch,
     replicas: ReadReplicas,
     consistency: Consistency,
   ): Promise<void> {
@@ -189,7 +189,7 @@ export class ReadReconciler {
                 else fail(error)
               },
             }
-            this.#writes.deliver(VERB.readRepair, command.table.keyspace, mutation, readAt, node, completion)
+            this.#writes.deliver(VERB.readRepair, command.table.keyspace, mutation, readEpoch, node, completion)
           }),
       ),
     )

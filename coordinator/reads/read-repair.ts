@@ -80,11 +80,14 @@ function missingTombstones(
   { keyForms }: TableSchema,
 ): readonly RangeTombstone[] {
   if (theirs === null || merged.length === 0) return merged
-  const form = keyForms.clustering ?? ((bound: Uint8Array) => bound)
+  const canonicalForm = keyForms.clustering ?? ((bound: Uint8Array) => bound)
   const out = new ByteWriter(64)
   const identity = (tombstone: RangeTombstone): string => {
     out.reset()
-    encodeRangeTombstone({ ...tombstone, start: form(tombstone.start), end: form(tombstone.end) }, out)
+    encodeRangeTombstone(
+      { ...tombstone, start: canonicalForm(tombstone.start), end: canonicalForm(tombstone.end) },
+      out,
+    )
     return out.view().toString("latin1")
   }
   const present = new Set(theirs.tombstones.map(identity))

@@ -162,7 +162,7 @@ function rowSize(reader: ByteReader): number {
 export function digestResponse(response: Buffer, { kind, keyForms }: Pick<TableSchema, "kind" | "keyForms">): Buffer {
   if (kind !== "view" && keyForms.clustering === null) return md5(response)
   const digested = new ResponseWriter()
-  const formed = keyForms.clustering === null ? digested : new FormedClusterings(digested, keyForms.clustering)
+  const formed = keyForms.clustering === null ? digested : new CanonicalClusterings(digested, keyForms.clustering)
   replayResponse(response, kind === "view" ? new LiveRows(formed) : formed)
   return md5(digested.out.view())
 }
@@ -170,7 +170,7 @@ export function digestResponse(response: Buffer, { kind, keyForms }: Pick<TableS
 /**
  * Encodes rows with their clusterings in canonical key form. The output is only for digests: row sizes are not valid.
  */
-class FormedClusterings implements RowSink {
+class CanonicalClusterings implements RowSink {
   readonly #to: ResponseWriter
   readonly #form: (clustering: Uint8Array) => Buffer
 

@@ -31,7 +31,7 @@ import { LANE, type NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
-import { afterCatchUp, epochNeeded } from "../requests/catch-up.ts"
+import { afterCatchUp, requiredEpochOf } from "../requests/catch-up.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
@@ -114,7 +114,7 @@ export class DigestExchange {
     const answer = (message: Message): void => this.#onRequest(message)
     router.handle(
       VERB.repairDigest,
-      afterCatchUp(options, epochNeeded, TIMEOUT_MS / 2, answer, ({ from, requestId }) =>
+      afterCatchUp(options, requiredEpochOf, TIMEOUT_MS / 2, answer, ({ from, requestId }) =>
         this.#respond(from, requestId, { kind: "failed" }),
       ),
     )
@@ -126,7 +126,7 @@ export class DigestExchange {
   }
 
   /** Requests digests from all replicas with the same cut, and returns the responses in the order of `replicas`. */
-  askAll(replicas: readonly NodeId[], question: DigestRequest): Promise<DigestResponse[]> {
+  requestDigests(replicas: readonly NodeId[], question: DigestRequest): Promise<DigestResponse[]> {
     const now = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const times = { now, cut: Math.max(0, now + CLOCK_ERROR_SECONDS - question.table.options.gcGraceSeconds) }
     return Promise.all(
@@ -204,7 +204,7 @@ export class DigestExchange {
     await this.#options.writesSettled()
     try {
       // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
-      const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, timeoutMs / 2)
+      const digests = await this.#scan(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // Check the clock after the scan, since compaction may have purged data at any time during it.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS
@@ -219,9 +219,9 @@ export class DigestExchange {
   }
 
   /** Scans the range, in a worker thread if it is large enough. Returns null if the scan times out. */
-  async #walk(
+  async #scan(
     table: TableSchema,
-    order: RangeDigestSpec,
+    spec: RangeDigestSpec,
     isSlow: boolean,
     timeoutMs: number,
   ): Promise<LeafDigest[] | null> {
@@ -234,8 +234,8 @@ export class DigestExchange {
       sinceMs = clock.monotonicMs()
       return !this.#isStopped && sinceMs < deadlineMs
     }
-    const digests = files === null ? "declined" : await files.digestFiles(table.id, order, timeoutMs)
-    if (digests === "declined") return digestRange(store.cursor(table.id, order.range, null), table, order, pause)
+    const digests = files === null ? "declined" : await files.digestFiles(table.id, spec, timeoutMs)
+    if (digests === "declined") return digestRange(store.cursor(table.id, spec.range, null), table, spec, pause)
     await pause()
     return digests
   }

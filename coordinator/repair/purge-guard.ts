@@ -70,7 +70,7 @@ export class PurgeGuard {
     const table = snapshot.schema.tableById(id)
     if (table === null || !isScheduled(table) || !isReplicated(snapshot, table)) return Infinity
     const repairedBefore = records.repairedBefore(id)
-    const mayLack = (node: NodeId): boolean => {
+    const mayLackTombstones = (node: NodeId): boolean => {
       if (!liveness.isAlive(node)) return true
       const back = this.#returns.get(node)
       // A table created or truncated after the node's return has no deletions that the node could have missed.
@@ -79,7 +79,7 @@ export class PurgeGuard {
       return repairedBefore + CLOCK_ERROR_SECONDS < atSeconds
     }
     const owners = ownersOf(snapshot, table.keyspace)
-    if (!owners.some(mayLack)) return Infinity
+    if (!owners.some(mayLackTombstones)) return Infinity
     const mayBeUnrepaired = (node: NodeId): boolean =>
       !liveness.isAlive(node) || clock.monotonicMs() - (this.#returns.get(node)?.atMs ?? -Infinity) < CATCH_UP_MS
     if (!owners.some(isAway) || owners.some((node) => !isAway(node) && mayBeUnrepaired(node))) return repairedBefore

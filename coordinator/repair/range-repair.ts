@@ -92,7 +92,7 @@ class RangeRepair {
   async compare(range: TokenRange, rows: number): Promise<number> {
     const leaves = splitRange(range, FANOUT)
     const digests = await this.#digests(range)
-    if (digests === null) return this.#inParts(range)
+    if (digests === null) return this.#compareInParts(range)
     const pageRows = this.#options.sizes.repairPageRows
     let mutations = 0
     const small: Difference[] = []
@@ -105,7 +105,7 @@ class RangeRepair {
     return mutations
   }
 
-  async #inParts(range: TokenRange): Promise<number> {
+  async #compareInParts(range: TokenRange): Promise<number> {
     const parts = splitRange(range, PARTS)
     if (parts.length === 1) throw new RepairError("a partition takes too long to read")
     let mutations = 0
@@ -118,7 +118,7 @@ class RangeRepair {
     const { table, replicas, isSlow } = this.#task
     for (let attempt = 1; ; attempt++) {
       this.#check()
-      const answers = await this.#options.digests.askAll(replicas, { table, range, leaves: FANOUT, isSlow })
+      const answers = await this.#options.digests.requestDigests(replicas, { table, range, leaves: FANOUT, isSlow })
       const found = answers
         .map((answer) => (answer.kind === "digests" ? answer.digests : null))
         .filter((digests) => digests !== null)
@@ -165,7 +165,7 @@ class RangeRepair {
     let mutations = 0
     for (let from: ReadPosition | null = null; ;) {
       const start: ReadPosition | null = from
-      const { end, sent } = await this.#attempts(async () => {
+      const { end, sent } = await this.#withRetries(async () => {
         const nowSeconds = Math.floor(this.#options.clock.nowMicros() / 1e6)
         const page = new ScanPage({ table: repaired, nowSeconds, range, limit, pageBytes }, start, null)
         return { sent: await this.#options.reconcile(page.command, replicas, page), end: page.end }
@@ -176,7 +176,7 @@ class RangeRepair {
     }
   }
 
-  async #attempts<T>(work: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       this.#check()
       try {

@@ -98,7 +98,7 @@ export class RepairCommands {
   ): Promise<string | null> {
     const { repairs, history } = this.#options
     const names = tables.map(({ name }) => name)
-    const impossible =
+    const blocker =
       sessions.length === 0
         ? `Nothing to repair for ${rangeText(range ?? FULL_RANGE)} in ${keyspace.name} - aborting`
         : repairs.downReplica(sessions)
@@ -108,24 +108,24 @@ export class RepairCommands {
       `Starting repair command #${command.number} (${command.id}), repairing keyspace ${keyspace.name} with repair options (primary range: ${isPrimary}, ColumnFamilies: [${names.join(", ")}], # of ranges: ${ranges.length})`,
     )
     history.commandBegun(command.id, keyspace.name, names, ranges, options)
-    if (impossible !== null) {
-      history.commandEnded(command.id, [], impossible)
-      return impossible
+    if (blocker !== null) {
+      history.commandEnded(command.id, [], blocker)
+      return blocker
     }
     let failure: string | null = null
     let mutations = 0
     const failed: TokenRange[] = []
     for (const [index, session] of sessions.entries()) {
-      const noted = history.sessionBegun(command.id, session)
-      const name = `Repair session ${noted.id} for range [${rangeText(session.range)}] of ${session.table.name}`
+      const historyRow = history.sessionBegun(command.id, session)
+      const name = `Repair session ${historyRow.id} for range [${rangeText(session.range)}] of ${session.table.name}`
       const progress = `(progress: ${Math.floor((100 * (index + 1)) / sessions.length)}%)`
       try {
         mutations += await repairs.repair(session, { isFull, isSlow: false })
-        history.sessionEnded(noted, null)
+        history.sessionEnded(historyRow, null)
         this.#report(command, `${name} finished ${progress}`)
       } catch (error) {
         if (!(error instanceof RepairError)) throw error
-        history.sessionEnded(noted, error.message)
+        history.sessionEnded(historyRow, error.message)
         this.#report(command, `${name} failed with error ${error.message} ${progress}`)
         failure ??= error.message
         failed.push(session.range)

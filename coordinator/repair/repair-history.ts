@@ -32,7 +32,7 @@ export interface RepairHistoryOptions {
 }
 
 /** Identifies the history row of a session that has started. */
-export interface NotedSession {
+export interface SessionRow {
   readonly id: string
   readonly table: RepairSession["table"]
 }
@@ -71,20 +71,20 @@ export class RepairHistory {
     )
   }
 
-  sessionBegun(parent: string, { table, range, replicas }: RepairSession): NotedSession {
+  sessionBegun(parent: string, { table, range, replicas }: RepairSession): SessionRow {
     const { nodes } = this.#options.metadata.current()
     const id = this.nextId()
-    const own = nodes.get(this.#options.self)
-    const others = replicas.map((node) => nodes.get(node)).filter((node) => node !== undefined)
+    const ownNode = nodes.get(this.#options.self)
+    const participants = replicas.map((node) => nodes.get(node)).filter((node) => node !== undefined)
     this.#write(
       `INSERT INTO ${KEYSPACE}.repair_history (keyspace_name, columnfamily_name, id, parent_id, range_begin, range_end, coordinator, coordinator_port, participants, participants_v2, status, started_at) ` +
         `VALUES (${quoted(table.keyspace)}, ${quoted(table.name)}, ${id}, ${parent}, '${formatToken(range.start)}', '${formatToken(range.end)}', ` +
-        `'${own?.listenAddress ?? "127.0.0.1"}', ${own?.listenPort ?? 7000}, ${setOf(others.map(({ listenAddress }) => listenAddress))}, ` +
-        `${setOf(others.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`))}, 'STARTED', ${this.#now()})`,
+        `'${ownNode?.listenAddress ?? "127.0.0.1"}', ${ownNode?.listenPort ?? 7000}, ${setOf(participants.map(({ listenAddress }) => listenAddress))}, ` +
+        `${setOf(participants.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`))}, 'STARTED', ${this.#now()})`,
     )
     return { id, table }
   }
-  sessionEnded({ id, table }: NotedSession, failure: string | null): void {
+  sessionEnded({ id, table }: SessionRow, failure: string | null): void {
     const outcome =
       failure === null ? "status = 'SUCCESS'" : `status = 'FAILED', exception_message = ${quoted(failure)}`
     this.#write(

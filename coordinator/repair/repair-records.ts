@@ -88,8 +88,8 @@ export class RepairRecords {
     const snapshot = metadata.current()
     const table = snapshot.schema.tableById(id)
     if (table === null) return 0
-    const own = snapshot.ranges(table.keyspace).filter(({ placement }) => placement.write.includes(self))
-    const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
+    const ownedRanges = snapshot.ranges(table.keyspace).filter(({ placement }) => placement.write.includes(self))
+    const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, ownedRanges, () => true)
     // Deletions made during the repair may be stamped by a clock that is behind.
     return pieces.length === 0
       ? 0

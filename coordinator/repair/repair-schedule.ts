@@ -92,12 +92,12 @@ export class RepairSchedule {
     this.#changes.update()
     for (const id of this.#unrecorded.keys()) if (snapshot.schema.tableById(id) === null) this.#unrecorded.delete(id)
     const tables = scheduledTables(snapshot)
-    const standsIn = ({ replicas }: RepairSession): boolean =>
+    const isFirstLiveReplica = ({ replicas }: RepairSession): boolean =>
       replicas[0] !== self && replicas.find((node) => this.#changes.isUp(node)) === self
     for (const isPrimary of [true, false]) {
       const due = repairs
         .sessions({ tables, isPrimary, range: null })
-        .map((session) => ({ session, isFirst: isPrimary || standsIn(session) }))
+        .map((session) => ({ session, isFirst: isPrimary || isFirstLiveReplica(session) }))
         .filter((candidate) => this.#isDue(candidate))
         .map((one) => ({ ...one, at: records.repairedAt(one.session.table.id, one.session.range) }))
         .sort((a, b) => a.at - b.at)

@@ -105,7 +105,7 @@ export class Repairs {
     const name = `${table.id} ${rangeText(range)} ${replicas.join()}`
     const at = Math.floor(clock.nowMicros() / 1e6)
     // Get the counts before reading rows, so that a write that this repair misses changes them for the next one.
-    const answers = await digests.askAll(replicas, { table, range, leaves: 0, isSlow })
+    const answers = await digests.requestDigests(replicas, { table, range, leaves: 0, isSlow })
     const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
     // If this node's clock is ahead of all other replicas, repair without recording it, which is what `isPartial`
     // achieves. Such a clock treats live data as expired, and would record a time in the future.
@@ -141,10 +141,10 @@ function ownPieces(
   isPrimary: boolean,
   range: TokenRange | null,
 ): ReturnType<typeof ringPieces> {
-  const own = snapshot
+  const ownedRanges = snapshot
     .ranges(keyspace)
     .filter(({ placement: { read } }) => read.length > 1 && (isPrimary ? read[0] === self : read.includes(self)))
-  return ringPieces({ target: { kind: "range", range: range ?? FULL_RANGE }, after: null }, own, () => true)
+  return ringPieces({ target: { kind: "range", range: range ?? FULL_RANGE }, after: null }, ownedRanges, () => true)
 }
 
 function widthOf({ start, end }: TokenRange): number {

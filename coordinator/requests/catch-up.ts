@@ -42,10 +42,10 @@ export function onceCaughtUp(
   epoch: Epoch,
   timeoutMs: number,
   then: () => void,
-  late: (error: unknown) => void,
+  onFailure: (error: unknown) => void,
 ): void {
   const waiting = caughtUp(deps, epoch, timeoutMs)
-  if (isPromise(waiting)) waiting.then(then, late)
+  if (isPromise(waiting)) waiting.then(then, onFailure)
   else then()
 }
 
@@ -59,7 +59,7 @@ export function afterCatchUp(
   epochOf: (message: Message) => Epoch,
   timeoutMs: number,
   handle: MessageHandler,
-  late: (message: Message, error: unknown) => void,
+  onFailure: (message: Message, error: unknown) => void,
 ): MessageHandler {
   return (message) => {
     const epoch = epochOf(message)
@@ -72,22 +72,22 @@ export function afterCatchUp(
       deps.waiting.admit(message)
       waiting = deps.waiting.begin(message)
     } catch (error) {
-      late(message, error)
+      onFailure(message, error)
       return
     }
-    const own: Message = { ...message, bytes: Buffer.from(message.bytes) }
+    const copy: Message = { ...message, bytes: Buffer.from(message.bytes) }
     const resume = (): void => {
       const { leftMs } = waiting
       // Pass on the remaining timeout, for any further waits.
-      if (waiting.end()) handle(leftMs === Infinity ? own : { ...own, timeoutMs: Math.ceil(leftMs) })
+      if (waiting.end()) handle(leftMs === Infinity ? copy : { ...copy, timeoutMs: Math.ceil(leftMs) })
     }
     onceCaughtUp(deps, epoch, timeoutMs, resume, (error) => {
-      if (waiting.end()) late(own, error)
+      if (waiting.end()) onFailure(copy, error)
     })
   }
 }
 
 /** Reads the required epoch from a request whose payload begins with it. */
-export function epochNeeded({ bytes, at }: Message): Epoch {
+export function requiredEpochOf({ bytes, at }: Message): Epoch {
   return bytes.readUInt32BE(at)
 }

@@ -36,11 +36,11 @@ export const DEFAULT_TIMEOUTS: CoordinatorTimeouts = { readMs: 5_000, rangeMs: 1
 /** Stores hints for replicas that missed a write. */
 export interface HintSink {
   /**
-   * Stores a copy of a mutation created at metadata epoch `madeAt`; a later TRUNCATE invalidates it. Returns false if
-   * it is not stored, for example because the peer's hints are at their size limit or the hint window has passed. The
-   * hint's age counts from `writtenAtSeconds`, the time of the original write, which defaults to now.
+   * Stores a copy of a mutation created at metadata epoch `createdEpoch`; a later TRUNCATE invalidates it. Returns
+   * false if it is not stored, for example because the peer's hints are at their size limit or the hint window has
+   * passed. The hint's age counts from `writtenAtSeconds`, the time of the original write, which defaults to now.
    */
-  add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds?: number): boolean
+  add(node: NodeId, mutation: Buffer, createdEpoch: Epoch, writtenAtSeconds?: number): boolean
   /**
    * Writes the added hints to the operating system, and syncs them if the commit log mode syncs before acknowledging.
    * An acknowledgement at level ANY depends on this. Returns false if any hint could not be stored.

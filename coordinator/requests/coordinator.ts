@@ -25,10 +25,10 @@ export interface Coordinator {
    * replicas. Completes when each has reached the consistency level. Bytes that must be kept are copied, and trailing
    * bytes are ignored.
    *
-   * Set `readAt` if the mutations were computed from a read; it is this node's metadata epoch (its version of the
+   * Set `readEpoch` if the mutations were computed from a read; it is this node's metadata epoch (its version of the
    * cluster metadata) when that read began.
    * Such mutations are never retried at a later epoch: if their table was truncated since, they are discarded and count
-   * as written. Without `readAt`, the mutations are independent of existing data and are retried after a concurrent
+   * as written. Without `readEpoch`, the mutations are independent of existing data and are retried after a concurrent
    * TRUNCATE.
    */
   write(
@@ -38,7 +38,7 @@ export interface Coordinator {
     consistency: Consistency,
     writeType: WriteType,
     completion: Completion,
-    readAt?: Epoch,
+    readEpoch?: Epoch,
   ): void
   /**
    * Reads at the consistency level: data from one replica and digests from the others, with a merge and blocking read

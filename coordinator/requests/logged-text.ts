@@ -13,7 +13,7 @@ export interface LoggedText {
 /** `statements` holds a single statement, or all statements of a batch. */
 export function loggedText(statements: readonly string[], maxBytes: number): LoggedText {
   // Redact before truncating, because redaction needs to parse the whole statement.
-  const shown = statements.map((statement) => withoutPasswords(statement))
-  const isRedacted = shown.some((text, index) => text !== statements[index])
-  return { text: truncated(shown.join("; "), maxBytes), isRedacted }
+  const redacted = statements.map((statement) => withoutPasswords(statement))
+  const isRedacted = redacted.some((text, index) => text !== statements[index])
+  return { text: truncated(redacted.join("; "), maxBytes), isRedacted }
 }

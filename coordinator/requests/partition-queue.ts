@@ -18,16 +18,16 @@ export class PartitionQueue {
   run<T>(table: number, key: Buffer, work: () => Promise<T>): Promise<T>
   run<T>(table: number, key: Buffer, work: () => MaybePromise<T>): MaybePromise<T>
   run<T>(table: number, key: Buffer, work: () => MaybePromise<T>): MaybePromise<T> {
-    const known = this.#ends.size === 0 ? null : partitionLockKey(table, key)
-    const before = known === null ? undefined : this.#ends.get(known)
+    const keyIfBusy = this.#ends.size === 0 ? null : partitionLockKey(table, key)
+    const before = keyIfBusy === null ? undefined : this.#ends.get(keyIfBusy)
     const running = before === undefined ? work() : before.then(work)
     if (!isPromise(running)) return running
-    const name = known ?? partitionLockKey(table, key)
+    const lockKey = keyIfBusy ?? partitionLockKey(table, key)
     const leave = (): void => {
-      if (this.#ends.get(name) === end) this.#ends.delete(name)
+      if (this.#ends.get(lockKey) === end) this.#ends.delete(lockKey)
     }
     const end = running.then(leave, leave)
-    this.#ends.set(name, end)
+    this.#ends.set(lockKey, end)
     return running
   }
 }

@@ -10,8 +10,8 @@ const REMEMBERED_MS = 10_000
 
 export class RequestDeduplicator {
   readonly #clock: Clock
-  #now = new Set<number>()
-  #before = new Set<number>()
+  #current = new Set<number>()
+  #previous = new Set<number>()
   #sinceMs: number
 
   constructor(clock: Clock) {
@@ -23,13 +23,13 @@ export class RequestDeduplicator {
   take(from: NodeId, requestId: number): boolean {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#sinceMs >= REMEMBERED_MS) {
-      this.#before = nowMs - this.#sinceMs < 2 * REMEMBERED_MS ? this.#now : new Set()
-      this.#now = new Set()
+      this.#previous = nowMs - this.#sinceMs < 2 * REMEMBERED_MS ? this.#current : new Set()
+      this.#current = new Set()
       this.#sinceMs = nowMs
     }
-    const name = from * 2 ** 32 + requestId
-    if (this.#now.has(name) || this.#before.has(name)) return false
-    this.#now.add(name)
+    const requestKey = from * 2 ** 32 + requestId
+    if (this.#current.has(requestKey) || this.#previous.has(requestKey)) return false
+    this.#current.add(requestKey)
     return true
   }
 }

@@ -32,7 +32,7 @@ export class RequestLatencies {
   /** The tables with requests that completed during the current socket read. */
   readonly #waiting: TableLatencies[] = []
   /** When the current socket read began, or 0 outside a socket read. */
-  #readMs = 0
+  #socketReadStartMs = 0
 
   /** The slow query log. A request that completes within its own socket read never counts as slow. */
   readonly slow = new SlowQueries()
@@ -43,14 +43,14 @@ export class RequestLatencies {
 
   /** Marks the start of a socket read, and returns the monotonic time. */
   readBegins(): number {
-    this.#readMs = this.#clock.monotonicMs()
-    return this.#readMs
+    this.#socketReadStartMs = this.#clock.monotonicMs()
+    return this.#socketReadStartMs
   }
 
   readEnds(): void {
     const waiting = this.#waiting
     if (waiting.length > 0) {
-      const micros = (this.#clock.monotonicMs() - this.#readMs) * 1000
+      const micros = (this.#clock.monotonicMs() - this.#socketReadStartMs) * 1000
       for (const { done, histograms } of waiting) {
         for (let operation = 0; operation < done.length; operation++) {
           if (done[operation] === 0) continue
@@ -61,12 +61,12 @@ export class RequestLatencies {
       for (const table of waiting) table.isWaiting = false
       waiting.length = 0
     }
-    this.#readMs = 0
+    this.#socketReadStartMs = 0
   }
 
   /** Returns the start time of a request that begins now, to be passed to `done`. */
   begin(): number {
-    return this.#readMs === 0 ? this.#clock.monotonicMs() : this.#readMs
+    return this.#socketReadStartMs === 0 ? this.#clock.monotonicMs() : this.#socketReadStartMs
   }
 
   /**
@@ -75,7 +75,7 @@ export class RequestLatencies {
    */
   done(id: TableId, operation: Operation, begunMs: number, statement: string | readonly string[] | null): void {
     const table = id === this.#lastId ? this.#last : this.#find(id)
-    if (begunMs !== this.#readMs) {
+    if (begunMs !== this.#socketReadStartMs) {
       const tookMs = this.#clock.monotonicMs() - begunMs
       ;(table.histograms[operation] as LatencyHistogram).record(tookMs * 1000, 1)
       const { thresholdMs } = this.slow

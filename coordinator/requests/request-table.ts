@@ -49,7 +49,7 @@ export class RequestTable {
   }
 
   add(request: InFlight, timeoutMs: number): number {
-    const id = this.#place(request)
+    const id = this.#assignId(request)
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     this.#queue(timeoutMs).push(id, deadlineMs)
     if (deadlineMs < this.#timerAtMs) this.#arm(deadlineMs)
@@ -68,7 +68,7 @@ export class RequestTable {
   renumber(request: InFlight): number {
     const old = request.requestId
     this.remove(request)
-    const id = this.#place(request)
+    const id = this.#assignId(request)
     this.#renumbered.set(old, id)
     return id
   }
@@ -89,7 +89,7 @@ export class RequestTable {
     this.#timer = null
   }
 
-  #place(request: InFlight): number {
+  #assignId(request: InFlight): number {
     if (this.#open * 2 >= this.#slots.length) this.#enlarge()
     let id = this.#last
     do id = (id + 1) >>> 0

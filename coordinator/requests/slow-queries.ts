@@ -29,14 +29,14 @@ export class SlowQueries {
   add(table: TableId, statement: string | readonly string[] | null, tookMs: number, nowMicros: number): void {
     const query = loggedText(typeof statement === "string" ? [statement] : (statement ?? []), MAX_QUERY_BYTES).text
     const key = `${table} ${query}`
-    const known = this.#queries.get(key) ?? { table, query, atMicros: 0, times: 0, minMs: Infinity, maxMs: 0, sumMs: 0 }
-    known.atMicros = nowMicros
-    known.times++
-    known.minMs = Math.min(known.minMs, tookMs)
-    known.maxMs = Math.max(known.maxMs, tookMs)
-    known.sumMs += tookMs
+    const entry = this.#queries.get(key) ?? { table, query, atMicros: 0, times: 0, minMs: Infinity, maxMs: 0, sumMs: 0 }
+    entry.atMicros = nowMicros
+    entry.times++
+    entry.minMs = Math.min(entry.minMs, tookMs)
+    entry.maxMs = Math.max(entry.maxMs, tookMs)
+    entry.sumMs += tookMs
     this.#queries.delete(key)
-    this.#queries.set(key, known)
+    this.#queries.set(key, entry)
     if (this.#queries.size <= MAX_QUERIES) return
     const [oldest] = this.#queries.keys()
     this.#queries.delete(oldest as string)

@@ -49,8 +49,8 @@ export class Access {
   roleOf(client: ClientState): KnownRole {
     const { metadata, dataCenter, network } = this.#deps
     const { roles, epoch } = metadata.current()
-    const known = client.knownRole ?? null
-    if (known !== null && known.roles === roles) return known
+    const cachedRole = client.knownRole ?? null
+    if (cachedRole !== null && cachedRole.roles === roles) return cachedRole
     if (roles !== this.#roles.descriptor) this.#roles = new KnownRoles(roles)
     const role = client.role === null ? null : this.#roles.get(client.role)
     if (
@@ -64,11 +64,11 @@ export class Access {
     if (this.#lifetimes.isNewerThan(role.own.name, client.loginEpoch)) {
       throw unauthorized(`Role ${role.own.name} was dropped after this connection logged in: log in again`)
     }
-    const outside =
+    const rejection =
       network.cidrMode === "ENFORCE"
         ? cidrRejection(roles, role.own.name, client.remote, network.checksSuperuserCidrs)
         : null
-    if (outside !== null) throw outside
+    if (rejection !== null) throw rejection
     client.knownRole = role
     return role
   }

@@ -6,7 +6,7 @@ import type { BatchType, BoundValues, QueryOptions, Reply } from "../../cql/requ
 import { type ConditionalEntry, bindConditionalBatch } from "../../cql/writes/cas-plan.ts"
 import { validateForWrite } from "../cluster/consistency.ts"
 import { checkBatchTables } from "../../cql/writes/batch.ts"
-import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
+import { copyOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
 import type { TraceSession } from "./tracing.ts"
 import { finishAsync, replyOnFailure } from "./async-replies.ts"
 import type { ConditionalExecution } from "./conditional-execution.ts"
@@ -42,7 +42,7 @@ export class BatchExecution {
   runPlan(plan: BatchPlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
     validateForWrite(options.consistency)
     if (plan.readsFirst) {
-      replyOnFailure(this.#writes.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
+      replyOnFailure(this.#writes.writeAfterReads(plan, copyOptions(options), reply, session), reply, session)
       return
     }
     const count = plan.encode(options.values, this.#writes.encodeContext(options))
@@ -79,7 +79,7 @@ export class BatchExecution {
         this.#batchAfterReads(
           type,
           writes.map(({ plan, values }) => ({ plan, values: copyBoundValues(values) })),
-          ownOptions(options),
+          copyOptions(options),
           reply,
           session,
         ),
@@ -114,9 +114,9 @@ export class BatchExecution {
   ): Promise<void> {
     validateForPriorReads(options.consistency)
     const { coordinator, metadata } = this.#deps
-    const start = (): PriorRows[] =>
+    const planReads = (): PriorRows[] =>
       writes.map(({ plan, values }) => plan.prior(values, this.#requestClock.nowSeconds(options)))
-    const { prior, readAt } = await runPriorReads(coordinator, metadata, start, options.consistency)
+    const { prior, readEpoch } = await runPriorReads(coordinator, metadata, planReads, options.consistency)
     const context = this.#writes.encodeContext(options)
     let count = 0
     writes.forEach(({ plan, values }, index) => {
@@ -130,7 +130,7 @@ export class BatchExecution {
         options,
         reply,
         session,
-        readAt,
+        readEpoch,
       ),
     )
   }

@@ -30,7 +30,7 @@ export class BatchWriter {
 
   /**
    * Writes the `count` concatenated mutations that the plans have encoded. A batch on counter tables is treated as
-   * COUNTER regardless of `type`. For `readAt`, see `Coordinator.write`.
+   * COUNTER regardless of `type`. For `readEpoch`, see `Coordinator.write`.
    */
   write(
     type: BatchType,
@@ -40,7 +40,7 @@ export class BatchWriter {
     consistency: Consistency,
     schema: Schema,
     completion: Completion,
-    readAt?: Epoch,
+    readEpoch?: Epoch,
   ): void {
     const first = plans[0]?.table
     const keyspace = first?.keyspace
@@ -51,7 +51,7 @@ export class BatchWriter {
     }
     if (plans.every(({ table }) => table.keyspace === keyspace)) {
       this.sizes[kind].record(
-        this.#writeKeyspace(kind, keyspace, mutations, count, consistency, schema, completion, readAt),
+        this.#writeKeyspace(kind, keyspace, mutations, count, consistency, schema, completion, readEpoch),
         1,
       )
       return
@@ -66,7 +66,7 @@ export class BatchWriter {
         combined.reduce((sum, part) => sum + part.count, 0),
         1,
       )
-      this.#coordinator.writeLogged(combined, consistency, completion, readAt)
+      this.#coordinator.writeLogged(combined, consistency, completion, readEpoch)
       return
     }
     const group = new GroupCompletion(parts.size, completion)
@@ -80,7 +80,7 @@ export class BatchWriter {
         consistency,
         schema,
         group,
-        readAt,
+        readEpoch,
       )
     this.sizes[kind].record(partitions, 1)
   }
@@ -99,7 +99,7 @@ export class BatchWriter {
     consistency: Consistency,
     schema: Schema,
     completion: Completion,
-    readAt: Epoch | undefined,
+    readEpoch: Epoch | undefined,
   ): number {
     if (type === "COUNTER") {
       // Counter updates add up instead of overwriting each other, so they are not combined.
@@ -108,7 +108,7 @@ export class BatchWriter {
     }
     const combined = count === 1 ? { bytes: mutations, count } : combineMutations(mutations, count, schema)
     if (type === "LOGGED" && combined.count > 1)
-      this.#coordinator.writeLogged([{ keyspace, ...combined }], consistency, completion, readAt)
+      this.#coordinator.writeLogged([{ keyspace, ...combined }], consistency, completion, readEpoch)
     else
       this.#coordinator.write(
         keyspace,
@@ -117,7 +117,7 @@ export class BatchWriter {
         consistency,
         writeTypeOf(combined.count),
         completion,
-        readAt,
+        readEpoch,
       )
     return combined.count
   }

@@ -23,7 +23,7 @@ import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
 import type { Executor } from "./schema-barrier.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
-import { ownOptions } from "./prior-reads.ts"
+import { copyOptions } from "./prior-reads.ts"
 import { executeDescribe } from "./describe-execution.ts"
 import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
 import { executeRoleStatement } from "./role-execution.ts"
@@ -311,7 +311,7 @@ export class StatementExecutor implements Executor {
         this.#writes.write(plan, options, reply, session)
         return
       case "read": {
-        if (!this.#maskedPaging.concerns(prepared.needs, options)) {
+        if (!this.#maskedPaging.appliesTo(prepared.needs, options)) {
           return this.#select(statement, plan, options, reply, resultMetadataId, session)
         }
         const waiting = this.#maskedPaging.run(
@@ -319,7 +319,7 @@ export class StatementExecutor implements Executor {
           prepared.needs,
           options,
           reply,
-          this.#laterSelect(statement, plan, resultMetadataId, session),
+          this.#selectCallback(statement, plan, resultMetadataId, session),
         )
         if (waiting !== null) replyOnFailure(waiting, reply, session)
         return
@@ -384,41 +384,47 @@ export class StatementExecutor implements Executor {
     resultMetadataId: string | null,
     session: TraceSession | null,
   ): void {
-    const shown = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
-    const ofView = shown.rewriting && chooseRewrite(shown.rewriting, options, this.#deps.metadata.current(), session)
+    const chosenPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const viewPlan =
+      chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps.metadata.current(), session)
     const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
-    this.#read(ofView ?? shown, options, reply, isChanged, session)
+    this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
   }
 
   /**
    * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `#run` would make V8
    * allocate the captured variables for every request.
    */
-  #laterSelect(statement: CachedStatement, plan: ReadPlan, id: string | null, session: TraceSession | null): PlainRead {
+  #selectCallback(
+    statement: CachedStatement,
+    plan: ReadPlan,
+    id: string | null,
+    session: TraceSession | null,
+  ): PlainRead {
     return (options, reply) => this.#select(statement, plan, options, reply, id, session)
   }
 
   #read(
-    asked: ReadPlan,
+    requestedPlan: ReadPlan,
     options: QueryOptions,
     reply: Reply,
     metadataChanged: boolean,
     session: TraceSession | null,
   ): void {
     validateForRead(options.consistency)
-    const { table, checkedAgainst } = asked
+    const { table, checkedAgainst } = requestedPlan
     let nowSeconds = this.#requestClock.nowSeconds(options)
     if (table.view !== null) {
-      const built = this.#viewReads.admit(table, options.consistency)
-      if (built !== null)
+      const buildWait = this.#viewReads.admit(table, options.consistency)
+      if (buildWait !== null)
         return replyOnFailure(
-          built.then(this.#read.bind(this, asked, ownOptions(options), reply, metadataChanged, session)),
+          buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),
           reply,
           session,
         )
       nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
     }
-    const plan = this.#guardrails?.read(asked, reply) ?? asked
+    const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
     const direct = session === null && checkedAgainst === undefined ? plan.direct : null
     if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
     const select = plan.bind(options, nowSeconds)

@@ -9,7 +9,7 @@ import type { Needs } from "../../cql/permissions/need.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Access } from "./access.ts"
 import { type PagingKeyDeps, ensurePagingKey, mayCreatePagingKey } from "./paging-key.ts"
-import { ownOptions } from "./prior-reads.ts"
+import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState, isSealed, seal, unseal } from "./sealed-paging-state.ts"
 import { SealingReply } from "./sealing-reply.ts"
 
@@ -31,7 +31,7 @@ export class MaskedPaging {
   /**
    * Whether the SELECT must go through `run`. A sealed state must be unsealed even if its mask has since been dropped.
    */
-  concerns({ masked }: Needs, { pagingState }: QueryOptions): boolean {
+  appliesTo({ masked }: Needs, { pagingState }: QueryOptions): boolean {
     return masked !== null || isSealed(pagingState)
   }
 
@@ -48,11 +48,11 @@ export class MaskedPaging {
       this.#read(plan, hidesPosition, options, reply, read)
       return null
     }
-    const own = ownOptions(options)
+    const copiedOptions = copyOptions(options)
     this.#keyWait ??= ensurePagingKey(this.#deps).finally(() => {
       this.#keyWait = null
     })
-    return this.#keyWait.then(() => this.#read(plan, hidesPosition, own, reply, read))
+    return this.#keyWait.then(() => this.#read(plan, hidesPosition, copiedOptions, reply, read))
   }
 
   #read(plan: ReadPlan, hidesPosition: boolean, options: QueryOptions, reply: Reply, read: PlainRead): void {

@@ -73,13 +73,13 @@ export class PreparedCache {
   set(name: string, prepared: Prepared): CachedStatement {
     const bytes = sizeOf(prepared)
     const resultMetadataId = prepared.resultMetadata === null ? null : prepared.resultMetadata.id.toString("latin1")
-    const known = this.#statements.get(name)
-    if (known !== undefined) {
-      known.prepared = prepared
-      known.resultMetadataId = resultMetadataId
-      this.#bytes += bytes - known.bytes
-      known.bytes = bytes
-      return known
+    const existing = this.#statements.get(name)
+    if (existing !== undefined) {
+      existing.prepared = prepared
+      existing.resultMetadataId = resultMetadataId
+      this.#bytes += bytes - existing.bytes
+      existing.bytes = bytes
+      return existing
     }
     while (
       this.#statements.size > 0 &&

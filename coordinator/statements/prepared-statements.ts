@@ -32,7 +32,7 @@ const MAX_PREPARED_BYTES = 256 * 1024 * 1024
  * A connection counts as up to date this long after it received UNPREPARED, since its client may have prepared again on
  * another connection. By then, no request that was sent before the rejection is still in flight.
  */
-const REFUSED_MS = 10_000
+const UNPREPARED_WAIT_MS = 10_000
 
 export interface PreparedStatementsDeps {
   readonly metadata: ClusterMetadata
@@ -102,18 +102,18 @@ export class PreparedStatements {
       if (!(error instanceof RequestError)) throw error
       // The statement is no longer valid. The client will prepare it again and receive the error then.
     }
-    this.#forget(id, old)
+    this.#invalidate(id, old)
     throw unprepared(id)
   }
 
   #schemaChanged(previous: Schema, next: Schema): void {
-    const isConcerned = schemaEffects(previous, next)
+    const isInvalidated = schemaEffects(previous, next)
     for (const prepared of this.#cache.values()) {
-      if (isConcerned(prepared)) this.#forget(prepared.id.toString("latin1"), prepared)
+      if (isInvalidated(prepared)) this.#invalidate(prepared.id.toString("latin1"), prepared)
     }
   }
 
-  #forget(id: string, prepared: Prepared): void {
+  #invalidate(id: string, prepared: Prepared): void {
     this.#cache.delete(id)
     if (this.#definitions.has(id)) return
     if (this.#definitions.size >= MAX_PREPARED)
@@ -149,15 +149,15 @@ export class PreparedStatements {
     const change = usesCachedColumns && columnsChange > valuesChange ? columnsChange : valuesChange
     if (change === 0) return true
     client.definitions ??= new Map()
-    const known = client.definitions.get(id)
-    if (known !== undefined && known.change >= change) return true
+    const clientDefinition = client.definitions.get(id)
+    if (clientDefinition !== undefined && clientDefinition.change >= change) return true
     const nowMs = this.#deps.clock.monotonicMs()
-    if (known === undefined || known.refused < change) {
-      client.definitions.set(id, { change: known?.change ?? 0, refused: change, refusedMs: nowMs })
+    if (clientDefinition === undefined || clientDefinition.refused < change) {
+      client.definitions.set(id, { change: clientDefinition?.change ?? 0, refused: change, refusedMs: nowMs })
       return false
     }
-    if (nowMs - known.refusedMs < REFUSED_MS) return false
-    client.definitions.set(id, { ...known, change })
+    if (nowMs - clientDefinition.refusedMs < UNPREPARED_WAIT_MS) return false
+    client.definitions.set(id, { ...clientDefinition, change })
     return true
   }
 }

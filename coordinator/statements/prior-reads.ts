@@ -30,7 +30,7 @@ export function validateForPriorReads(consistency: Consistency): void {
 export interface FoundRows {
   readonly prior: readonly PriorRows[]
   /** The epoch at which the reads began, to be passed to `Coordinator.write`. */
-  readonly readAt: Epoch
+  readonly readEpoch: Epoch
 }
 
 /**
@@ -39,13 +39,13 @@ export interface FoundRows {
 export async function runPriorReads(
   coordinator: NodeCoordinator,
   metadata: ClusterMetadata,
-  start: () => readonly PriorRows[],
+  planReads: () => readonly PriorRows[],
   consistency: Consistency,
 ): Promise<FoundRows> {
   const { trace } = coordinator.tracing
   for (;;) {
     const { epoch } = metadata.current()
-    const prior = start()
+    const prior = planReads()
     const reads = distinctReads(prior.flatMap((rows) => rows.reads))
     for (const { command, sink } of reads) {
       await new Promise<void>((resolve, reject) => {
@@ -55,12 +55,12 @@ export async function runPriorReads(
     }
     const snapshot = metadata.current()
     if (reads.every(({ command }) => snapshot.truncationEpoch(command.table.id) <= epoch))
-      return { prior, readAt: epoch }
+      return { prior, readEpoch: epoch }
   }
 }
 
 /** Copies the options out of the request's buffer, so that they stay valid after an await. */
-export function ownOptions(options: QueryOptions): QueryOptions {
+export function copyOptions(options: QueryOptions): QueryOptions {
   const { pagingState } = options
   return {
     ...options,

@@ -38,12 +38,12 @@ export class ReadPlans {
   choose(prepared: Prepared, plan: ReadPlan, pagingState: Uint8Array | null, client: ClientState): ReadPlan {
     const { masked } = prepared.needs
     const isMasked = masked !== null && this.#access !== null && this.#access.isMasked(client, plan.table, masked)
-    const ofCopy = pagingState === null ? null : this.#schemaOfCopy(this.#deps.metadata.current(), pagingState)
-    if (ofCopy === null && !isMasked) return plan
+    const copySchema = pagingState === null ? null : this.#schemaOfCopy(this.#deps.metadata.current(), pagingState)
+    if (copySchema === null && !isMasked) return plan
     const chosen =
-      ofCopy === null
+      copySchema === null
         ? this.#maskedPlan(prepared)
-        : this.#deps.compile(prepared.text, ofCopy, prepared.keyspace, isMasked).plan
+        : this.#deps.compile(prepared.text, copySchema, prepared.keyspace, isMasked).plan
     assert(chosen.kind === "read", "a recompiled SELECT is still a read")
     return chosen
   }
@@ -65,15 +65,15 @@ export class ReadPlans {
     if (copy === null || copy.view?.copy === undefined) return null
     // The copy belongs to the internal view that stores the right side of a join. Clients never read that directly.
     if (copy.view.join === undefined && schema.tableById(copy.view.partOf ?? 0)?.view?.join !== undefined) return null
-    let shown = this.#schemasOfCopies.get(copy)
-    if (shown === undefined) {
+    let copySchema = this.#schemasOfCopies.get(copy)
+    if (copySchema === undefined) {
       const keyspaces = schemaDescriptor.keyspaces
         .filter(({ name }) => name === copy.keyspace)
         .map((keyspace) => withCopyShown(keyspace, copy.descriptor))
       const others = [...schema.keyspaces.values()].filter(({ name }) => name !== copy.keyspace)
-      shown = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)
-      this.#schemasOfCopies.set(copy, shown)
+      copySchema = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)
+      this.#schemasOfCopies.set(copy, copySchema)
     }
-    return shown
+    return copySchema
   }
 }

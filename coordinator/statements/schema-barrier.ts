@@ -11,7 +11,7 @@ import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from 
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isPromise } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import { ownOptions } from "./prior-reads.ts"
+import { copyOptions } from "./prior-reads.ts"
 
 export interface Executor extends RequestHandler {
   /** Called before the requests from one socket read are handled. Returns the monotonic time in milliseconds. */
@@ -117,22 +117,22 @@ function retryableError(error: unknown, reply: Reply): InvalidRequestError {
 
 // These are separate functions because a closure inside the methods above would cost an allocation on every request.
 function heldQuery(text: string, options: QueryOptions): HeldRequest {
-  const own = ownOptions(options)
-  return (handler, reply) => handler.query(text, own, reply)
+  const copiedOptions = copyOptions(options)
+  return (handler, reply) => handler.query(text, copiedOptions, reply)
 }
 function heldPrepare(text: string, keyspace: string | null): HeldRequest {
   return (handler, reply) => handler.prepare(text, keyspace, reply)
 }
 function heldExecute(id: string, resultMetadataId: string | null, options: QueryOptions): HeldRequest {
-  const own = ownOptions(options)
-  return (handler, reply) => handler.execute(id, resultMetadataId, own, reply)
+  const copiedOptions = copyOptions(options)
+  return (handler, reply) => handler.execute(id, resultMetadataId, copiedOptions, reply)
 }
 function heldBatch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions): HeldRequest {
-  const own = ownOptions(options)
-  const ownEntries = entries.map((entry) => ({
+  const copiedOptions = copyOptions(options)
+  const copiedEntries = entries.map((entry) => ({
     query: entry.query,
     preparedId: entry.preparedId,
     values: copyBoundValues(entry.values),
   }))
-  return (handler, reply) => handler.batch(type, ownEntries, own, reply)
+  return (handler, reply) => handler.batch(type, copiedEntries, copiedOptions, reply)
 }

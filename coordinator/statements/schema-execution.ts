@@ -54,7 +54,7 @@ export async function executeSchema(
   const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(reply.client).isSuper
   const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
   const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
-  const earlier = reply.warnings ?? []
+  const earlierWarnings = reply.warnings ?? []
   // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
@@ -65,7 +65,7 @@ export async function executeSchema(
     const outcome = transformSchema(transform, snapshot, timestamps, random, isNewest)
     checkUpgraded(metadata, outcome)
     const warnings = [
-      ...earlier,
+      ...earlierWarnings,
       ...outcome.warnings,
       ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : []),
     ]

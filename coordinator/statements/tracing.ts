@@ -254,14 +254,14 @@ export class TraceSession implements Trace {
   #batchText: string | null = null
   readonly #clock: Clock
   readonly #parts: TraceParts
-  readonly #own: TraceEvents
+  readonly #localEvents: TraceEvents
   readonly #reported: NodeEvent[] = []
   readonly #write: (() => void) | null
   /**
    * The number of outstanding reports. Lost or duplicated messages make it wrong, which only causes an unnecessary wait
    * or an event that is written late.
    */
-  #missing = 0
+  #outstandingReports = 0
   #forks = 0
   #isFinished = false
   #isWritten = false
@@ -276,7 +276,7 @@ export class TraceSession implements Trace {
     this.#clock = clock
     this.#parts = parts
     this.coordinator = self
-    this.#own = new TraceEvents(clock, parts.ids)
+    this.#localEvents = new TraceEvents(clock, parts.ids)
     this.#write = write
     this.description = description
     for (const [name, value] of description.parameters) this.#count(name + value)
@@ -295,40 +295,40 @@ export class TraceSession implements Trace {
     return this.description.id
   }
   get events(): readonly NodeEvent[] {
-    return [...this.#own.all.map((event) => ({ from: this.coordinator, event })), ...this.#reported]
+    return [...this.#localEvents.all.map((event) => ({ from: this.coordinator, event })), ...this.#reported]
   }
 
   event(activity: string): void {
-    const { length } = this.#own.all
-    this.#own.add(activity)
-    if (this.#own.all.length > length) this.#count(activity)
+    const { length } = this.#localEvents.all
+    this.#localEvents.add(activity)
+    if (this.#localEvents.all.length > length) this.#count(activity)
   }
   /** Records that a request was sent to `node`, which will report its own events. */
   asked(node: NodeId, message: string, size: number): void {
-    this.#missing++
+    this.#outstandingReports++
     this.event(sendingText(message, this.#parts.addressOf(node), size))
   }
   fork(): TracePart | null {
     if (this.#forks++ >= MAX_FORKS) return null
-    this.#missing++
+    this.#outstandingReports++
     return this.#parts.begin(this.session, this.coordinator)
   }
 
   reported(from: NodeId, { asked, events }: TraceReport): void {
-    this.#missing += asked - 1
+    this.#outstandingReports += asked - 1
     for (const event of events) {
       if (this.sizeBytes >= MAX_SESSION_BYTES) break
       this.#reported.push({ from, event })
       this.#count(event.activity)
     }
-    if (this.#isFinished) this.#writeWhenWhole()
+    if (this.#isFinished) this.#writeIfComplete()
   }
 
   /** Ends the session when the response is sent. Later calls have no effect. */
   finish(error: unknown = null): void {
     if (this.#isFinished) return
     this.#isFinished = true
-    this.durationMicros = this.#own.elapsedMicros
+    this.durationMicros = this.#localEvents.elapsedMicros
     const batch = loggedText(this.statements, MAX_STATEMENT_BYTES)
     this.#batchText = batch.text
     this.statements = []
@@ -337,7 +337,7 @@ export class TraceSession implements Trace {
     this.#count(batch.text + (this.error ?? ""))
     if (this.#write === null) return
     this.#clock.after(REPORTS_WAIT_MS, () => this.#writeOnce())
-    this.#writeWhenWhole()
+    this.#writeIfComplete()
   }
 
   #count(kept: string): void {
@@ -346,8 +346,8 @@ export class TraceSession implements Trace {
     this.onGrowth?.(bytes)
   }
 
-  #writeWhenWhole(): void {
-    if (this.#missing <= 0) this.#writeOnce()
+  #writeIfComplete(): void {
+    if (this.#outstandingReports <= 0) this.#writeOnce()
   }
   #writeOnce(): void {
     if (this.#isWritten) return
@@ -367,10 +367,10 @@ function addValues(parameters: Map<string, string>, { bindVariables }: Prepared,
     const whole =
       size === UNSET ? "<unset>" : valueText(type, size < 0 ? null : values.buffer.subarray(offset, offset + size))
     const prefix = utf8Prefix(whole, MAX_VALUE_BYTES)
-    const shown = prefix.length < whole.length ? `${prefix}...'` : prefix
+    const displayed = prefix.length < whole.length ? `${prefix}...'` : prefix
     const key = utf8Prefix(`bound_var_${index}_${name}`, MAX_VALUE_BYTES)
-    parameters.set(key, name.toLowerCase() === "password" ? REDACTED : shown)
-    bytes += ITEM_OVERHEAD_BYTES + Buffer.byteLength(key + shown)
+    parameters.set(key, name.toLowerCase() === "password" ? REDACTED : displayed)
+    bytes += ITEM_OVERHEAD_BYTES + Buffer.byteLength(key + displayed)
   }
 }
 

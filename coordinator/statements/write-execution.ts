@@ -12,7 +12,7 @@ import { type BatchLimits, batchLimits, batchWarnings } from "../guardrails/batc
 import { validateForCounters, validateForWrite } from "../cluster/consistency.ts"
 import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import { isCounterTable } from "../../data/counters.ts"
-import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
+import { copyOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
 import type { RequestLatencies } from "../requests/request-latencies.ts"
 import { WriteRun } from "./statement-runs.ts"
@@ -35,7 +35,7 @@ export class WriteExecution {
   readonly #batches: BatchWriter
   readonly #batchLimits: BatchLimits
   /** Encoded mutations shorter than this cannot exceed any size limit, so they are not checked. */
-  readonly #suspectBytes: number
+  readonly #minCheckedBytes: number
   #writer = new MutationWriter(64 * 1024)
   readonly #writeRuns: WriteRun[] = []
   /** Reused for each write. */
@@ -58,21 +58,21 @@ export class WriteExecution {
     this.#timestamps = coordinator.timestamps
     this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
     this.#batchLimits = batchLimits(deps.guardrails)
-    this.#suspectBytes = Math.min(MIN_CHECKED_BYTES, coordinator.maxMutationBytes)
+    this.#minCheckedBytes = Math.min(MIN_CHECKED_BYTES, coordinator.maxMutationBytes)
   }
 
   write(plan: WritePlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
     if (isCounterTable(plan.table)) validateForCounters(options.consistency, plan.table.name)
     else validateForWrite(options.consistency)
     if (plan.readsFirst) {
-      replyOnFailure(this.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
+      replyOnFailure(this.writeAfterReads(plan, copyOptions(options), reply, session), reply, session)
       return
     }
     this.#writeEncoded(plan, plan.encode(options.values, this.encodeContext(options)), options, reply, session)
   }
 
-  /** Runs the reads that the plan needs, then writes. REQUIRES: the options have been copied (`ownOptions`). */
-  async planAfterReads(
+  /** Runs the reads that the plan needs, then writes. REQUIRES: the options have been copied (`copyOptions`). */
+  async writeAfterReads(
     plan: WritePlan | BatchPlan,
     options: QueryOptions,
     reply: Reply,
@@ -80,7 +80,7 @@ export class WriteExecution {
   ): Promise<void> {
     validateForPriorReads(options.consistency)
     const { coordinator, metadata } = this.#deps
-    const { prior, readAt } = await runPriorReads(
+    const { prior, readEpoch } = await runPriorReads(
       coordinator,
       metadata,
       () => [plan.prior(options.values, this.#requestClock.nowSeconds(options))],
@@ -88,19 +88,19 @@ export class WriteExecution {
     )
     const count = plan.encode(options.values, this.encodeContext(options), prior[0])
     coordinator.tracing.run(session, () => {
-      if (plan.kind === "batch") this.writeBatch(plan.type, plan.statements, count, options, reply, session, readAt)
-      else this.#writeEncoded(plan, count, options, reply, session, readAt)
+      if (plan.kind === "batch") this.writeBatch(plan.type, plan.statements, count, options, reply, session, readEpoch)
+      else this.#writeEncoded(plan, count, options, reply, session, readEpoch)
     })
   }
 
-  /** Writes the mutations in the shared buffer. For `readAt`, see `Coordinator.write`. */
+  /** Writes the mutations in the shared buffer. For `readEpoch`, see `Coordinator.write`. */
   #writeEncoded(
     plan: WritePlan,
     count: number,
     options: QueryOptions,
     reply: Reply,
     session: TraceSession | null,
-    readAt?: Epoch,
+    readEpoch?: Epoch,
   ): void {
     if (count === 0) {
       session?.finish()
@@ -110,7 +110,7 @@ export class WriteExecution {
     const { coordinator } = this.#deps
     const { out } = this.#writer
     this.#guardrails?.mutations(out.view(), reply)
-    if (out.length >= this.#suspectBytes) this.#checkSizes(out.view(), count)
+    if (out.length >= this.#minCheckedBytes) this.#checkSizes(out.view(), count)
     if (isCounterTable(plan.table)) {
       coordinator.writeCounters(
         plan.table.keyspace,
@@ -123,7 +123,7 @@ export class WriteExecution {
     }
     const writeType: WriteType = count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
     const run = this.#writeRun(plan, reply, session)
-    coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readAt)
+    coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readEpoch)
   }
 
   writeBatch(
@@ -133,7 +133,7 @@ export class WriteExecution {
     options: QueryOptions,
     reply: Reply,
     session: TraceSession | null,
-    readAt?: Epoch,
+    readEpoch?: Epoch,
   ): void {
     const { metadata } = this.#deps
     const counter = plans.find(({ table }) => isCounterTable(table))
@@ -142,9 +142,9 @@ export class WriteExecution {
     this.#guardrails?.mutations(mutations, reply)
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
-    if (mutations.length >= this.#suspectBytes) this.#checkSizes(mutations, count)
+    if (mutations.length >= this.#minCheckedBytes) this.#checkSizes(mutations, count)
     const run = this.#writeRun(plans, reply, session)
-    this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readAt)
+    this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readEpoch)
   }
 
   /**

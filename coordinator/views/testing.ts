@@ -1,7 +1,7 @@
 // Shared fixtures for the tests of views: the metadata of a three-node cluster with one base table and one view, and a
 // fake store whose reads, failures and syncs the test controls.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
-import type { LocalStore, LogPosition, RowSink, RowView, SegmentHold } from "../../data/local-store.ts"
+import type { LocalStore, LogPosition, RowSink, KeyedRow, SegmentHold } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import { isLive } from "../../data/reconcile.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -123,7 +123,7 @@ export function deletionAt(timestamp: number): Deletion {
   return { timestampHigh: 0, timestampLow: timestamp, localDeletionTime: 1 }
 }
 
-export function rowView(p: string, row: Row): RowView {
+export function rowView(p: string, row: Row): KeyedRow {
   const key = Buffer.from(p)
   return { row, key, token: tokenOf(key) }
 }

@@ -17,9 +17,10 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 
 /**
- * The `madeAt` epoch of a write that is applied as soon as it is created, so that no TRUNCATE can have invalidated it.
+ * The `createdEpoch` epoch of a write that is applied as soon as it is created, so that no TRUNCATE can have
+ * invalidated it.
  */
-export const MADE_NOW: Epoch = 0xffffffff
+export const CREATED_NOW: Epoch = 0xffffffff
 
 /**
  * The fraction of a write's timeout spent waiting for synchronous views. The rest leaves time to report the failure.
@@ -30,11 +31,12 @@ const VIEW_TIMEOUT_FRACTION = 0.9
 const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair"])
 
 /**
- * Whether the table was truncated or dropped after epoch `madeAt`, which invalidates writes created then. REQUIRES: the
- * snapshot is at least as new as the table's creation, or an unknown table would be mistaken for a dropped one.
+ * Whether the table was truncated or dropped after epoch `createdEpoch`, which invalidates writes created then.
+ * REQUIRES: the snapshot is at least as new as the table's creation, or an unknown table would be mistaken for a
+ * dropped one.
  */
-export function isTruncatedOrDropped(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
-  return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > madeAt
+export function isTruncatedOrDropped(table: TableId, createdEpoch: Epoch, snapshot: Snapshot): boolean {
+  return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > createdEpoch
 }
 
 /** Observes the writes to system.batches. */
@@ -45,12 +47,12 @@ export interface BatchWatcher {
 export class LocalWrites {
   readonly #deps: CoordinatorDeps
   readonly #batches: BatchWatcher | null
-  readonly #whole = (): boolean => true
-  readonly #part = (): boolean => false
+  readonly #fullyApplied = (): boolean => true
+  readonly #partlyApplied = (): boolean => false
   readonly #truncated = (error: unknown): MaybePromise<boolean> => {
     if (!(error instanceof Error) || error.name !== "TableTruncatedError") throw error
     const waiting = this.#untilEmptied()
-    return isPromise(waiting) ? waiting.then(this.#part) : false
+    return isPromise(waiting) ? waiting.then(this.#partlyApplied) : false
   }
 
   /** `batches` may be null if this instance never writes to system.batches. */
@@ -60,29 +62,33 @@ export class LocalWrites {
   }
 
   /**
-   * Applies a mutation created at epoch `madeAt`. Returns true if all of it was applied. Returns false if a TRUNCATE or
-   * DROP, which this node's metadata then shows, invalidated some or all of it. Errors and `timeoutMs` are as for
-   * LocalStore.apply; it may also reject with MetadataUnavailableError.
+   * Applies a mutation created at epoch `createdEpoch`. Returns true if all of it was applied. Returns false if a
+   * TRUNCATE or DROP, which this node's metadata then shows, invalidated some or all of it. Errors and `timeoutMs` are
+   * as for LocalStore.apply; it may also reject with MetadataUnavailableError.
    */
-  apply(mutation: Buffer, madeAt: Epoch, source: ApplySource, timeoutMs = 0): MaybePromise<boolean> {
+  apply(mutation: Buffer, createdEpoch: Epoch, source: ApplySource, timeoutMs = 0): MaybePromise<boolean> {
     const { truncationBarrier, metadata, store, derive, changes } = this.#deps
     if (truncationBarrier.epoch !== 0 && tablesOf(mutation).some((table) => truncationBarrier.has(table)))
-      return this.#applyLater(Buffer.from(mutation), madeAt, source, timeoutMs)
+      return this.#applyLater(Buffer.from(mutation), createdEpoch, source, timeoutMs)
     const snapshot = metadata.current()
     // A mutation that is as new as this node's metadata cannot have been invalidated.
-    const good =
-      madeAt >= snapshot.epoch
+    const stillValid =
+      createdEpoch >= snapshot.epoch
         ? mutation
-        : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, madeAt, snapshot))
-    if (good === null) return false
-    if (madeAt < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(good, snapshot)
+        : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, createdEpoch, snapshot))
+    if (stillValid === null) return false
+    if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
     // Streamed rows only move to a new owner, so CDC does not record them.
-    const captured = changes?.isOn === true && source !== "stream" ? changes.record(good) : undefined
-    const applied: MaybePromise<LogPosition> = store.apply(good, source, derive, timeoutMs)
+    const captured = changes?.isOn === true && source !== "stream" ? changes.record(stillValid) : undefined
+    const applied: MaybePromise<LogPosition> = store.apply(stillValid, source, derive, timeoutMs)
     if (captured !== undefined)
-      return Promise.all([captured, applied]).then(good === mutation ? this.#whole : this.#part, this.#truncated)
-    if (isPromise(applied)) return applied.then(good === mutation ? this.#whole : this.#part, this.#truncated)
-    return good === mutation
+      return Promise.all([captured, applied]).then(
+        stillValid === mutation ? this.#fullyApplied : this.#partlyApplied,
+        this.#truncated,
+      )
+    if (isPromise(applied))
+      return applied.then(stillValid === mutation ? this.#fullyApplied : this.#partlyApplied, this.#truncated)
+    return stillValid === mutation
   }
 
   /**
@@ -92,7 +98,7 @@ export class LocalWrites {
   applyAt(
     level: Consistency,
     mutation: Buffer,
-    madeAt: Epoch,
+    createdEpoch: Epoch,
     source: ApplySource,
     timeoutMs = 0,
   ): MaybePromise<boolean> {
@@ -100,11 +106,16 @@ export class LocalWrites {
     if (source === "batch" && this.#batches !== null) {
       // A row from a coordinator has a timeout; an imported one has none.
       const arrivalMicros = timeoutMs > 0 ? this.#deps.clock.nowMicros() : null
-      return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, timeoutMs), arrivalMicros)
+      return this.#batches.around(
+        mutation,
+        this.apply.bind(this, mutation, createdEpoch, source, timeoutMs),
+        arrivalMicros,
+      )
     }
-    if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, timeoutMs)
+    if (viewWaits?.isUsed !== true || level === CONSISTENCY.any)
+      return this.apply(mutation, createdEpoch, source, timeoutMs)
     // Use `bind`, because a closure would make V8 allocate its captured variables on every call of this method.
-    const apply = this.apply.bind(this, mutation, madeAt, source, timeoutMs)
+    const apply = this.apply.bind(this, mutation, createdEpoch, source, timeoutMs)
     return viewWaits.around(mutation, level, VIEW_TIMEOUT_FRACTION * (timeoutMs || timeouts.writeMs), apply)
   }
 
@@ -115,9 +126,9 @@ export class LocalWrites {
     throw new Refusal(FAILURE.staleEpoch)
   }
 
-  async #applyLater(mutation: Buffer, madeAt: Epoch, source: ApplySource, timeoutMs: number): Promise<boolean> {
+  async #applyLater(mutation: Buffer, createdEpoch: Epoch, source: ApplySource, timeoutMs: number): Promise<boolean> {
     await this.#untilEmptied()
-    return this.apply(mutation, madeAt, source, timeoutMs)
+    return this.apply(mutation, createdEpoch, source, timeoutMs)
   }
 
   /** Waits until this node has finished the TRUNCATE in progress and applied its epoch. */

@@ -45,9 +45,9 @@ export function isReached(
   view: ClusterView,
   { nodes, required, byDataCenter }: OwnersQuorum,
   consistency: Consistency,
-  given: (node: NodeId) => boolean,
+  qualifies: (node: NodeId) => boolean,
 ): boolean {
-  const counted = nodes.filter((node) => view.counts(node, consistency) && given(node))
+  const counted = nodes.filter((node) => view.counts(node, consistency) && qualifies(node))
   if (byDataCenter === null) return counted.length >= required
   return [...byDataCenter].every(
     ([dataCenter, factor]) => counted.filter((node) => view.dataCenterOf(node) === dataCenter).length >= factor,

@@ -10,7 +10,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
-import { type LocalWrites, MADE_NOW } from "./local-writes.ts"
+import { type LocalWrites, CREATED_NOW } from "./local-writes.ts"
 
 export class SingleReplicaWrites {
   readonly #deps: CoordinatorDeps
@@ -25,11 +25,17 @@ export class SingleReplicaWrites {
     this.#requests = requests
   }
 
-  /** Applies a mutation locally. See Coordinator.write for `readAt`. */
-  write(mutation: Buffer, readAt: Epoch, consistency: Consistency, writeType: WriteType, completion: Completion): void {
+  /** Applies a mutation locally. See Coordinator.write for `readEpoch`. */
+  write(
+    mutation: Buffer,
+    readEpoch: Epoch,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+  ): void {
     let applied: MaybePromise<boolean>
     try {
-      applied = this.#local.applyAt(consistency, mutation, readAt === 0 ? MADE_NOW : readAt, "client")
+      applied = this.#local.applyAt(consistency, mutation, readEpoch === 0 ? CREATED_NOW : readEpoch, "client")
     } catch (error) {
       this.#fail(error, consistency, writeType, completion)
       return

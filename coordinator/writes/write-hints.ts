@@ -8,11 +8,11 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { WriteRecord } from "./write-record.ts"
 
 /** Returns true if a hint was stored. */
-export function hint(deps: CoordinatorDeps, view: ClusterView, record: WriteRecord, node: NodeId): boolean {
+export function storeHint(deps: CoordinatorDeps, cluster: ClusterView, record: WriteRecord, node: NodeId): boolean {
   if (record.isDelivery) return false
-  const { schema } = view.snapshot()
+  const { schema } = cluster.snapshot()
   const mutation = record.mutation()
   for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false
-  record.trace?.event(`Writing a hint for /${view.addressOf(node)}`)
-  return deps.hints.add(node, mutation, record.madeAt, record.writtenAtSeconds)
+  record.trace?.event(`Writing a hint for /${cluster.addressOf(node)}`)
+  return deps.hints.add(node, mutation, record.createdEpoch, record.writtenAtSeconds)
 }

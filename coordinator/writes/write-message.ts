@@ -35,17 +35,17 @@ export function beginWrite(
   verb: number,
   requestId: number,
   needed: Epoch,
-  madeAt: Epoch,
+  createdEpoch: Epoch,
   timeoutMs: number,
   viewLevel: Consistency = CONSISTENCY.any,
 ): ByteWriter {
   const out = router.begin(verb, viewLevel, requestId, timeoutMs)
   out.uint32(needed)
-  out.uint32(madeAt)
+  out.uint32(createdEpoch)
   return out
 }
 
-export function madeAtOf({ bytes, at }: Message): Epoch {
+export function createdEpochOf({ bytes, at }: Message): Epoch {
   return bytes.readUInt32BE(at + 4)
 }
 

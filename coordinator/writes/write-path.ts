@@ -56,7 +56,7 @@ import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
 import { SOURCES, beginWrite } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
-import { hint } from "./write-hints.ts"
+import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
 import { WriteRecordPool } from "./write-record-pool.ts"
 
@@ -90,17 +90,17 @@ export class WritePath {
     consistency: Consistency,
     writeType: WriteType,
     completion: Completion,
-    readAt: Epoch = 0,
+    readEpoch: Epoch = 0,
   ): void {
     validateForWrite(consistency)
     if (count === 1) {
-      this.#writeOne(keyspace, mutations, consistency, writeType, completion, readAt, readAt === 0)
+      this.#writeOne(keyspace, mutations, consistency, writeType, completion, readEpoch, readEpoch === 0)
       return
     }
     const group = new GroupCompletion(count, completion)
     let at = 0
     for (let left = count; left > 0; left--) {
-      this.#writeOne(keyspace, mutations.subarray(at), consistency, writeType, group, readAt, false)
+      this.#writeOne(keyspace, mutations.subarray(at), consistency, writeType, group, readEpoch, false)
       at += mutationSizeAt(mutations, at)
     }
   }
@@ -115,23 +115,30 @@ export class WritePath {
     consistency: Consistency,
     writeType: WriteType,
     completion: Completion,
-    madeAt: Epoch,
+    createdEpoch: Epoch,
     writtenAtSeconds: number,
   ): void {
     validateForWrite(consistency)
-    this.#writeOne(keyspace, mutation, consistency, writeType, completion, madeAt, false, writtenAtSeconds)
+    this.#writeOne(keyspace, mutation, consistency, writeType, completion, createdEpoch, false, writtenAtSeconds)
   }
 
   /**
-   * Sends a mutation created at epoch `madeAt` to one node, as a message of type `verb`. Completes when the node has
-   * applied every part that a TRUNCATE or DROP has not invalidated. A failure stores no hint and is reported as
+   * Sends a mutation created at epoch `createdEpoch` to one node, as a message of type `verb`. Completes when the node
+   * has applied every part that a TRUNCATE or DROP has not invalidated. A failure stores no hint and is reported as
    * WriteTimeoutError or WriteFailureError, or as UndeliverableError if it is permanent.
    */
-  deliver(verb: number, keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion): void {
+  deliver(
+    verb: number,
+    keyspace: string,
+    mutation: Buffer,
+    createdEpoch: Epoch,
+    to: NodeId,
+    completion: Completion,
+  ): void {
     const record = this.#records.take(keyspace, mutation, CONSISTENCY.one, "SIMPLE", completion)
     record.verb = verb
     record.isDelivery = true
-    record.madeAt = madeAt
+    record.createdEpoch = createdEpoch
     record.isRenewable = false
     record.required = 1
     this.#records.addReplica(record, to, true)
@@ -153,7 +160,7 @@ export class WritePath {
     consistency: Consistency,
     writeType: WriteType,
     completion: Completion,
-    readAt: Epoch,
+    readEpoch: Epoch,
     isRefusable: boolean,
     writtenAtSeconds?: number,
   ): void {
@@ -161,7 +168,7 @@ export class WritePath {
     const snapshot = view.snapshot()
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     if (placement === LOCAL_PLACEMENT) {
-      this.#singleReplica.write(mutation, readAt, consistency, writeType, completion)
+      this.#singleReplica.write(mutation, readEpoch, consistency, writeType, completion)
       return
     }
     if (
@@ -170,7 +177,7 @@ export class WritePath {
       placement.write[0] === view.self &&
       consistency !== CONSISTENCY.eachQuorum
     ) {
-      this.#singleReplica.write(mutation, readAt, consistency, writeType, completion)
+      this.#singleReplica.write(mutation, readEpoch, consistency, writeType, completion)
       return
     }
     this.#deps.router.tracing.trace?.event("Determining replicas for mutation")
@@ -180,10 +187,10 @@ export class WritePath {
       return
     }
     const record = this.#records.take(keyspace, mutation, consistency, writeType, completion)
-    record.isRenewable = readAt === 0
+    record.isRenewable = readEpoch === 0
     record.isRefusable = isRefusable
     record.writtenAtSeconds = writtenAtSeconds
-    record.madeAt = readAt === 0 ? snapshot.epoch : readAt
+    record.createdEpoch = readEpoch === 0 ? snapshot.epoch : readEpoch
     this.#requests.add(record, this.#deps.timeouts.writeMs)
     this.#attempt(record, snapshot, placement)
   }
@@ -241,7 +248,7 @@ export class WritePath {
     let hinted = false
     for (let index = 0; index < record.nodes.length; index++) {
       if (record.states[index] === REPLICA.down)
-        hinted = hint(this.#deps, this.#view, record, record.nodes[index] as NodeId) || hinted
+        hinted = storeHint(this.#deps, this.#view, record, record.nodes[index] as NodeId) || hinted
     }
     if (record.waiting > 0) {
       this.#send(record, epoch)
@@ -297,7 +304,7 @@ export class WritePath {
           record.verb,
           record.requestId,
           epoch,
-          record.madeAt,
+          record.createdEpoch,
           this.#deps.timeouts.writeMs,
           viewLevel(record),
         ).copy(record.bytes, 0, record.size)
@@ -332,7 +339,7 @@ export class WritePath {
       applied = this.#local.applyAt(
         viewLevel(record),
         record.mutation(),
-        record.madeAt,
+        record.createdEpoch,
         source,
         this.#deps.timeouts.writeMs,
       )
@@ -342,18 +349,18 @@ export class WritePath {
     }
     if (isPromise(applied))
       applied.then(
-        (isWhole) => this.#appliedHere(id, isWhole),
+        (isFullyApplied) => this.#appliedHere(id, isFullyApplied),
         (error: unknown) => this.#failHere(id, error),
       )
     else if (applied) this.#settle(record, this.#view.self, true, 0)
-    else this.#reconsider(record, this.#view.self, FAILURE.truncated)
+    else this.#handleNewerMetadata(record, this.#view.self, FAILURE.truncated)
   }
 
-  #appliedHere(id: number, isWhole: boolean): void {
+  #appliedHere(id: number, isFullyApplied: boolean): void {
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
-    if (isWhole) this.#settle(record, this.#view.self, true, 0)
-    else this.#reconsider(record, this.#view.self, FAILURE.truncated)
+    if (isFullyApplied) this.#settle(record, this.#view.self, true, 0)
+    else this.#handleNewerMetadata(record, this.#view.self, FAILURE.truncated)
   }
 
   #failHere(id: number, error: unknown): void {
@@ -392,7 +399,7 @@ export class WritePath {
       this.#deps.timeouts.writeMs,
       () => {
         const open = record()
-        if (open !== null) this.#reconsider(open, from, code)
+        if (open !== null) this.#handleNewerMetadata(open, from, code)
       },
       () => this.#onResponse(requestId, from, false, code),
     )
@@ -429,7 +436,7 @@ export class WritePath {
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
     // The local replica gets a hint only if it was overloaded. After a disk error, a hint on the same disk is no help.
-    if (node !== this.#view.self || code === FAILURE.overloaded) hint(this.#deps, this.#view, record, node)
+    if (node !== this.#view.self || code === FAILURE.overloaded) storeHint(this.#deps, this.#view, record, node)
     if (!this.#view.counts(node, record.consistency)) return
     record.failures.push({ node, code })
     if (record.completion !== null && isHopeless(this.#view, record)) this.#finish(record, failure(this.#view, record))
@@ -453,7 +460,8 @@ export class WritePath {
 
   #expire(record: WriteRecord): void {
     for (let index = 0; index < record.nodes.length; index++) {
-      if (record.states[index] === REPLICA.waiting) hint(this.#deps, this.#view, record, record.nodes[index] as NodeId)
+      if (record.states[index] === REPLICA.waiting)
+        storeHint(this.#deps, this.#view, record, record.nodes[index] as NodeId)
     }
     if (record.completion !== null) this.#finish(record, timeout(record))
     this.#records.release(record)
@@ -465,7 +473,7 @@ export class WritePath {
   }
 
   /** Handles a `truncated` or `staleEpoch` rejection, after this node has caught up with the metadata. */
-  #reconsider(record: WriteRecord, node: NodeId, code: number): void {
+  #handleNewerMetadata(record: WriteRecord, node: NodeId, code: number): void {
     const isTruncated = code === FAILURE.truncated
     if (record.completion !== null && !record.isDelivery && (record.isRenewable || !isTruncated))
       this.#attemptAgain(record)
@@ -479,7 +487,7 @@ export class WritePath {
     this.#records.clearResponses(record)
     record.isRefusable = false
     if (record.isRenewable) {
-      record.madeAt = snapshot.epoch
+      record.createdEpoch = snapshot.epoch
       const left = keepUpdates(record.mutation(), (table) => snapshot.schema.tableById(table) !== null)
       if (left === null || left.length < record.size) {
         // A table was dropped. A new one may have the same name, and the client must not believe that it has the write.
@@ -505,7 +513,7 @@ export class WritePath {
       if (record.nodes.includes(node)) continue
       record.nodes.push(node)
       record.states.push(REPLICA.down)
-      hint(this.#deps, this.#view, record, node)
+      storeHint(this.#deps, this.#view, record, node)
     }
     this.#settle(record, refusing, false, FAILURE.staleEpoch)
   }

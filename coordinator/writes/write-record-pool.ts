@@ -63,10 +63,10 @@ export class WriteRecordPool {
     if (record.bytes.length <= MAX_POOLED_BYTES && this.#pool.length < MAX_POOLED_RECORDS) this.#pool.push(record)
   }
 
-  addReplica(record: WriteRecord, node: NodeId, alive: boolean): void {
+  addReplica(record: WriteRecord, node: NodeId, isContacted: boolean): void {
     record.nodes.push(node)
-    record.states.push(alive ? REPLICA.waiting : REPLICA.down)
-    if (!alive) return
+    record.states.push(isContacted ? REPLICA.waiting : REPLICA.down)
+    if (!isContacted) return
     record.waiting++
     this.#unanswered.sent(node, record.size)
     if (this.#view.counts(node, record.consistency)) record.candidates++

@@ -58,10 +58,12 @@ export class WriteRecord implements InFlight {
    * The metadata epoch (the version of the cluster metadata) at which the mutation was created. A later TRUNCATE
    * invalidates it on every replica and in hints.
    */
-  madeAt: Epoch = 0
+  createdEpoch: Epoch = 0
   /** When the mutation was first written, which determines the age of its hints. Undefined means now. */
   writtenAtSeconds: number | undefined = undefined
-  /** Whether the mutation is independent of any read, so that a retry may advance `madeAt` to the current epoch. */
+  /**
+   * Whether the mutation is independent of any read, so that a retry may advance `createdEpoch` to the current epoch.
+   */
   isRenewable = false
   /**
    * Whether the mutation is the client's whole request and has not been sent yet, so that rejecting it leaves no trace.

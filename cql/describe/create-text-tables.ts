@@ -89,8 +89,9 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
 /** Returns the CREATE MATERIALIZED VIEW statement. REQUIRES: `base` is the table or view that `view` selects from. */
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
-  const shown = shownTable(view)
-  const selectors = written?.selectors.map(selectorText) ?? shown.columns.map((column) => quoteIdentifier(column.name))
+  const clientSchema = shownTable(view)
+  const selectors =
+    written?.selectors.map(selectorText) ?? clientSchema.columns.map((column) => quoteIdentifier(column.name))
   const selection =
     groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
@@ -98,8 +99,8 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
     `${INDENT}SELECT ${selection}`,
     `${INDENT}FROM ${join === undefined ? tableName(base) : `${join.from} ON ${join.on}`}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
-    ...keyClauses(shown, groups).map((clause) => `${INDENT}${clause}`),
-    optionsText(shown, false, withInternals),
+    ...keyClauses(clientSchema, groups).map((clause) => `${INDENT}${clause}`),
+    optionsText(clientSchema, false, withInternals),
   ].join("\n")
 }
 
@@ -117,9 +118,9 @@ function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: Wr
   return texts.slice(isWhole === true ? 1 : 0).join(", ")
 }
 
-function keyClauses(shown: TableSchema, groups: ViewGroups | undefined): string[] {
-  if (groups === undefined) return [primaryKeyText(shown)]
+function keyClauses(clientSchema: TableSchema, groups: ViewGroups | undefined): string[] {
+  if (groups === undefined) return [primaryKeyText(clientSchema)]
   const having = groups.having === undefined ? [] : [`HAVING ${groups.having}`]
-  const key = [...shown.partitionKey, ...shown.clustering].map(({ name }) => quoteIdentifier(name))
-  return groups.isWhole === true ? having : [`GROUP BY ${key.join(", ")}`, ...having, primaryKeyText(shown)]
+  const key = [...clientSchema.partitionKey, ...clientSchema.clustering].map(({ name }) => quoteIdentifier(name))
+  return groups.isWhole === true ? having : [`GROUP BY ${key.join(", ")}`, ...having, primaryKeyText(clientSchema)]
 }

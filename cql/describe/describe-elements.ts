@@ -145,14 +145,14 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
 
 function typesInOrder(keyspace: KeyspaceSchema): TypeDescriptor[] {
   const ordered: TypeDescriptor[] = []
-  const left = new Map(byName(keyspace.types.values()).map((type) => [type.name, type]))
+  const remaining = new Map(byName(keyspace.types.values()).map((type) => [type.name, type]))
   const add = (type: TypeDescriptor): void => {
-    if (!left.delete(type.name)) return
-    for (const other of left.values()) {
+    if (!remaining.delete(type.name)) return
+    for (const other of remaining.values()) {
       if (type.fields.some((field) => referencesUserType(field.type, keyspace.name, other.name))) add(other)
     }
     ordered.push(type)
   }
-  for (const type of left.values()) add(type)
+  for (const type of remaining.values()) add(type)
   return ordered
 }

@@ -110,10 +110,10 @@ function maskPart(name: string, hidesInner: boolean): Overload {
       const text = asBuffer(value).toString()
       // The `| 0` makes the index overflow as Java's int does.
       const [first, last] = [count(begin), (text.length - 1 - count(end)) | 0]
-      const shown = Array.from({ length: text.length }, (_, index) =>
+      const maskedText = Array.from({ length: text.length }, (_, index) =>
         (index >= first && index <= last) === hidesInner ? pad : text[index],
       ).join("")
-      return Buffer.from(shown.replace(unencodable, "?"))
+      return Buffer.from(maskedText.replace(unencodable, "?"))
     })
     return { ...masked, checkArgument: (index, value) => void (index === 3 && padOf(value)) }
   }

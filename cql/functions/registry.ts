@@ -115,16 +115,17 @@ export function resolveFunction(
   args: readonly FunctionArgument[],
   site: FunctionSite,
 ): CqlFunction | null {
-  const users = site.userFunctions?.(name) ?? []
-  const added = users.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
+  const userDefined = site.userFunctions?.(name) ?? []
+  const added =
+    userDefined.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
   const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added
-  if (overloads === undefined && users.length === 0) return null
+  if (overloads === undefined && userDefined.length === 0) return null
   const candidates: CqlFunction[] = []
   for (const overload of overloads ?? []) {
     const candidate = typeof overload === "function" ? overload(args, site) : overload
     if (candidate !== null) candidates.push(candidate)
   }
-  pushAll(candidates, users)
+  pushAll(candidates, userDefined)
   const only = candidates[0]
   const printed = name.keyspace === null ? name.name : `${name.keyspace}.${name.name}`
   if (only === undefined)

@@ -10,9 +10,9 @@ import { native } from "./function.ts"
  * token() returns the Murmur3 token of a partition key. The argument types are those of the partition key of the
  * statement's table or, if there is no table, the arguments' own types.
  */
-export function tokenFunction(given: readonly FunctionArgument[], site: FunctionSite): ScalarFunction | null {
+export function tokenFunction(callArguments: readonly FunctionArgument[], site: FunctionSite): ScalarFunction | null {
   const table = site.table
-  const argumentTypes = (table?.partitionKey ?? given).map(({ type }) => type)
+  const argumentTypes = (table?.partitionKey ?? callArguments).map(({ type }) => type)
   if (argumentTypes.length === 0 || !argumentTypes.every((type) => type !== null)) return null
   return {
     kind: "scalar",

@@ -57,7 +57,7 @@ function scalarFunction(keyspace: string, descriptor: FunctionDescriptor): Scala
       throw failure(keyspace, descriptor, error)
     }
   }
-  const shownType = shownTypeOf(descriptor)
+  const shownType = reportedTypeOf(descriptor)
   return { kind: "scalar", keyspace, name, argumentTypes, returnType, shownType, deterministic: true, execute }
 }
 
@@ -68,7 +68,7 @@ const LEGACY_TIMEUUID: CqlType = {
 }
 
 /** Cassandra reports a timeuuid returned by a Java function as a custom type, which drivers read as bytes. */
-function shownTypeOf({ language, returnType }: FunctionDescriptor): CqlType | undefined {
+function reportedTypeOf({ language, returnType }: FunctionDescriptor): CqlType | undefined {
   const isTimeUuid = returnType.kind === "native" && returnType.name === "timeuuid"
   return language === "java" && isTimeUuid ? LEGACY_TIMEUUID : undefined
 }

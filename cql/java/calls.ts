@@ -53,7 +53,7 @@ export function call(
   const chosen = choose(candidates, args, expected)
   if (chosen === null) return rejectCall(owner, name, candidates, args, at)
   const { member, parameters, bindings } = chosen
-  const codes = spread(chosen, args).map((arg, index) =>
+  const codes = groupVarargs(chosen, args).map((arg, index) =>
     Array.isArray(arg)
       ? packVarargs(arg as readonly Value[], parameters[index] as JavaType, at)
       : convertForAssignment(arg as Value, parameters[index] as JavaType, at, true).code,
@@ -62,12 +62,12 @@ export function call(
   const text = methodText(owner, name, erased)
   const object = receiver === null || member.isStatic ? "" : nullCheckedCode(receiver, `Cannot invoke ${text}`)
   const type = name === "new" ? owner : upperBound(substitute(member.returns, bindings))
-  const isSome = name === "new" || type.kind === "primitive"
+  const isNonNull = name === "new" || type.kind === "primitive"
   return {
     type: type.kind === "variable" ? OBJECT : type,
     code: fillTemplate(member.template, object, codes),
     origin: `the return value of ${text}`,
-    isSome,
+    isNonNull,
   }
 }
 
@@ -143,7 +143,7 @@ function isMoreSpecific(one: Choice, other: Choice): boolean {
   )
 }
 
-function spread({ member, isSpread }: Choice, args: readonly Value[]): readonly (Value | readonly Value[])[] {
+function groupVarargs({ member, isSpread }: Choice, args: readonly Value[]): readonly (Value | readonly Value[])[] {
   if (!isSpread) return args
   const fixed = member.parameters.length - 1
   return [...args.slice(0, fixed), args.slice(fixed)]
@@ -190,8 +190,13 @@ export function staticField(owner: ClassType, name: string): Value | null {
     .find(({ member }) => member.isField)?.member
   if (found === undefined) return null
   const { template, returns } = found
-  if (returns.kind !== "primitive") return { type: returns, code: template, isSome: true }
+  if (returns.kind !== "primitive") return { type: returns, code: template, isNonNull: true }
   const constant =
     returns.name === "long" ? BigInt(template) : returns.name === "boolean" ? template === "true" : Number(template)
-  return { type: returns, constant, code: returns.name === "long" ? `(${template}n)` : `(${template})`, isSome: true }
+  return {
+    type: returns,
+    constant,
+    code: returns.name === "long" ? `(${template}n)` : `(${template})`,
+    isNonNull: true,
+  }
 }

@@ -122,7 +122,7 @@ export class Expressions {
       case "ClassLiteral": {
         const type = typeOf(child(node, 0))
         return type.kind === "class"
-          ? { type: classType("java.lang.Class", [type]), code: constantCode(type.name), isSome: true }
+          ? { type: classType("java.lang.Class", [type]), code: constantCode(type.name), isNonNull: true }
           : rejectNode(node)
       }
       default:
@@ -138,16 +138,16 @@ export class Expressions {
    * Translates a variable initializer. This includes array initializers such as { 1, 2 }, which are not valid as
    * expressions.
    */
-  initial(node: JavaNode, type: JavaType): Value {
+  initializer(node: JavaNode, type: JavaType): Value {
     if (node.name !== "ArrayInitializer") return convertForAssignment(this.value(node, type), type, node)
     if (type.kind !== "array") throw new JavaError(node, "Array constants can only be used in initializers")
     const codes = partsOf(node)
-      .map((part) => this.initial(part, type.element).code)
+      .map((part) => this.initializer(part, type.element).code)
       .join(", ")
     return {
       type,
       code: type.element.kind === "primitive" ? `J.arrayOf("${type.element.name}", [${codes}])` : `[${codes}]`,
-      isSome: true,
+      isNonNull: true,
     }
   }
 
@@ -198,12 +198,16 @@ export class Expressions {
       const [a, b] = [toPrimitive(first, common.name), toPrimitive(second, common.name)]
       if (condition.constant !== undefined && a.constant !== undefined && b.constant !== undefined)
         return condition.constant === true ? a : b
-      return { type: common, code: `(${condition.code} ? ${a.code} : ${b.code})`, isSome: true }
+      return { type: common, code: `(${condition.code} ? ${a.code} : ${b.code})`, isNonNull: true }
     }
     const type =
       expected !== null && expected.kind !== "primitive" ? expected : commonType(classes(), first.type, second.type)
     const [a, b] = [convertForAssignment(first, type, ifTrue), convertForAssignment(second, type, ifFalse)]
-    return { type, code: `(${condition.code} ? ${a.code} : ${b.code})`, isSome: a.isSome === true && b.isSome === true }
+    return {
+      type,
+      code: `(${condition.code} ? ${a.code} : ${b.code})`,
+      isNonNull: a.isNonNull === true && b.isNonNull === true,
+    }
   }
 
   #cast(node: JavaNode): Value {
@@ -227,7 +231,7 @@ export class Expressions {
     return {
       type: BOOLEAN,
       code: `J.is(${value.code}, ${JSON.stringify(classes().subclassesOf(type.name))})`,
-      isSome: true,
+      isNonNull: true,
     }
   }
 
@@ -271,7 +275,7 @@ export class Expressions {
     operator: string,
     operand: (type: JavaType) => Value,
     node: JavaNode,
-    isOld: boolean,
+    isPostfix: boolean,
   ): Value {
     const place = target.name === "ArrayAccess" ? this.#arraySlot(target, "load from") : null
     const names = place === null ? null : [this.scope.temporary(), this.scope.temporary()]
@@ -280,7 +284,7 @@ export class Expressions {
       throw new JavaError(target, `The local variable ${local.name} may not have been initialized`)
     const before: Value =
       place === null ? read(local as Local) : { type: place.element, code: `J.load(${names?.join(", ")})` }
-    const old = isOld ? this.scope.temporary() : null
+    const old = isPostfix ? this.scope.temporary() : null
     const from: Value = old === null ? before : { ...before, code: old }
     const result = binary(operator, from, operand(before.type), node)
     const to = primitiveOf(before.type)
@@ -314,7 +318,7 @@ export class Expressions {
 
   #arraySlot(
     node: JavaNode,
-    does: string,
+    action: string,
   ): { readonly array: string; readonly index: string; readonly element: JavaType } {
     const array = this.value(child(node, 0))
     if (array.type.kind !== "array")
@@ -325,7 +329,7 @@ export class Expressions {
     const { element } = array.type
     const index = convertForAssignment(this.value(child(node, 1)), INT, node)
     return {
-      array: nullCheckedCode(array, `Cannot ${does} ${element.kind === "primitive" ? element.name : "object"} array`),
+      array: nullCheckedCode(array, `Cannot ${action} ${element.kind === "primitive" ? element.name : "object"} array`),
       index: index.code,
       element,
     }
@@ -349,7 +353,7 @@ export class Expressions {
     if (isInPackage) throw new JavaError(node, `${node.text} cannot be resolved to a type`)
     const object = this.value(child(node, 0))
     if (object.type.kind === "array" && name === "length")
-      return { type: INT, code: `${nullCheckedCode(object, "Cannot read the array length")}.length`, isSome: true }
+      return { type: INT, code: `${nullCheckedCode(object, "Cannot read the array length")}.length`, isNonNull: true }
     throw new JavaError(node, `${name} cannot be resolved or is not a field`)
   }
 
@@ -384,7 +388,7 @@ export class Expressions {
         ? {
             type: object.type,
             code: `${nullCheckedCode(object, 'Cannot invoke "Object.clone()"')}.slice()`,
-            isSome: true,
+            isNonNull: true,
           }
         : call(classType("java.lang.Object"), name, object, args, node)
     if (object.type.kind !== "class")
@@ -417,7 +421,7 @@ export class Expressions {
     const element = typeOf(written)
     const type = dimensions.reduce<JavaType>((inner) => ({ kind: "array", element: inner }), element)
     const values = partOf(node, "ArrayInitializer")
-    if (values !== null) return this.initial(values, type)
+    if (values !== null) return this.initializer(values, type)
     const lengths = dimensions
       .flatMap((dimension) => partsOf(dimension))
       .map((length) => convertForAssignment(this.value(length), INT, length).code)
@@ -425,14 +429,14 @@ export class Expressions {
     return {
       type,
       code: `J.newArray("${innermost?.kind === "primitive" ? innermost.name : ""}", [${lengths.join(", ")}], ${innermost === BOOLEAN ? "false" : "null"})`,
-      isSome: true,
+      isNonNull: true,
     }
   }
 }
 
 function read({ type, code, constant, origin }: Local): Value {
   return constant === undefined
-    ? { type, code, ...(origin === undefined ? {} : { origin }), isSome: type.kind === "primitive" }
+    ? { type, code, ...(origin === undefined ? {} : { origin }), isNonNull: type.kind === "primitive" }
     : constantValue(type, constant)
 }
 

@@ -49,11 +49,11 @@ export function binary(operator: string, left: Value, right: Value, at: JavaNode
     x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
   const isComparison = COMPARISONS.has(operator)
   if (folded !== undefined) return constantValue(isComparison ? BOOLEAN : primitive(type), folded)
-  if (isComparison) return { type: BOOLEAN, code: `(${x.code} ${operator} ${y.code})`, isSome: true }
+  if (isComparison) return { type: BOOLEAN, code: `(${x.code} ${operator} ${y.code})`, isNonNull: true }
   return {
     type: primitive(type),
     code: ARITHMETIC.has(operator) ? arithmetic(operator, type, x.code, y.code) : `(${x.code} ${operator} ${y.code})`,
-    isSome: true,
+    isNonNull: true,
   }
 }
 
@@ -90,7 +90,7 @@ function shift(operator: string, left: Value, right: Value): Value {
       : operator === ">>>"
         ? `(${value.code} >>> ${by.code} | 0)`
         : `(${value.code} ${operator} ${by.code})`
-  return { type: primitive(type), code, isSome: true }
+  return { type: primitive(type), code, isNonNull: true }
 }
 
 function logical(operator: string, left: Value, right: Value): Value {
@@ -101,7 +101,7 @@ function logical(operator: string, left: Value, right: Value): Value {
   if (folded !== undefined) return constantValue(BOOLEAN, folded)
   const code = `(${left.code} ${operator} ${right.code})`
   // &, | and ^ evaluate both operands, as in Java, but JavaScript returns a number, so convert it back to a boolean.
-  return { type: BOOLEAN, code: BITS.has(operator) ? `(${code} !== 0)` : code, isSome: true }
+  return { type: BOOLEAN, code: BITS.has(operator) ? `(${code} !== 0)` : code, isNonNull: true }
 }
 
 function equality(operator: string, left: Value, right: Value, at: JavaNode): Value {
@@ -118,7 +118,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
       x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
     return folded !== undefined
       ? constantValue(BOOLEAN, folded)
-      : { type: BOOLEAN, code: `(${x.code} ${operator}= ${y.code})`, isSome: true }
+      : { type: BOOLEAN, code: `(${x.code} ${operator}= ${y.code})`, isNonNull: true }
   }
   if (!classes().isCastable(left.type, right.type)) return reject()
   const isNullTest = left.type.kind === "null" || right.type.kind === "null"
@@ -128,7 +128,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
   // both operands could be strings at run time, which includes two of type Object.
   if (!isNullTest && mayBeText(left.type) && mayBeText(right.type))
     throw new JavaError(at, `${operator} between strings is not available in functions: use equals`)
-  return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isSome: true }
+  return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isNonNull: true }
 }
 
 const mayBeText = (type: JavaType): boolean => classes().isCastable(type, STRING)
@@ -143,7 +143,7 @@ function concatenated(left: Value, right: Value, at: JavaNode): Value {
     return constantValue(STRING, a + b)
   const before =
     isString(left.type) && left.code.startsWith('("" + ') ? left.code.slice(1, -1) : `"" + ${textCode(left)}`
-  return { type: STRING, code: `(${before} + ${textCode(right)})`, isSome: true }
+  return { type: STRING, code: `(${before} + ${textCode(right)})`, isNonNull: true }
 }
 
 export function textCode({ type, code, constant }: Value): string {
@@ -156,16 +156,16 @@ export function textCode({ type, code, constant }: Value): string {
 
 export function unary(operator: string, operand: Value, at: JavaNode): Value {
   const name = primitiveOf(operand.type)
-  const isRight =
+  const isValidOperand =
     operator === "!"
       ? name === "boolean"
       : name !== null && name !== "boolean" && !(operator === "~" && (name === "float" || name === "double"))
-  if (!isRight)
+  if (!isValidOperand)
     throw new JavaError(at, `The operator ${operator} is undefined for the argument type(s) ${typeText(operand.type)}`)
   if (operator === "!") {
     const { code, constant } = unboxed(operand)
     return constant === undefined
-      ? { type: BOOLEAN, code: `(!${code})`, isSome: true }
+      ? { type: BOOLEAN, code: `(!${code})`, isNonNull: true }
       : constantValue(BOOLEAN, constant !== true)
   }
   const type = promoted(name as PrimitiveName, name as PrimitiveName)
@@ -175,10 +175,13 @@ export function unary(operator: string, operand: Value, at: JavaNode): Value {
   // Negate directly instead of subtracting from zero, because -(0.0) is -0.0 while 0.0 - 0.0 is 0.0.
   if (isFloating)
     return value.constant === undefined
-      ? { type: value.type, code: `(-${value.code})`, isSome: true }
+      ? { type: value.type, code: `(-${value.code})`, isNonNull: true }
       : constantValue(value.type, -Number(value.constant))
-  const one = constantValue(value.type, type === "long" ? (operator === "~" ? -1n : 0n) : operator === "~" ? -1 : 0)
-  return operator === "~" ? binary("^", value, one, at) : binary("-", one, value, at)
+  const zeroOrAllOnes = constantValue(
+    value.type,
+    type === "long" ? (operator === "~" ? -1n : 0n) : operator === "~" ? -1 : 0,
+  )
+  return operator === "~" ? binary("^", value, zeroOrAllOnes, at) : binary("-", zeroOrAllOnes, value, at)
 }
 
 /**

@@ -26,7 +26,7 @@ import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
 import { type Value, convertForAssignment, classes, constantValue, nullCheckedCode, unboxed } from "./values.ts"
 
 /** A statement that a break or continue can target, and the jumps to it that were found so far. */
-interface Jump {
+interface JumpTarget {
   readonly label: string | null
   readonly isLoop: boolean
   readonly isSwitch: boolean
@@ -38,7 +38,7 @@ interface Jump {
 /** A translated loop, switch or labelled statement, with the jumps that target it. */
 interface TranslatedBreakable {
   readonly code: string
-  readonly jump: Jump
+  readonly jump: JumpTarget
   /** The JavaScript label to put before the code, or "" if there is none. */
   readonly prefix: string
 }
@@ -54,7 +54,7 @@ export class Statements {
   readonly #scope: Scope
   readonly #expressions: Expressions
   readonly #returns: JavaType
-  readonly #jumps: Jump[] = []
+  readonly #jumps: JumpTarget[] = []
   /** The exception types that the enclosing try statements catch. */
   readonly #caught: JavaType[] = []
   #isReached = true
@@ -178,7 +178,7 @@ export class Statements {
   ): string {
     if (type === VOID) throw new JavaError(node, `void is an invalid type for the variable ${name}`)
     // Translate the initializer before declaring the variable, so that the initializer cannot refer to it.
-    const value = initializer === null ? null : this.#expressions.initial(initializer, type)
+    const value = initializer === null ? null : this.#expressions.initializer(initializer, type)
     const constant = isFinal && (type.kind === "primitive" || typeText(type) === "String") ? value?.constant : undefined
     const local = this.#scope.declare(name, type, node, { isFinal, ...(constant === undefined ? {} : { constant }) })
     if (value === null) return ""
@@ -221,11 +221,11 @@ export class Statements {
 
   /** Translates a statement that a break can exit, and records the jumps that target it. */
   #breakable(
-    more: Pick<Jump, "isLoop" | "isSwitch">,
+    more: Pick<JumpTarget, "isLoop" | "isSwitch">,
     translate: () => string,
     label: string | null = this.#takeLabel(),
   ): TranslatedBreakable {
-    const jump: Jump = { label, ...more, breaks: [], isContinued: false }
+    const jump: JumpTarget = { label, ...more, breaks: [], isContinued: false }
     this.#jumps.push(jump)
     const code = translate()
     this.#jumps.pop()
@@ -238,7 +238,7 @@ export class Statements {
     return label
   }
 
-  #leave({ breaks }: Jump, isReachedOtherwise: boolean): void {
+  #leave({ breaks }: JumpTarget, isReachedOtherwise: boolean): void {
     const ways = isReachedOtherwise ? [this.#scope.assigned, ...breaks] : breaks
     this.#isReached = ways.length > 0
     if (this.#isReached) this.#scope.assigned = assignedOnAllPaths(ways)
@@ -269,7 +269,7 @@ export class Statements {
     const [, body, , test] = node.children as [JavaNode, JavaNode, JavaNode, JavaNode]
     const { code, jump, prefix } = this.#breakable({ isLoop: true, isSwitch: false }, () => {
       const inner = this.#scoped(() => this.#statement(body))
-      const isTested = this.#isReached || (this.#jumps.at(-1) as Jump).isContinued
+      const isTested = this.#isReached || (this.#jumps.at(-1) as JumpTarget).isContinued
       const condition = this.#expressions.condition(test)
       this.#isReached = isTested && condition.constant !== true
       return `do { ${inner} } while (${condition.code})`

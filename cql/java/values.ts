@@ -35,7 +35,7 @@ export interface Value {
    */
   readonly origin?: string
   /** True if the value is known to be non-null, so that no null check is needed. */
-  readonly isSome?: boolean
+  readonly isNonNull?: boolean
 }
 
 let table: ClassTable | null = null
@@ -49,15 +49,15 @@ export const constantValue = (type: JavaType, constant: Constant): Value => ({
   type,
   constant,
   code: constantCode(constant),
-  isSome: true,
+  isNonNull: true,
 })
 
 /**
  * Returns the value's code, wrapped in a check that throws a NullPointerException whose message begins with `what`. The
  * check is omitted if the value is known to be non-null.
  */
-export function nullCheckedCode({ code, origin, isSome }: Value, what: string): string {
-  if (isSome === true) return code
+export function nullCheckedCode({ code, origin, isNonNull }: Value, what: string): string {
+  if (isNonNull === true) return code
   return `J.some(${code}, ${JSON.stringify(what + (origin === undefined ? "" : ` because ${origin} is null`))})`
 }
 
@@ -88,7 +88,7 @@ export function toPrimitive(value: Value, to: PrimitiveName): Value {
   const { constant } = plain
   const isExact = typeof constant !== "bigint" || to !== "float" || Number.isSafeInteger(Number(constant))
   if (constant !== undefined && isExact) return constantValue(primitive(to), convertConstant(constant, to))
-  return { type: primitive(to), code: castPrimitive(plain.code, from, to), isSome: true }
+  return { type: primitive(to), code: castPrimitive(plain.code, from, to), isNonNull: true }
 }
 
 export function unboxed(value: Value): Value {
@@ -96,7 +96,7 @@ export function unboxed(value: Value): Value {
   const name = primitiveOf(type)
   if (type.kind === "primitive" || name === null) return value
   const some = nullCheckedCode(value, `Cannot invoke "${boxName(name)}.${name}Value()"`)
-  return { type: primitive(name), code: name === "boolean" ? some : `${some}.v`, isSome: true }
+  return { type: primitive(name), code: name === "boolean" ? some : `${some}.v`, isNonNull: true }
 }
 
 export function box(value: Value): Value {
@@ -105,7 +105,7 @@ export function box(value: Value): Value {
   return {
     type: boxed(value.type),
     code: name === "boolean" ? value.code : `J.box.${name}(${value.code})`,
-    isSome: true,
+    isNonNull: true,
   }
 }
 

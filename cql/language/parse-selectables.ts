@@ -55,7 +55,7 @@ function parseProduct(stream: TokenStream): Selectable {
 }
 
 function parseFactor(stream: TokenStream): Selectable {
-  if (!stream.takeSymbol("-")) return parseModified(stream)
+  if (!stream.takeSymbol("-")) return parseSuffixed(stream)
   stream.enter()
   const operand = parseFactor(stream)
   stream.leave()
@@ -63,11 +63,11 @@ function parseFactor(stream: TokenStream): Selectable {
 }
 
 /** Parses an operand followed by any number of `.field`, `[key]` and `[from..to]` suffixes. */
-function parseModified(stream: TokenStream): Selectable {
-  return parseModifiers(stream, parseGroup(stream))
+function parseSuffixed(stream: TokenStream): Selectable {
+  return parseSuffixes(stream, parseOperand(stream))
 }
 
-function parseModifiers(stream: TokenStream, receiver: Selectable): Selectable {
+function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {
   let operand = receiver
   for (let links = 0; ; links++) {
     if (stream.takeSymbol(".")) operand = { kind: "field", operand, field: stream.identifier() }
@@ -94,7 +94,7 @@ function parseSubSelection(stream: TokenStream, operand: Selectable): Selectable
   return { kind: "element", operand, key: from }
 }
 
-function parseGroup(stream: TokenStream): Selectable {
+function parseOperand(stream: TokenStream): Selectable {
   const leaf = parseLeaf(stream)
   if (leaf !== null) return leaf
   if (stream.kind() !== TOKEN.symbol) return parseColumnOrCall(stream)
@@ -107,7 +107,7 @@ function parseGroup(stream: TokenStream): Selectable {
 function parseBracketed(stream: TokenStream): Selectable {
   if (stream.takeSymbol("(")) {
     const type = parseTypeHint(stream)
-    if (type !== null) return { kind: "typeHint", type, operand: takeNegativeConstant(stream) ?? parseGroup(stream) }
+    if (type !== null) return { kind: "typeHint", type, operand: takeNegativeConstant(stream) ?? parseOperand(stream) }
     const elements = stream.list(parseSelectable)
     stream.expectSymbol(")")
     return { kind: "tuple", elements }
@@ -143,7 +143,7 @@ function parseSpecialCall(stream: TokenStream): Selectable | null {
     case "ttl": {
       stream.next()
       stream.expectSymbol("(")
-      const operand = parseModifiers(stream, { kind: "column", name: stream.identifier() })
+      const operand = parseSuffixes(stream, { kind: "column", name: stream.identifier() })
       stream.expectSymbol(")")
       return { kind: "cellAttribute", attribute: name, operand }
     }

@@ -57,7 +57,7 @@ export class OutputBuffer {
    * Called after the result of `take` was written to the socket. `isFree` means that the socket no longer references
    * those bytes or any earlier ones, so the slab can be overwritten.
    */
-  taken(isFree: boolean): void {
+  afterWrite(isFree: boolean): void {
     const { writer } = this
     const written = this.pending
     const capacity = writer.buffer.length

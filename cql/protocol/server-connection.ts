@@ -94,9 +94,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   readonly #events = new Set<EventType>()
   readonly #handshake: Handshake
   #frameCompression: FrameCompression | null = null
-  #inEvent = false
+  #isProcessingInput = false
   #waitsForTurnEnd = false
-  #blocked = false
+  #isSocketFull = false
   #draining = false
   #isHeld = false
   #closed = false
@@ -135,7 +135,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   data(bytes: Buffer): void {
     if (this.#closed) return
     const { handler } = this.#context
-    this.#inEvent = true
+    this.#isProcessingInput = true
     handler.readBegins?.()
     try {
       this.#input.receive(bytes)
@@ -143,13 +143,13 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       this.#fail(error)
     }
     handler.readEnds?.()
-    this.#inEvent = false
+    this.#isProcessingInput = false
     this.#countGathered()
     this.#flushOrWait()
     if (this.stopped) this.#maybeResume()
   }
   drain(): void {
-    this.#blocked = false
+    this.#isSocketFull = false
     this.#forgetUnsent()
     if (this.stopped) this.#maybeResume()
   }
@@ -347,7 +347,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   /** Throws OverloadedError if the current response is large and too many unsent bytes are already queued. */
   #rejectIfBacklogged(): void {
-    if (!this.#blocked || this.#output.writer.length - this.#frameStart <= SMALL_RESPONSE_BYTES) return
+    if (!this.#isSocketFull || this.#output.writer.length - this.#frameStart <= SMALL_RESPONSE_BYTES) return
     const { maxUnsentBytes, unsentBytes } = this.#context
     if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_UNSENT_FACTOR) return
     throw new OverloadedError(
@@ -373,7 +373,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   #frameEnded(): void {
     if (this.#closed) return
     if (this.#output.pending > this.#context.earlyFlushBytes) this.#flush()
-    if (!this.#inEvent) this.#flushAtTurnEnd()
+    if (!this.#isProcessingInput) this.#flushAtTurnEnd()
   }
 
   sendError(version: number, stream: number, error: RequestError): void {
@@ -410,9 +410,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     }
     const bytes = this.#output.take()
     const isTaken = this.#connection.write(bytes)
-    this.#output.taken(this.#connection.hasSentAll === true)
+    this.#output.afterWrite(this.#connection.hasSentAll === true)
     if (!isTaken) {
-      this.#blocked = true
+      this.#isSocketFull = true
       this.#unsentBytes += bytes.length
       this.#context.unsentBytes += bytes.length
       this.session.acceptsResponses = this.#unsentBytes <= this.#context.maxUnsentBytes
@@ -458,7 +458,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   #isOverBound(fraction: number): boolean {
     return (
-      this.#blocked ||
+      this.#isSocketFull ||
       this.#inFlight > this.#context.maxInFlightRequests * fraction ||
       this.#inFlightBytes > this.#context.maxInFlightBytes * fraction
     )
@@ -475,13 +475,13 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     if (this.#draining) return this.#endWhenDrained()
     if (this.#closed || this.#isHeld || this.#isOverBound(0.5)) return
     this.stopped = false
-    this.#inEvent = true
+    this.#isProcessingInput = true
     try {
       this.#input.resume()
     } catch (error) {
       this.#fail(error)
     }
-    this.#inEvent = false
+    this.#isProcessingInput = false
     this.#flush()
     if (!this.stopped && !this.#closed) this.#connection.resume()
   }

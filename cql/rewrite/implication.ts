@@ -72,17 +72,17 @@ function isPresent(value: TermValue): value is Buffer {
  * Returns true only if every row that satisfies all of `premises` also satisfies all of `wanted`. The check is
  * conservative: it does not know that `> 1` implies `>= 2` for integers.
  */
-export function impliesAll(given: readonly Comparison[], wanted: readonly Comparison[]): boolean {
-  return wanted.every((one) => given.some((other) => other.column === one.column && implies(other, one)))
+export function impliesAll(premises: readonly Comparison[], wanted: readonly Comparison[]): boolean {
+  return wanted.every((one) => premises.some((other) => other.column === one.column && implies(other, one)))
 }
 
-function implies(given: Comparison, wanted: Comparison): boolean {
-  if (given.operator !== "=" && given.operator[0] !== wanted.operator[0]) return false
-  const compare = compareValues(given.column.type)
-  return given.values.every((value) =>
+function implies(premise: Comparison, wanted: Comparison): boolean {
+  if (premise.operator !== "=" && premise.operator[0] !== wanted.operator[0]) return false
+  const compare = compareValues(premise.column.type)
+  return premise.values.every((value) =>
     wanted.values.some((limit) => {
       const order = compare(value, 0, value.length, limit, 0, limit.length)
-      if (order === 0) return wanted.operator.endsWith("=") || !given.operator.endsWith("=")
+      if (order === 0) return wanted.operator.endsWith("=") || !premise.operator.endsWith("=")
       return wanted.operator.startsWith(order < 0 ? "<" : ">")
     }),
   )

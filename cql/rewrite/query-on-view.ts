@@ -40,12 +40,12 @@ export interface QueryOnView {
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
   if (!hasAllRows(query, base, view)) return null
-  const shown = viewColumnsByExpression(base, view)
+  const exposedColumns = viewColumnsByExpression(base, view)
   let isComplete = true
   let hidesFailures = false
   const inView = (expression: Selectable): Selectable =>
     replaceNodes(expression, (node) => {
-      const column = shown.get(expressionCql(node))
+      const column = exposedColumns.get(expressionCql(node))
       if (column === undefined && node.kind === "column") isComplete = false
       if (column?.hidesFailures === true) hidesFailures = true
       return column === undefined ? null : columnNode(column.name)
@@ -59,7 +59,7 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
     (relation) =>
       isComparison(relation) &&
       compared.includes(relation.column) &&
-      !shown.has(expressionCql(columnNode(relation.column))),
+      !exposedColumns.has(expressionCql(columnNode(relation.column))),
   )
   const renamed: Query = {
     ...query,
@@ -111,7 +111,7 @@ export function hasEqualForms(type: CqlType): boolean {
  * A column of the view. `hidesFailures` is true if it derives from a computed column, which is null when its expression
  * fails.
  */
-interface ShownColumn {
+interface ExposedColumn {
   readonly name: string
   readonly hidesFailures: boolean
 }
@@ -120,7 +120,7 @@ interface ShownColumn {
  * Maps CQL expressions over the base table to the view columns that expose them. Computed columns themselves are
  * excluded.
  */
-function viewColumnsByExpression(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
+function viewColumnsByExpression(base: TableSchema, view: TableSchema): ReadonlyMap<string, ExposedColumn> {
   const selectors = view.view?.groups?.selectors
   const isComputed = (name: string): boolean => view.columnByName.get(name)?.computed !== undefined
   return new Map(

@@ -47,17 +47,17 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   const table = findTable(statement.table, context)
   const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
   if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
-  const own = tryCompile(statement, context)
+  const basePlanOrError = tryCompile(statement, context)
   // If the base table rejects the query, compile a relaxed form of it to determine the bind variables and result
   // columns.
   const described =
-    own instanceof SelectPlan
-      ? own
+    basePlanOrError instanceof SelectPlan
+      ? basePlanOrError
       : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
-  if (!(described instanceof SelectPlan)) throw own
+  if (!(described instanceof SelectPlan)) throw basePlanOrError
   const query = normalizeQuery(statement, table, context)
   // A view without aggregates is worth using only if the base table cannot serve the query without ALLOW FILTERING.
-  const needsHelp = !(
+  const failsWithoutFiltering = !(
     tryCompile({ ...statement, allowFiltering: false }, scratchContext(context)) instanceof SelectPlan
   )
   const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
@@ -66,13 +66,13 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
     described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
   const useful = [
     ...views.filter((view) => hasGroups(view) && isAggregating(query)),
-    ...views.filter((view) => !hasGroups(view) && needsHelp),
+    ...views.filter((view) => !hasGroups(view) && failsWithoutFiltering),
   ]
-  const original: Original = { query, described, isAccepted: own instanceof SelectPlan }
+  const original: Original = { query, described, isAccepted: basePlanOrError instanceof SelectPlan }
   const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
-  const rejection = own instanceof SelectPlan ? null : own.message
+  const rejection = basePlanOrError instanceof SelectPlan ? null : basePlanOrError.message
   if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, rejection })
-  if (rejection !== null) throw own
+  if (rejection !== null) throw basePlanOrError
   return described
 }
 

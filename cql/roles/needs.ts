@@ -43,8 +43,8 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
   // which have no mask of their own.
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !basesOf(plan.table, schema).some(hasMasks)) return null
-  const asked = new Set(testedColumns(statement))
-  return masked.filter((name) => asked.has(name))
+  const tested = new Set(testedColumns(statement))
+  return masked.filter((name) => tested.has(name))
 }
 
 /** Returns the columns whose values a client could infer from the response, even if they are not selected. */

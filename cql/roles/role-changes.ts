@@ -256,26 +256,26 @@ function changePermissions(
   const resource = existingResource(named, context, (text) => `Resource ${text} doesn't exist`)
   const role = findRole(roles, grantee)
   if (role === null) throw new InvalidRequestError(`Role ${grantee} doesn't exist`)
-  const asked = applicablePermissions(resource).filter(
+  const requested = applicablePermissions(resource).filter(
     (permission) => permissions === null || permissions.includes(permission),
   )
   // A user may grant or revoke only permissions that it holds itself.
-  for (const permission of ["AUTHORIZE", ...asked] as const) {
+  for (const permission of ["AUTHORIZE", ...requested] as const) {
     if (!user.may(permission, resource))
       throw unauthorized(
         `User ${user.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`,
       )
   }
   const had = role.grants.find((grant) => grant.resource === resource)?.permissions ?? []
-  const idle = asked.filter((permission) => had.includes(permission) === (kind === "grantPermissions"))
-  if (idle.length > 0)
+  const redundant = requested.filter((permission) => had.includes(permission) === (kind === "grantPermissions"))
+  if (redundant.length > 0)
     context.warnings.push(
-      `Role '${grantee}' was ${kind === "grantPermissions" ? "already" : "not"} granted ${idle.join(", ")} on ${resourceText(resource)}`,
+      `Role '${grantee}' was ${kind === "grantPermissions" ? "already" : "not"} granted ${redundant.join(", ")} on ${resourceText(resource)}`,
     )
-  if (idle.length === asked.length) return roles
+  if (redundant.length === requested.length) return roles
   return withRole(
     roles,
-    kind === "grantPermissions" ? withGrant(role, resource, asked) : withoutGrant(role, resource, asked),
+    kind === "grantPermissions" ? withGrant(role, resource, requested) : withoutGrant(role, resource, requested),
   )
 }
 

@@ -82,9 +82,9 @@ function visibleRoles(
   const name = grantee ?? user.own.name
   if (!seesAll && !user.names.has(name)) throw unauthorized(`You are not authorized to view roles granted to ${name} `)
   const all = rolesOf(roles, name)
-  const own = findRole(roles, name)
+  const namedRole = findRole(roles, name)
   return all
-    .filter((role) => recursive || role === own || own?.memberOf.includes(role.name) === true)
+    .filter((role) => recursive || role === namedRole || namedRole?.memberOf.includes(role.name) === true)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 

@@ -21,10 +21,10 @@ type Transform = SchemaPlan["transform"]
 
 export function createAggregate(
   statement: CreateAggregateStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): Transform {
-  const keyspaceName = keyspaceOf(statement.aggregate, session)
+  const keyspaceName = keyspaceOf(statement.aggregate, sessionKeyspace)
   const { name } = statement.aggregate
   checkNameSize("Aggregate", name)
   return (schema, descriptor) => {
@@ -142,8 +142,8 @@ function initialCondition(
   return value
 }
 
-export function dropAggregate(statement: DropAggregateStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.aggregate, session)
+export function dropAggregate(statement: DropAggregateStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.aggregate, sessionKeyspace)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
     const found = findDropped(

@@ -63,10 +63,10 @@ interface AlterTarget {
 
 export function alterTable(
   statement: AlterTableStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): Transform {
-  const keyspaceName = keyspaceOf(statement.table, session)
+  const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   const name = statement.table.name
   return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${name}>`)
@@ -120,9 +120,9 @@ function alterMask(
   { table, views, masks }: AlterTarget,
 ): TableDescriptor[] {
   if (mask !== null) checkMasksEnabled(masks.functions)
-  if (visible(table, name) === undefined && !ifExists)
+  if (findVisibleColumn(table, name) === undefined && !ifExists)
     throw new InvalidRequestError(`Column with name '${name}' doesn't exist on table '${table.name}'`)
-  const masked = visible(table, name)
+  const masked = findVisibleColumn(table, name)
   const next = {
     ...table,
     columns: table.columns.map((column) => (column === masked ? withMask(column, mask, masks) : column)),
@@ -245,8 +245,8 @@ function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescripto
   if (added.length === 0 || (!includeAllColumns && view.newKeyColumns.length > 0)) return table
   const pairs = added.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))
   const columns = added.map((column, index): ColumnDescriptor => {
-    const shown = { ...column, id: table.nextColumnId + index }
-    return includeAllColumns ? shown : { ...shown, name: hiddenName("virtual", column.name), hidden: "virtual" }
+    const copy = { ...column, id: table.nextColumnId + index }
+    return includeAllColumns ? copy : { ...copy, name: hiddenName("virtual", column.name), hidden: "virtual" }
   })
   const held = includeAllColumns ? { selected: [...view.selected, ...pairs] } : { virtual: [...view.virtual, ...pairs] }
   const nextColumnId = table.nextColumnId + added.length
@@ -345,7 +345,7 @@ function changeOptions(alteration: Alteration<"options">, { keyspace, table }: A
   return { ...table, options }
 }
 
-function visible(table: TableDescriptor, name: string): ColumnDescriptor | undefined {
+function findVisibleColumn(table: TableDescriptor, name: string): ColumnDescriptor | undefined {
   return table.columns.find((column) => column.name === name && column.hidden === null)
 }
 
@@ -357,8 +357,8 @@ function isKey(column: ColumnDescriptor): boolean {
   return column.kind === "partition_key" || column.kind === "clustering"
 }
 
-export function dropTable(statement: DropTableStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.table, session)
+export function dropTable(statement: DropTableStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   const name = statement.table.name
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `DROP <table ${keyspaceName}.${name}>`)

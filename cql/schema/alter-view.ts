@@ -24,10 +24,10 @@ import { checkAlteredRules } from "./view-rules.ts"
 
 export function alterView(
   statement: AlterViewStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan["transform"] {
-  const keyspaceName = keyspaceOf(statement.view, session)
+  const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
@@ -55,8 +55,8 @@ export function alterView(
   }
 }
 
-export function dropView(statement: DropViewStatement, session: string | null): SchemaPlan["transform"] {
-  const keyspaceName = keyspaceOf(statement.view, session)
+export function dropView(statement: DropViewStatement, sessionKeyspace: string | null): SchemaPlan["transform"] {
+  const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `DROP <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)

@@ -182,25 +182,30 @@ export function compactionOption(given: Options): StoredOptions {
   if (written === undefined) throw new ConfigurationError("Missing sub-option 'class' for the 'compaction' option")
   const className = classNameIn(COMPACTION_PACKAGE, written)
   const strategy = className.startsWith(COMPACTION_PACKAGE) ? className.slice(COMPACTION_PACKAGE.length) : ""
-  const own = STRATEGIES[strategy]
-  if (own === undefined) throw new ConfigurationError(`Unable to find compaction strategy class '${className}'`)
+  const strategyChecks = STRATEGIES[strategy]
+  if (strategyChecks === undefined)
+    throw new ConfigurationError(`Unable to find compaction strategy class '${className}'`)
   options.set("class", className)
-  checkOptions(options, own, strategy)
+  checkOptions(options, strategyChecks, strategy)
   return sorted(options)
 }
 
-function checkOptions(options: Map<string, string>, own: Readonly<Record<string, Check>>, strategy: string): void {
+function checkOptions(
+  options: Map<string, string>,
+  strategyChecks: Readonly<Record<string, Check>>,
+  strategy: string,
+): void {
   const unknown: string[] = []
   for (const [name, value] of options) {
-    const check = COMMON[name] ?? own[name]
+    const check = COMMON[name] ?? strategyChecks[name]
     if (check !== undefined) check(value, name)
     else if (name !== "class") unknown.push(name)
   }
   if (unknown.length > 0)
     throw new ConfigurationError(`Properties specified [${unknown.join(", ")}] are not understood by ${strategy}`)
-  if (own["bucket_low"] !== undefined) checkBuckets(options)
-  if (own["target_sstable_size"] !== undefined) checkSizes(options)
-  if (own["min_threshold"] !== undefined) checkThresholds(options)
+  if (strategyChecks["bucket_low"] !== undefined) checkBuckets(options)
+  if (strategyChecks["target_sstable_size"] !== undefined) checkSizes(options)
+  if (strategyChecks["min_threshold"] !== undefined) checkThresholds(options)
   checkOverlappingTombstones(options)
 }
 

@@ -31,10 +31,10 @@ import { isCounter, referencesDuration, resolveType } from "../values/types.ts"
 
 export function createTable(
   statement: CreateTableStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan["transform"] {
-  const keyspaceName = keyspaceOf(statement.table, session)
+  const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   const name = statement.table.name
   const primaryKey = primaryKeyOf(statement)
   checkDeclarations(statement, functions)

@@ -27,8 +27,8 @@ const MAX_COLUMNS = 0xffff
 const REPLICATED_SYSTEM: ReadonlySet<string> = new Set(["system_auth", "system_distributed", "system_traces"])
 
 /** Returns the keyspace of a table name, which defaults to the session's. Throws if neither specifies one. */
-export function keyspaceOf(name: TableName, session: string | null): string {
-  const keyspace = name.keyspace ?? session
+export function keyspaceOf(name: TableName, sessionKeyspace: string | null): string {
+  const keyspace = name.keyspace ?? sessionKeyspace
   if (keyspace === null) {
     throw new InvalidRequestError(
       "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename",

@@ -37,10 +37,10 @@ const JAVA_KEYWORDS = new RegExp(
 
 export function createFunction(
   statement: CreateFunctionStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): Transform {
-  const keyspaceName = keyspaceOf(statement.function, session)
+  const keyspaceName = keyspaceOf(statement.function, sessionKeyspace)
   const { name } = statement.function
   checkNameSize("Function", name)
   return (schema, descriptor) => {
@@ -152,8 +152,8 @@ function checkReplacement(
   }
 }
 
-export function dropFunction(statement: DropFunctionStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.function, session)
+export function dropFunction(statement: DropFunctionStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.function, sessionKeyspace)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
     const found = findDropped(

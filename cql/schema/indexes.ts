@@ -31,8 +31,8 @@ const KNOWN_PROPERTIES = new Set(["options"])
 /** The maximum length of the name of a column with a custom index. */
 const MAX_COLUMN_NAME_LENGTH = 48
 
-export function createIndex(statement: CreateIndexStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.table, statement.index?.keyspace ?? session)
+export function createIndex(statement: CreateIndexStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.table, statement.index?.keyspace ?? sessionKeyspace)
   const className = statement.className ?? LEGACY_CLASS
   const isCustom = statement.custom || className.toLowerCase() !== LEGACY_CLASS
   const given = new Properties(statement.properties, KNOWN_PROPERTIES).map("options")
@@ -203,8 +203,8 @@ function withIndex(table: TableDescriptor, index: IndexDescriptor): TableDescrip
   return { ...table, indexes: [...(table.indexes ?? []), index].toSorted((a, b) => (a.name < b.name ? -1 : 1)) }
 }
 
-export function dropIndex(statement: DropIndexStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.index, session)
+export function dropIndex(statement: DropIndexStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.index, sessionKeyspace)
   const { name } = statement.index
   return (schema, descriptor) => {
     if (schema.keyspaces.has(keyspaceName) && findKeyspace(descriptor, keyspaceName) === null) {
@@ -218,8 +218,8 @@ export function dropIndex(statement: DropIndexStatement, session: string | null)
       throw new InvalidRequestError(`Index '${keyspaceName}.${name}' doesn't exist'`)
     }
     const { indexes = [], ...rest } = table
-    const left = indexes.filter((index) => index.name !== name)
-    const next = left.length === 0 ? rest : { ...rest, indexes: left }
+    const remaining = indexes.filter((index) => index.name !== name)
+    const next = remaining.length === 0 ? rest : { ...rest, indexes: remaining }
     return changed(withKeyspace(descriptor, withTables(keyspace, next)), "UPDATED", "TABLE", keyspaceName, table.name)
   }
 }

@@ -59,7 +59,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
     )
   }
   const isRightStored = !duplicatesTable(right, scope.tables.right)
-  const { columns, origins, apart } = shownColumns(
+  const { columns, origins, apart } = visibleColumns(
     scope,
     definition,
     { left, right },
@@ -173,7 +173,7 @@ function duplicatesTable({ view, columns }: TableDescriptor, table: TableSchema)
  * Builds the columns that readers of the join see. `origins` records which side and column stores each of them. `apart`
  * lists the clustering columns in which equal values with different bytes, such as 1.5 and 1.50, are different rows.
  */
-function shownColumns(
+function visibleColumns(
   scope: JoinScope,
   definition: JoinDefinition,
   sides: BySide<TableDescriptor>,

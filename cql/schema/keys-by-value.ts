@@ -43,7 +43,7 @@ export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor)
       holdsPartitionKey({ rows: table, base }, id) && keyColumns.lastIndexOf(keyColumns[id] as ColumnId) === id,
   )
   const partition = grouping.filter(({ kind }) => kind === "partition_key").map(({ id }) => id)
-  if (repeated.length === 0) return withJoined(table, partition)
+  if (repeated.length === 0) return withPartitionKeyByValue(table, partition)
   const apart = [
     ...equalForms.apart.filter((id) => id >= count),
     ...repeated.map((_, index) => keyColumns.length + index),
@@ -66,7 +66,7 @@ export function joinedColumnsWithForms(left: Side, right: Side): { byValue: Colu
 }
 
 /** Returns the view with the given partition key columns compared by value, or the same object if they already are. */
-export function withJoined(table: TableDescriptor, ids: readonly ColumnId[]): TableDescriptor {
+export function withPartitionKeyByValue(table: TableDescriptor, ids: readonly ColumnId[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const { joined, apart } = view.equalForms ?? NO_FORMS
   if (ids.every((id) => joined.includes(id))) return table

@@ -65,12 +65,18 @@ export function compressionOption(given: Options): StoredOptions {
   if (written === "")
     throw new ConfigurationError("The 'class' option must not be empty. To disable compression use 'enabled' : false")
   const className = classNameIn(COMPRESSION_PACKAGE, written)
-  const own = className.startsWith(COMPRESSION_PACKAGE)
+  const compressorOptions = className.startsWith(COMPRESSION_PACKAGE)
     ? COMPRESSOR_OPTIONS[className.slice(COMPRESSION_PACKAGE.length)]
     : undefined
-  if (own === undefined) throw new ConfigurationError(`Could not create Compression for type ${className}`)
+  if (compressorOptions === undefined)
+    throw new ConfigurationError(`Could not create Compression for type ${className}`)
   for (const key of options.keys()) {
-    if (key !== "class" && key !== "chunk_length_in_kb" && key !== "min_compress_ratio" && !own.includes(key)) {
+    if (
+      key !== "class" &&
+      key !== "chunk_length_in_kb" &&
+      key !== "min_compress_ratio" &&
+      !compressorOptions.includes(key)
+    ) {
       throw new ConfigurationError(`Unknown compression options ${key}`)
     }
   }

@@ -57,7 +57,7 @@ function networkOptions(
   cluster: ClusterShape | undefined,
 ): Replication {
   const options = new Map(given)
-  const known = cluster?.dataCenters
+  const dataCenters = cluster?.dataCenters
   const everywhere = options.get(FACTOR) ?? (options.size === 0 ? (previous?.[FACTOR] ?? DEFAULT_FACTOR) : undefined)
   options.delete(FACTOR)
   if (everywhere !== undefined) {
@@ -66,11 +66,11 @@ function networkOptions(
     for (const [name, factor] of Object.entries(previous ?? {})) {
       if (name !== "class" && name !== FACTOR && !options.has(name)) options.set(name, factor)
     }
-    for (const name of known?.keys() ?? []) if (!options.has(name)) options.set(name, everywhere)
+    for (const name of dataCenters?.keys() ?? []) if (!options.has(name)) options.set(name, everywhere)
   }
   const replication: Record<string, string> = {}
   for (const [name, text] of [...options].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    if (known !== undefined && !known.has(name)) {
+    if (dataCenters !== undefined && !dataCenters.has(name)) {
       throw new ConfigurationError(
         `Unrecognized strategy option {${name}} passed to NetworkTopologyStrategy for keyspace ${keyspace}`,
       )

@@ -5,8 +5,11 @@ import type { CreateTriggerStatement, DropTriggerStatement } from "../language/a
 import type { SchemaPlan } from "../plan.ts"
 import { checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged } from "./edit.ts"
 
-export function createTrigger(statement: CreateTriggerStatement, session: string | null): SchemaPlan["transform"] {
-  const keyspaceName = keyspaceOf(statement.table, session)
+export function createTrigger(
+  statement: CreateTriggerStatement,
+  sessionKeyspace: string | null,
+): SchemaPlan["transform"] {
+  const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
@@ -18,8 +21,8 @@ export function createTrigger(statement: CreateTriggerStatement, session: string
   }
 }
 
-export function dropTrigger(statement: DropTriggerStatement, session: string | null): SchemaPlan["transform"] {
-  const keyspaceName = keyspaceOf(statement.table, session)
+export function dropTrigger(statement: DropTriggerStatement, sessionKeyspace: string | null): SchemaPlan["transform"] {
+  const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     if (statement.ifExists) return unchanged(descriptor)

@@ -32,8 +32,8 @@ type Field = TypeDescriptor["fields"][number]
 
 const MAX_FIELDS = 32_768
 
-export function createType(statement: CreateTypeStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.type, session)
+export function createType(statement: CreateTypeStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.type, sessionKeyspace)
   const name = statement.type.name
   if (RESERVED_TYPE_NAMES.has(name)) throw new InvalidRequestError(`Invalid (reserved) user type name ${name}`)
   checkNameSize("Type", name)
@@ -72,8 +72,8 @@ function isCounterNode(node: TypeNode): boolean {
   return node.kind === "native" && node.name === "counter"
 }
 
-export function alterType(statement: AlterTypeStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.type, session)
+export function alterType(statement: AlterTypeStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.type, sessionKeyspace)
   const name = statement.type.name
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <all tables in ${keyspaceName}>`)
@@ -260,8 +260,8 @@ function withFields(type: TypeDescriptor, keyspace: string, changedType: TypeDes
   }
 }
 
-export function dropType(statement: DropTypeStatement, session: string | null): Transform {
-  const keyspaceName = keyspaceOf(statement.type, session)
+export function dropType(statement: DropTypeStatement, sessionKeyspace: string | null): Transform {
+  const keyspaceName = keyspaceOf(statement.type, sessionKeyspace)
   const name = statement.type.name
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `DROP <all tables in ${keyspaceName}>`)

@@ -36,7 +36,12 @@ export class ViewColumns {
   }
 
   /** Adds a key column. If `descending` is undefined, the column keeps the order that it has in the base table. */
-  key(name: string, kind: "partition_key" | "clustering", position: number, descending: boolean | undefined): void {
+  addKeyColumn(
+    name: string,
+    kind: "partition_key" | "clustering",
+    position: number,
+    descending: boolean | undefined,
+  ): void {
     const base = this.#selection.columns.get(name) as ColumnSchema
     // For a partition key column, `reversed` determines the order of the keys of an IN query, as in Cassandra.
     const reversed = kind === "clustering" ? (descending ?? base.reversed) : base.reversed
@@ -52,9 +57,9 @@ export class ViewColumns {
     const keyColumns = this.#key.map(({ id }) => id)
     const filtered = new Set(where.filters.map(({ column }) => column))
     const newKeyColumns = source.contextColumnsOf(keyColumns)
-    const evidence = new Set(newKeyColumns)
+    const keySources = new Set(newKeyColumns)
     const filterColumns = base.regulars.filter(
-      (column) => filtered.has(column.id) && !evidence.has(column) && !isMultiCell(column.type),
+      (column) => filtered.has(column.id) && !keySources.has(column) && !isMultiCell(column.type),
     )
     const key = new Set(this.#key)
     const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -62,7 +67,7 @@ export class ViewColumns {
       .filter(({ id }) => source.computation(id) === null)
       .map((column) => this.#addStoredColumn(column, null))
     const context = [...newKeyColumns, ...filterColumns].map((column) => this.#addStoredColumn(column, "context"))
-    const holders = new Map(
+    const viewIdByBaseId = new Map(
       [...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [
         pair.base,
         pair.view,
@@ -71,16 +76,16 @@ export class ViewColumns {
     for (const { id, name, type } of values) {
       const computation = source.computation(id)
       if (computation === null) continue
-      for (const column of source.sourcesOf(id).filter((each) => !holders.has(each.id))) {
+      for (const column of source.sourcesOf(id).filter((each) => !viewIdByBaseId.has(each.id))) {
         const pair = this.#addStoredColumn(column, "source")
         selected.push(pair)
-        holders.set(pair.base, pair.view)
+        viewIdByBaseId.set(pair.base, pair.view)
       }
-      const sources = computation.sources.map((each) => holders.get(each) as ColumnId)
+      const sources = computation.sources.map((each) => viewIdByBaseId.get(each) as ColumnId)
       this.#add({ name, type, hidden: null, computed: { text: computation.text, sources } })
     }
     const unselected = base.regulars.filter(
-      ({ id }) => !holders.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
+      ({ id }) => !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
     )
     const computed = [...new Set([...keyColumns, ...filtered])].flatMap((id) => source.computation(id) ?? [])
     return {

@@ -85,7 +85,7 @@ export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, n
 export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescriptor): KeyspaceDescriptor {
   const owner = keyspace.tables.find(({ id }) => id === left.view?.partOf) as TableDescriptor
   const current = storedParts(keyspace, owner)
-  const shown = storedParts(keyspace, left).map((part, index): TableDescriptor => {
+  const visibleParts = storedParts(keyspace, left).map((part, index): TableDescriptor => {
     const { partOf: _owner, copy: _copy, ...view } = part.view as ViewDescriptor
     const { name, view: visible } = current[index] as TableDescriptor
     const maintenance = visible?.maintenance
@@ -95,8 +95,8 @@ export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescripto
     keyspace,
     current,
     renumbered(
-      shown,
-      shown.map(({ id }) => id),
+      visibleParts,
+      visibleParts.map(({ id }) => id),
     ),
   )
 }

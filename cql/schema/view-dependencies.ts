@@ -79,13 +79,13 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
  */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
   // True for the table, and for a view whose column names follow the table's because it has no aliases or expressions.
-  const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
+  const hasTableColumnNames = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
     if (
       view?.written === undefined ||
       view.join !== undefined ||
       view.whereClause === "" ||
-      !isFollowing(view.written.from)
+      !hasTableColumnNames(view.written.from)
     )
       continue
     if (
@@ -114,9 +114,9 @@ export function checkTypeChange(
     referencesUserType(used, keyspace.name, type.name)
   const nodesOver = (columns: readonly ColumnDescriptor[], { text, sources }: Computation): Selectable[] =>
     columns.some((column) => sources.includes(column.id) && uses(column)) ? nodesIn(parseExpression(text)) : []
-  for (const { name, view, columns: own } of keyspace.tables) {
+  for (const { name, view, columns: storedColumns } of keyspace.tables) {
     if (view === null) continue
-    const columns = view.join?.columns ?? own
+    const columns = view.join?.columns ?? storedColumns
     const base = keyspace.tables.find(({ id }) => id === view.baseTable) as TableDescriptor
     const keys = view.computed ?? []
     const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))

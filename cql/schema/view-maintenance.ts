@@ -39,11 +39,11 @@ export function withMaintenance(
   properties: readonly Property[],
   nowMicros: number,
 ): TableDescriptor {
-  const own = properties.filter(({ name }) => NAMES.has(name))
-  if (own.length === 0 || table.view === null) return table
-  const given = new Properties(own, NAMES)
+  const maintenanceProperties = properties.filter(({ name }) => NAMES.has(name))
+  if (maintenanceProperties.length === 0 || table.view === null) return table
+  const given = new Properties(maintenanceProperties, NAMES)
   const before = maintenanceOf(table)
-  const refresh = refreshOption(own.find(({ name }) => name === "refresh")) ?? before.refresh
+  const refresh = refreshOption(maintenanceProperties.find(({ name }) => name === "refresh")) ?? before.refresh
   const staleness = given.text("max_staleness")
   const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
   const rewritesQueries = given.boolean("query_rewrite") ?? before.rewritesQueries

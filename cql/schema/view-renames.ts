@@ -21,7 +21,7 @@ interface Rename {
  * InvalidRequestError.
  */
 export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Rename): TableDescriptor[] {
-  const following = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
+  const idsWithTableNames = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
   return tables.map((table) => {
     const { view } = table
     if (view?.join !== undefined)
@@ -31,23 +31,23 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
     )
     if (view === null) return { ...table, columns }
     const { written, groups } = view
-    if (written !== undefined && !following.includes(written.from)) return table
+    if (written !== undefined && !idsWithTableNames.includes(written.from)) return table
     if (groups !== undefined) checkGroups(groups, rename)
     const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean =>
       name === rename.from && text === quoteIdentifier(name)
-    const follows = written === undefined || (groups !== undefined && written.selectors.some(isOwnName))
+    const renamesOwnColumn = written === undefined || (groups !== undefined && written.selectors.some(isOwnName))
     const selectors = (written?.selectors ?? []).map((each) => ({
-      name: follows && isOwnName(each) ? rename.to : each.name,
+      name: renamesOwnColumn && isOwnName(each) ? rename.to : each.name,
       text: renamedIn(each.text, rename),
     }))
     return {
       ...table,
-      columns: follows ? columns : table.columns,
+      columns: renamesOwnColumn ? columns : table.columns,
       view: {
         ...view,
         whereClause: renameInWhereClause(view.whereClause, rename.from, rename.to),
         ...(written === undefined ? {} : { written: { ...written, selectors } }),
-        ...(groups === undefined || !follows ? {} : { groups: renamedGroups(groups, rename) }),
+        ...(groups === undefined || !renamesOwnColumn ? {} : { groups: renamedGroups(groups, rename) }),
       },
     }
   })

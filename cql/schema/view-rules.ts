@@ -7,7 +7,7 @@
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { refuseStaticCondition } from "./view-where.ts"
-import { type Side, joinedColumnsWithForms, withGroupsByValue, withJoined } from "./keys-by-value.ts"
+import { type Side, joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
 import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./view-dependencies.ts"
 
@@ -30,7 +30,7 @@ export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescr
   }
   if (view.join !== undefined) {
     const { byValue } = joinedColumns(keyspace, table)
-    return storedParts(keyspace, table).map((part) => stamped(withJoined(part, byValue), part))
+    return storedParts(keyspace, table).map((part) => stamped(withPartitionKeyByValue(part, byValue), part))
   }
   const filtered = withNotNullFilters(keyspace, table)
   const base = tableWithId(keyspace, view.baseTable)

@@ -27,7 +27,7 @@ export class ViewSource {
   readonly #userFunctions: readonly string[]
   readonly #computed: ComputedColumn[] = []
   /** The computed columns, keyed by their sources and text, so that equal expressions share one. */
-  readonly #known = new Map<string, ComputedColumn>()
+  readonly #computedByText = new Map<string, ComputedColumn>()
 
   /** REQUIRES: `from` is a table in `schema`, or a view without aggregates or a join. */
   constructor(from: TableSchema, schema: Schema) {
@@ -97,7 +97,7 @@ export class ViewSource {
   #compute(node: Selectable): ColumnSchema {
     const computation = computationOf(node, this.base)
     const name = `${computation.sources.join()} ${computation.text}`
-    let computed = this.#known.get(name)
+    let computed = this.#computedByText.get(name)
     if (computed === undefined) {
       // Type-check the expression as parsed back from its text. Nodes evaluate that text, so it must fit the parser's
       // limits.
@@ -108,7 +108,7 @@ export class ViewSource {
         ...computation,
       }
       this.#computed.push(computed)
-      this.#known.set(name, computed)
+      this.#computedByText.set(name, computed)
     }
     return {
       id: computed.id,

@@ -49,7 +49,7 @@ export function viewWhere(
   const { from } = source
   const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
-  const compared = new Set<string>()
+  const withEquality = new Set<string>()
   const relations = statement.where.map((relation) => checkedRelation(statement, relation))
   const filters: ViewFilter[] = []
   const filtered = new Set<string>()
@@ -71,12 +71,12 @@ export function viewWhere(
       continue
     }
     const isEqual = relation.kind === "in" || relation.operator === "="
-    if (isEqual ? filtered.has(column.name) : compared.has(column.name)) {
+    if (isEqual ? filtered.has(column.name) : withEquality.has(column.name)) {
       throw new InvalidRequestError(
         `${column.name} cannot be restricted by more than one relation if it includes an Equal`,
       )
     }
-    if (isEqual) compared.add(column.name)
+    if (isEqual) withEquality.add(column.name)
     if (isExtended) checkFilterColumn(column, isEqual)
     // Cassandra allows comparisons only on the base table's key, so this includes a regular column in the view's key.
     else if (column.position < 0) illegal.add(column.name)
@@ -85,12 +85,12 @@ export function viewWhere(
     filters.push(filter)
     texts.push(text)
   }
-  const open = underOwnNames(selection, keyNames).filter((name) => !restricted.has(name))
+  const unrestricted = underOwnNames(selection, keyNames).filter((name) => !restricted.has(name))
   if (isExtended && !mustOmitImpliedConditions(relations, selection, source, keyNames)) {
-    for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
+    for (const name of unrestricted) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   }
-  if (!isExtended && open.length > 0) {
-    const names = open.join(", ")
+  if (!isExtended && unrestricted.length > 0) {
+    const names = unrestricted.join(", ")
     throw new InvalidRequestError(`Primary key columns ${names} must be restricted with 'IS NOT NULL' or otherwise`)
   }
   if (illegal.size > 0) {

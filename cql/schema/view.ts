@@ -58,12 +58,12 @@ export const LOW_GC_GRACE =
 
 export function createView(
   statement: CreateViewStatement,
-  session: string | null,
+  sessionKeyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan["transform"] {
   if (statement.compactStorage)
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
-  const keyspaceName = keyspaceOf(statement.view, session)
+  const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   const name = statement.view.name
   if (
     [statement.baseTable, statement.join?.table].some((table) => (table?.keyspace ?? keyspaceName) !== keyspaceName)
@@ -96,7 +96,7 @@ export function createView(
       id: descriptor.nextTableId,
       newUuid,
     }
-    const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
+    const built = statement.join === undefined ? [buildWithoutJoin(input)] : buildJoin(input, statement.join, keyspace)
     const maintained = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
     const draft = withTables(keyspace, maintained)
     const created = maintained[0] as TableDescriptor
@@ -140,10 +140,10 @@ interface ViewInput {
   readonly newUuid: () => string
 }
 
-function buildAny(input: ViewInput): TableDescriptor {
+function buildWithoutJoin(input: ViewInput): TableDescriptor {
   const { statement, base, scope } = input
   const isExtended = scope.functions.hasViewExtensions === true
-  if (!isGrouped(statement)) return isExtended ? buildOrCorrect(input) : buildView(input)
+  if (!isGrouped(statement)) return isExtended ? buildOrSuggestCorrection(input) : buildView(input)
   if (!isExtended)
     throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
   const resolved = resolveTable(base)
@@ -169,7 +169,7 @@ function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescrip
  * Builds the view. If the statement is rejected and a corrected version of it is valid, the error message suggests that
  * version.
  */
-function buildOrCorrect(input: ViewInput): TableDescriptor {
+function buildOrSuggestCorrection(input: ViewInput): TableDescriptor {
   try {
     return buildView(input)
   } catch (error) {
@@ -203,9 +203,11 @@ function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDes
   const given = viewOptions(statement)
   checkTableName(base.keyspace, name)
   const builder = new ViewColumns(source, selection)
-  statement.primaryKey.partitionKey.forEach((column, position) => builder.key(column, "partition_key", position, false))
+  statement.primaryKey.partitionKey.forEach((column, position) =>
+    builder.addKeyColumn(column, "partition_key", position, false),
+  )
   statement.primaryKey.clustering.forEach((column, position) =>
-    builder.key(column, "clustering", position, descending.get(column)),
+    builder.addKeyColumn(column, "clustering", position, descending.get(column)),
   )
   const view = builder.finish(statement, where)
   return withMasksOf(source.base.descriptor, {

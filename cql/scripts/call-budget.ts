@@ -41,9 +41,9 @@ export class CallBudget {
   #fuel = 0
   /** Stays set until the next run, so that no code can catch the error and continue. */
   #stopped: EngineStopped | null = null
-  #endsWithTurn = false
-  readonly #turnEnds = (): void => {
-    this.#endsWithTurn = false
+  #isResetScheduled = false
+  readonly #resetAtTurnEnd = (): void => {
+    this.#isResetScheduled = false
     this.reset()
   }
 
@@ -61,9 +61,9 @@ export class CallBudget {
   call<T>(limitMs: number, work: () => T): T {
     const { atTurnEnd, nowMicros } = this.#deps
     if (atTurnEnd === undefined) this.reset()
-    else if (!this.#endsWithTurn) {
-      this.#endsWithTurn = true
-      atTurnEnd(this.#turnEnds)
+    else if (!this.#isResetScheduled) {
+      this.#isResetScheduled = true
+      atTurnEnd(this.#resetAtTurnEnd)
     }
     this.#begunMicros = nowMicros() - this.#spentMicros
     this.#fuel = this.#spentFuel

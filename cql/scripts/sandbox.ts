@@ -88,11 +88,11 @@ export class ScriptSandbox implements ScriptHost {
     const key = JSON.stringify([language, calledOnNullInput, argumentNames, argumentTypes, returnType, body])
     const script = this.#scripts.get(key) ?? new LoadedScript(definition, this.#translated(definition))
     this.#guarded(() => this.#loaded(script))
-    this.#keep(key, script)
+    this.#addToCache(key, script)
     return (args) => script.resultOf(this.#guarded(() => this.#call(script, args)))
   }
 
-  #keep(key: string, script: LoadedScript): void {
+  #addToCache(key: string, script: LoadedScript): void {
     if (!this.#scripts.delete(key)) this.#keptCharacters += key.length
     this.#scripts.set(key, script)
     for (const [oldestKey, oldest] of this.#scripts) {
@@ -129,14 +129,14 @@ export class ScriptSandbox implements ScriptHost {
    * existed ran out of memory, retries the work once in a new one. Throws ScriptError.
    */
   #guarded<T>(work: () => T): T {
-    const isUsed = this.#engine !== null
+    const hadEngine = this.#engine !== null
     try {
       return work()
     } catch (error) {
       if (error instanceof ScriptError && !(error instanceof EngineStopped)) throw error
       this.#engine = null
       if (!(error instanceof EngineStopped)) throw internalError(error)
-      if (error.reason === "memory" && isUsed) return this.#guarded(work)
+      if (error.reason === "memory" && hadEngine) return this.#guarded(work)
       throw error
     }
   }
@@ -219,7 +219,7 @@ class LoadedScript {
     })
     const handles = wires.map((wire, index) => handleOf(context, wire, this.#isPlain[index] as boolean))
     try {
-      return take(context, context.callFunction(call, context.undefined, handles))
+      return unwrapResult(context, context.callFunction(call, context.undefined, handles))
     } finally {
       for (const handle of handles) handle.dispose()
     }
@@ -244,12 +244,14 @@ class LoadedScript {
   }
 
   #wrappedJava(context: QuickJSContext, make: QuickJSHandle, code: string): QuickJSHandle {
-    const own = [context.newString(describeFunction(this.#definition, isEncoded(shapeOf(this.#definition.returnType))))]
+    const temporaryHandles = [
+      context.newString(describeFunction(this.#definition, isEncoded(shapeOf(this.#definition.returnType)))),
+    ]
     try {
-      own.push(evaluated(context, code))
-      return take(context, context.callFunction(make, context.undefined, own), (handle) => handle)
+      temporaryHandles.push(evaluated(context, code))
+      return unwrapResult(context, context.callFunction(make, context.undefined, temporaryHandles), (handle) => handle)
     } finally {
-      for (const handle of own) handle.dispose()
+      for (const handle of temporaryHandles) handle.dispose()
     }
   }
 
@@ -261,17 +263,17 @@ class LoadedScript {
     // closes the function early and adds its own statements, which would run at load time, cannot be valid in both
     // forms.
     for (const wrapped of [code, `({ body(${parameters}) { "use strict"; ${body}\n} })`])
-      take(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
-    const own = [evaluated(context, code)]
+      unwrapResult(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
+    const temporaryHandles = [evaluated(context, code)]
     try {
       pushAll(
-        own,
+        temporaryHandles,
         [argumentTypes.map(shapeOf), shapeOf(returnType)].map((shape) => context.newString(JSON.stringify(shape))),
       )
-      const [call, ...shapes] = own as [QuickJSHandle, QuickJSHandle, QuickJSHandle]
-      return take(context, context.callFunction(make, context.undefined, [...shapes, call]), (handle) => handle)
+      const [call, ...shapes] = temporaryHandles as [QuickJSHandle, QuickJSHandle, QuickJSHandle]
+      return unwrapResult(context, context.callFunction(make, context.undefined, [...shapes, call]), (handle) => handle)
     } finally {
-      for (const handle of own) handle.dispose()
+      for (const handle of temporaryHandles) handle.dispose()
     }
   }
 }
@@ -288,17 +290,17 @@ function handleOf(context: QuickJSContext, wire: Wire, plain: boolean): QuickJSH
 }
 
 function evaluated(context: QuickJSContext, code: string): QuickJSHandle {
-  return take(context, context.evalCode(code), (handle) => handle)
+  return unwrapResult(context, context.evalCode(code), (handle) => handle)
 }
 
 /** Unwraps a QuickJS result into a host value. An exception from the sandbox is thrown as a ScriptError. */
-function take(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>): unknown
-function take<T>(
+function unwrapResult(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>): unknown
+function unwrapResult<T>(
   context: QuickJSContext,
   result: ReturnType<QuickJSContext["callFunction"]>,
   read: (handle: QuickJSHandle) => T,
 ): T
-function take(
+function unwrapResult(
   context: QuickJSContext,
   result: ReturnType<QuickJSContext["callFunction"]>,
   read?: (handle: QuickJSHandle) => unknown,

@@ -19,11 +19,11 @@ function commands(count: number, microsPerRow: (row: number) => number): number[
     const wanted = batchSize.rows
     begun = 0
     for (let row = 0; row < wanted; row++) {
-      batchSize.row()
+      batchSize.beginRow()
       micros += microsPerRow(rows++)
     }
     expect(begun, "each row has the time of a call").toBe(wanted)
-    batchSize.next()
+    batchSize.endCommand()
     return wanted
   })
 }

@@ -38,7 +38,7 @@ export class AdaptiveBatchSize {
   }
 
   /** Called before each row is processed. Each row gets a fresh execution budget. */
-  row(): void {
+  beginRow(): void {
     const { functions } = this.#slow
     if (this.#begunMicros === 0) this.#begunMicros = functions.nowMicros()
     this.#rowsDone++
@@ -54,7 +54,7 @@ export class AdaptiveBatchSize {
    * Ends a command and adjusts the batch size. The final functions of aggregates, which may run next, get a fresh
    * execution budget.
    */
-  next(): void {
+  endCommand(): void {
     const micros = this.#elapsedMicros()
     const done = this.#rowsDone
     this.#begunMicros = 0

@@ -156,20 +156,20 @@ class NestedLoop {
     if (slices?.length === 0) return
     for (let clustering = from; this.#room > 0;) {
       const isAll = slices === null && clustering === null
-      const known = isAll ? this.#allRight : null
+      const cachedRight = isAll ? this.#allRight : null
       const limit = Math.min(this.#room, this.#maxRows)
       const after = clustering === null ? null : { ...partition, clustering }
       const { rows, isCut }: SidePage =
-        known === null
+        cachedRight === null
           ? yield { ...this.#readOf(partition), table, slices, after, limit }
-          : { rows: known, isCut: false }
+          : { rows: cachedRight, isCut: false }
       for (const { row } of rows) this.#emit(partition, left, row)
       if (isAll && rows.length === 0) {
         if (join.isOuter) this.#emit(partition, left, null)
         // In an inner join, a partition without right rows yields nothing, so skip its other left rows.
         else this.#wantedOfPartition = 0
       }
-      if (known !== null || (rows.length < limit && !isCut) || table.clustering.length === 0) {
+      if (cachedRight !== null || (rows.length < limit && !isCut) || table.clustering.length === 0) {
         if (isAll) this.#allRight = rows
         return
       }

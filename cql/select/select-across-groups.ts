@@ -42,22 +42,26 @@ export interface GroupCollector {
  * Compiles a total or a ranking. `clientSchema` is the view as clients see it, with one row for each group. Throws
  * InvalidRequestError.
  */
-export function compileAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): AcrossGroups {
+export function compileAcrossGroups(
+  query: SelectStatement,
+  clientSchema: TableSchema,
+  context: CompileContext,
+): AcrossGroups {
   // Column masks have already been applied to the groups, so they must not be applied again.
-  const selection = compileSelection(shown, asked, { ...context, table: shown, hidesMasked: false })
+  const selection = compileSelection(clientSchema, query, { ...context, table: clientSchema, hidesMasked: false })
   const isTotals = selection.aggregates.length > 0
   const refuse = (clause: string): never => {
     throw new InvalidRequestError(
-      `${clause} is not supported when the groups of ${shown.name} are ${isTotals ? "aggregated" : "sorted"}`,
+      `${clause} is not supported when the groups of ${clientSchema.name} are ${isTotals ? "aggregated" : "sorted"}`,
     )
   }
-  if (asked.distinct) refuse("DISTINCT")
-  if (asked.perPartitionLimit !== null) refuse("PER PARTITION LIMIT")
+  if (query.distinct) refuse("DISTINCT")
+  if (query.perPartitionLimit !== null) refuse("PER PARTITION LIMIT")
   if (selection.needsCells) refuse("writetime() or ttl()")
-  if (isTotals && asked.orderBy.length > 0) refuse("ORDER BY")
+  if (isTotals && query.orderBy.length > 0) refuse("ORDER BY")
   const columns = [...selection.fetched]
-  const orders = asked.orderBy.map(({ column: name, descending, ann }) => {
-    const column = columnNamed(shown, name)
+  const orders = query.orderBy.map(({ column: name, descending, ann }) => {
+    const column = columnNamed(clientSchema, name)
     if (ann !== null) refuse("ANN OF")
     if (referencesDuration(column.type)) refuse("ORDER BY a duration")
     return orderBy(column, columns.push(column) - 1, descending)

@@ -132,7 +132,7 @@ export function wantedVector({ index, column, vector }: AnnOrder, values: BoundV
   assert(column.type.kind === "vector", "a vector column")
   const similarity = (index.descriptor.options["similarity_function"] ?? "cosine").toLowerCase() as Similarity
   const wanted = new QueryVector(filterValue(vector, column, values), column.type.dimension, similarity)
-  if (similarity === "cosine" && wanted.length === 0)
+  if (similarity === "cosine" && wanted.squaredLength === 0)
     throw new InvalidRequestError("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
   return wanted
 }

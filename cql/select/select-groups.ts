@@ -269,9 +269,9 @@ export class Groups {
   #write(out: ByteWriter): void {
     this.#scope.row = this.#first
     if (this.#collector !== null) {
-      if (this.#isWanted())
+      if (this.#passesGroupFilter())
         this.#collector.add(this.#selection.expressions.map((expression) => copyOf(expression.evaluate(this.#scope))))
-    } else if (this.#isWanted()) {
+    } else if (this.#passesGroupFilter()) {
       const from = out.length
       writeRow(this.#selection.expressions, this.#scope, out)
       if (this.#sortColumns > 0) this.sorted.push({ prefix: this.#sortPrefix, from, to: out.length })
@@ -281,7 +281,7 @@ export class Groups {
     this.#reset()
   }
 
-  #isWanted(): boolean {
+  #passesGroupFilter(): boolean {
     if (this.#groupFilter === null) return true
     this.#computed.set(this.#groupFilter.expressions.map((expression) => expression.evaluate(this.#scope)))
     return this.#predicates.every((predicate) => predicate(this.#computed))

@@ -9,7 +9,7 @@
 //    then checked against the rows that it finds, because an index yields only candidates.
 import { Buffer } from "../../runtime/pure.ts"
 import { analyze } from "../../data/index-analyzer.ts"
-import { KNOWN_TERMS, LONG_TERMS, termPrefix } from "../../data/index-table.ts"
+import { SHORT_TERMS, LONG_TERMS, termPrefix } from "../../data/index-table.ts"
 import type { ClusteringSlice, IndexSearch } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexPart, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { servesEquality, servesRanges } from "../../data/sasi-index.ts"
@@ -112,13 +112,13 @@ function rank(restriction: Searchable): number {
 export function chooseIndex(
   table: TableSchema,
   restrictions: readonly Searchable[],
-  isOnePartition: boolean,
+  namesPartitions: boolean,
 ): IndexUse | null {
   let best: Searchable | null = null
   for (const restriction of restrictions) {
     if (
       indexesFor(table, restriction).length === 0 ||
-      (isOnePartition && (rank(restriction) > 3 || rank(restriction) === 4))
+      (namesPartitions && (rank(restriction) > 3 || rank(restriction) === 4))
     )
       continue
     if (best === null || rank(restriction) < rank(best)) best = restriction
@@ -127,11 +127,11 @@ export function chooseIndex(
   const restriction = best
   const indexes = indexesFor(table, restriction)
   const index = (indexes.find(({ analyzer, sasi }) => analyzer === null && sasi === null) ?? indexes[0]) as IndexSchema
-  return { bind: (values) => search(analyzed(table, restriction) ?? index, restriction, values) }
+  return { bind: (values) => search(analyzingIndex(table, restriction) ?? index, restriction, values) }
 }
 
 /** Returns the index whose analyzer defines equality for the restriction, or null if values are compared unchanged. */
-export function analyzed(table: TableSchema, restriction: Searchable): IndexSchema | null {
+export function analyzingIndex(table: TableSchema, restriction: Searchable): IndexSchema | null {
   return indexesFor(table, restriction).find(({ analyzer, sasi }) => analyzer !== null || sasi !== null) ?? null
 }
 
@@ -179,9 +179,9 @@ function rangeSlices(
     return [long]
   return [
     {
-      start: from === null ? KNOWN_TERMS : termPrefix(from),
+      start: from === null ? SHORT_TERMS : termPrefix(from),
       startInclusive: lower?.inclusive ?? true,
-      end: to === null ? KNOWN_TERMS : termPrefix(to),
+      end: to === null ? SHORT_TERMS : termPrefix(to),
       endInclusive: upper?.inclusive ?? true,
     },
     long,

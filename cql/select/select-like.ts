@@ -6,7 +6,7 @@
 //    punctuation or stop words) matches nothing.
 // 3. The longest term is looked up in the index, and the others are checked by filtering.
 import { Buffer } from "../../runtime/pure.ts"
-import { LONG_TERMS, PARTS, KNOWN_TERMS, isLongTerm, partPrefix, termPrefix } from "../../data/index-table.ts"
+import { LONG_TERMS, PARTS, SHORT_TERMS, isLongTerm, partPrefix, termPrefix } from "../../data/index-table.ts"
 import type { ClusteringSlice, IndexSearch } from "../../data/read-command.ts"
 import { type LikeForm, PART_BYTES, isLike, sasiTerms, servesLike } from "../../data/sasi-index.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -64,9 +64,9 @@ export function compileLike(
 /** Throws InvalidRequestError if none of the column's indexes supports this form of pattern. */
 function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: BoundValues): BoundPattern {
   const { name, type } = columns[0] as ColumnSchema
-  const given = pattern.value(values)
-  if (given === null) throw new InvalidRequestError(`Unsupported null value for column ${name}`)
-  const { form, text } = formOf(given === UNSET ? Buffer.alloc(0) : given)
+  const patternBytes = pattern.value(values)
+  if (patternBytes === null) throw new InvalidRequestError(`Unsupported null value for column ${name}`)
+  const { form, text } = formOf(patternBytes === UNSET ? Buffer.alloc(0) : patternBytes)
   if (text.length === 0) throw new InvalidRequestError("LIKE value can't be empty.")
   const index = indexes.find(({ sasi }) => servesLike(sasi, form))
   if (index === undefined) {
@@ -87,10 +87,10 @@ function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: Bou
 
 function formOf(pattern: Buffer): { readonly form: LikeForm; readonly text: Buffer } {
   const isOpenBefore = pattern[0] === PERCENT
-  const isOpenBehind = pattern.at(-1) === PERCENT
-  const text = pattern.subarray(isOpenBefore ? 1 : 0, isOpenBehind ? Math.max(pattern.length - 1, 1) : pattern.length)
-  if (isOpenBefore) return { form: isOpenBehind ? "contains" : "suffix", text }
-  return { form: isOpenBehind ? "prefix" : "matches", text }
+  const isOpenAfter = pattern.at(-1) === PERCENT
+  const text = pattern.subarray(isOpenBefore ? 1 : 0, isOpenAfter ? Math.max(pattern.length - 1, 1) : pattern.length)
+  if (isOpenBefore) return { form: isOpenAfter ? "contains" : "suffix", text }
+  return { form: isOpenAfter ? "prefix" : "matches", text }
 }
 
 /** Returns a predicate that tests whether a value matches the pattern. */
@@ -136,7 +136,7 @@ function termSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   return {
     start,
     startInclusive: true,
-    end: next === null ? KNOWN_TERMS : termPrefix(next),
+    end: next === null ? SHORT_TERMS : termPrefix(next),
     endInclusive: next === null,
   }
 }

@@ -45,17 +45,17 @@ export interface GroupsSelect {
  * Rewrites the query. Throws InvalidRequestError with messages that treat the groups as rows. REQUIRES: `table` is a
  * view with groups.
  */
-export function selectOfGroups(asked: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
-  const shown = shownTable(table)
-  const across = isAcrossGroups(asked, shown, context) ? compileAcrossGroups(asked, shown, context) : null
+export function selectOfGroups(query: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
+  const clientSchema = shownTable(table)
+  const across = isAcrossGroups(query, clientSchema, context) ? compileAcrossGroups(query, clientSchema, context) : null
   const definition = groupsDefinition(table)
-  const conditions = asked.where.filter((relation) =>
-    columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular"),
+  const conditions = query.where.filter((relation) =>
+    columnsOf(relation).some((name) => columnNamed(clientSchema, name).kind === "regular"),
   )
-  const where = asked.where.filter((relation) => !conditions.includes(relation))
-  const key = [...shown.partitionKey, ...shown.clustering]
+  const where = query.where.filter((relation) => !conditions.includes(relation))
+  const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)
-  const isWhole = table.view?.groups?.isWhole === true && where.length === 0 && !asked.distinct
+  const isWhole = table.view?.groups?.isWhole === true && where.length === 0 && !query.distinct
   if (isWhole) {
     const { name } = key[0] as ColumnSchema
     selectors.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
@@ -70,26 +70,26 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
     replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
   const having = [
     ...definition.having,
-    ...havingOf(asked).map((condition) => ({ ...condition, operand: computed(condition.operand) })),
+    ...havingOf(query).map((condition) => ({ ...condition, operand: computed(condition.operand) })),
   ]
   const operands: Selectable[] = []
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
   // Like its defining query, a view that aggregates the whole table has one row even if the table is empty. Adding an
   // aggregate guarantees that row whatever is selected.
-  const isTotal = asked.isTotal ?? (isWhole && asked.perPartitionLimit === null)
+  const isTotal = query.isTotal ?? (isWhole && query.perPartitionLimit === null)
   // A query rewritten from the base table already has an aggregate, and must not fail because of an added one.
-  const isRewritten = asked.isRewritten === true
+  const isRewritten = query.isRewritten === true
   if (isTotal && !isRewritten) {
     operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
   }
-  const own = across?.columns.map(selectorOf) ?? asked.selectors ?? shown.columns.map(selectorOf)
+  const querySelectors = across?.columns.map(selectorOf) ?? query.selectors ?? clientSchema.columns.map(selectorOf)
   return {
     statement: {
-      ...asked,
+      ...query,
       where,
       ...(across === null ? {} : { json: false, orderBy: [] }),
-      groupBy: asked.distinct || isTotal ? [] : key.map(nodeOf),
-      selectors: own.map(({ selectable, alias, text }) => ({
+      groupBy: query.distinct || isTotal ? [] : key.map(nodeOf),
+      selectors: querySelectors.map(({ selectable, alias, text }) => ({
         selectable: computed(selectable),
         alias: alias ?? (selectable.kind === "column" ? selectable.name : text),
         text,
@@ -99,7 +99,7 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
     operands,
     across,
     viewNodes: isRewritten ? undefined : definition.nodes,
-    filters: groupFilters(shown, { ...asked, where: conditions }, slotOf, context),
+    filters: groupFilters(clientSchema, { ...query, where: conditions }, slotOf, context),
   }
 }
 
@@ -107,36 +107,38 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
  * Returns true if the query aggregates the groups or sorts them in a new order. Throws InvalidRequestError for clauses
  * that are not supported on groups.
  */
-function isAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): boolean {
-  const operands = havingOf(asked).map(({ operand }) => operand)
+function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, context: CompileContext): boolean {
+  const operands = havingOf(query).map(({ operand }) => operand)
   const { aggregates } = compileSelection(
-    shown,
-    asked,
-    { ...context, table: shown, variables: new BindVariables() },
+    clientSchema,
+    query,
+    { ...context, table: clientSchema, variables: new BindVariables() },
     operands,
   )
-  if (asked.groupBy.length > 0) {
+  if (query.groupBy.length > 0) {
     throw new InvalidRequestError(
-      `Materialized view ${shown.name} is already grouped: create another view for a different GROUP BY`,
+      `Materialized view ${clientSchema.name} is already grouped: create another view for a different GROUP BY`,
     )
   }
   if (aggregates.length > 0 && operands.length > 0) {
     throw new InvalidRequestError(
-      `HAVING is not supported when the groups of ${shown.name} are aggregated: filter them by their columns in WHERE`,
+      `HAVING is not supported when the groups of ${clientSchema.name} are aggregated: filter them by their columns in WHERE`,
     )
   }
-  return aggregates.length > 0 || asked.orderBy.some(({ column }) => columnNamed(shown, column).kind !== "clustering")
+  return (
+    aggregates.length > 0 || query.orderBy.some(({ column }) => columnNamed(clientSchema, column).kind !== "clustering")
+  )
 }
 
 function groupFilters(
-  shown: TableSchema,
-  asked: SelectStatement,
+  clientSchema: TableSchema,
+  query: SelectStatement,
   slotOf: (column: ColumnSchema) => number,
   context: CompileContext,
 ): FilterSource[] {
-  if (asked.where.length === 0) return []
-  if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
-  const { filters, conditions } = compileWhere(shown, asked.where, asked, { ...context, table: shown })
+  if (query.where.length === 0) return []
+  if (query.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
+  const { filters, conditions } = compileWhere(clientSchema, query.where, query, { ...context, table: clientSchema })
   const compiled = filters.map((filter) => compileFilter(filter, slotOf))
   return [...compiled, ...compileConditions(conditions, slotOf, () => null)]
 }

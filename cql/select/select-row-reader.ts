@@ -42,7 +42,7 @@ export class RowReader implements RowValues {
    * The table, if a partition key column is requested and the key is stored normalized, so that rows may carry its
    * original bytes (data/key-forms.ts). Otherwise null.
    */
-  readonly #writesKeys: TableSchema | null
+  readonly #normalizedKeyTable: TableSchema | null
   #key: Uint8Array = NO_BYTES
   readonly #needsCells: boolean
 
@@ -82,7 +82,7 @@ export class RowReader implements RowValues {
     for (const slot of [...this.#staticSlots, ...this.#regularSlots])
       this.#slotById[(columns[slot] as ColumnSchema).id] = slot
     this.#keyColumns = table.partitionKey.length
-    this.#writesKeys = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
+    this.#normalizedKeyTable = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
     this.#needsCells = needsCells
     this.#sources = columns.map(() => NO_BYTES)
     this.#starts = new Int32Array(columns.length)
@@ -135,10 +135,10 @@ export class RowReader implements RowValues {
   /** Loads only the row's clustering values and, if the row carries them, the original bytes of its partition key. */
   clustering(bytes: Buffer, from: number): void {
     this.unpacked = undefined
-    if (this.#writesKeys !== null)
+    if (this.#normalizedKeyTable !== null)
       this.#takeKey(
         writtenPartitionKey(
-          this.#writesKeys,
+          this.#normalizedKeyTable,
           this.#key,
           bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)),
         ),

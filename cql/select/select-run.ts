@@ -38,7 +38,7 @@ import type { AggregatesSink, GroupAggregates } from "./view-aggregates.ts"
 const NOTHING_LEFT = 0
 
 const NO_BYTES = Buffer.alloc(0)
-const SHORT = 32
+const MAX_LOOP_COPY_BYTES = 32
 
 type Target = { readonly kind: "key"; readonly key: Buffer } | { readonly kind: "range"; readonly range: TokenRange }
 
@@ -259,7 +259,7 @@ export class SelectRun implements Select, AggregatesSink {
 
   /** Moves to the next target if the completed command has exhausted the current one. */
   #finishCommand(command: ReadCommand): void {
-    this.#batchSize?.next()
+    this.#batchSize?.endCommand()
     const wasPaused = this.#isPaused
     if (wasPaused) this.#stopped = this.#isPaused = false
     if (this.#stopped || command.aggregateLevel !== undefined || this.#aggregatePlanner?.isSeekingFirstRow === true)
@@ -283,17 +283,17 @@ export class SelectRun implements Select, AggregatesSink {
       this.#aggregatePlanner = null
       return
     }
-    const choice = this.#aggregatePlanner as AggregateReadPlanner
-    const { token, key, prefix } = choice.onAggregates(aggregates)
+    const planner = this.#aggregatePlanner as AggregateReadPlanner
+    const { token, key, prefix } = planner.onAggregates(aggregates)
     // If the group's rows were deleted after some of them had been read, passing on the empty aggregates removes it
     // from the page.
     if (aggregates.rows > 0 || this.#hasPosition) {
       this.partition(token, key, null)
-      this.#stopped = !this.#page.row(choice.groupRow(), 0, aggregates)
+      this.#stopped = !this.#page.row(planner.groupRow(), 0, aggregates)
       if (this.#stopped) return
       this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
     }
-    if (choice.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
+    if (planner.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
   }
 
   partition(_token: Token, key: Uint8Array, _deletion: Deletion | null): void {
@@ -313,7 +313,7 @@ export class SelectRun implements Select, AggregatesSink {
 
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (this.#stopped) return false
-    this.#batchSize?.row()
+    this.#batchSize?.beginRow()
     if (to - from > this.#largestRowBytes) this.#largestRowBytes = to - from
     const bytes = Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength)
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) {
@@ -449,7 +449,7 @@ export class SelectRun implements Select, AggregatesSink {
     if (this.#clustering.length < to - from) this.#clustering = Buffer.allocUnsafe(2 * (to - from))
     // For a few bytes a loop is faster than copy(), and this runs for every row.
     const target = this.#clustering
-    if (to - from > SHORT) bytes.copy(target, 0, from, to)
+    if (to - from > MAX_LOOP_COPY_BYTES) bytes.copy(target, 0, from, to)
     else for (let index = from; index < to; index++) target[index - from] = bytes[index] as number
   }
 

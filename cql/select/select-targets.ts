@@ -154,14 +154,14 @@ export function boundSlices(
   table: TableSchema,
   restrictions: readonly KeyRestriction[],
   values: BoundValues,
-  ofRead = true,
+  isRead = true,
 ): readonly ClusteringSlice[] | null {
   if (restrictions.length === 0) return null
   let prefixes: Tuple[] = [[]]
   let slices: Slice[] | null = null
   for (const restriction of restrictions) {
     if (restriction.kind === "slice") {
-      slices = prefixes.flatMap((prefix) => sliceOf(table, prefix, restriction, values, ofRead))
+      slices = prefixes.flatMap((prefix) => sliceOf(table, prefix, restriction, values, isRead))
     } else {
       const tuples = restriction.kind === "eq" ? [restriction.tuple(values)] : restriction.tuples(values)
       checkProduct(prefixes.length, tuples.length, "clustering key")
@@ -181,7 +181,7 @@ function sliceOf(
   prefix: Tuple,
   restriction: Extract<KeyRestriction, { kind: "slice" }>,
   values: BoundValues,
-  ofRead: boolean,
+  isRead: boolean,
 ): Slice[] {
   let slices: Slice[] = prefix.length === 0 ? [EVERYTHING] : [prefixSlice(prefix)]
   for (const [limit, greater] of [
@@ -189,7 +189,7 @@ function sliceOf(
     [restriction.upper, false],
   ] as const) {
     if (limit === null) continue
-    if (ofRead && limit.isNull?.(values) === true) {
+    if (isRead && limit.isNull?.(values) === true) {
       if (greater === (table.clustering[prefix.length]?.reversed ?? false)) return []
       continue
     }

@@ -199,20 +199,20 @@ function checkFiltering(planning: Planning, restrictsClustering: boolean): boole
   const isRange = token !== null || !keysAreComplete
   const filtersKeys = partition.length > 0 && !keysAreComplete
   // The restrictions that the primary key does not serve, so that an index or a filter must.
-  const left: Searchable[] = []
+  const unserved: Searchable[] = []
   let usesIndex = hasIndex && ((partition.length === 0 && token === null) || filtersKeys)
-  if (usesIndex || filtersKeys) pushAll(left, partition)
+  if (usesIndex || filtersKeys) pushAll(unserved, partition)
   if (hasIndex && !clusteringIsPrefix) usesIndex = true
   if (hasIndex && isRange && clustering.some((restriction) => indexesFor(table, restriction).length > 0))
     usesIndex = true
-  if (usesIndex || !clusteringIsPrefix) pushAll(left, clustering)
+  if (usesIndex || !clusteringIsPrefix) pushAll(unserved, clustering)
   if (others.length > 0 || ann !== null) {
     if (hasIndex) usesIndex = true
-    pushAll(left, others)
+    pushAll(unserved, others)
   }
   if (filtering) return usesIndex
-  if (left.length > 0 || ann !== null) {
-    if (!usesIndex || !coversAll(table, left, ann !== null)) throw new InvalidRequestError(NEEDS_FILTERING)
+  if (unserved.length > 0 || ann !== null) {
+    if (!usesIndex || !coversAll(table, unserved, ann !== null)) throw new InvalidRequestError(NEEDS_FILTERING)
   } else if (isRange && restrictsClustering) throw new InvalidRequestError(NEEDS_FILTERING)
   return usesIndex
 }

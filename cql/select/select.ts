@@ -19,7 +19,7 @@ import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
 import { SelectPlan } from "./select-plan.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { checkTopK, compileAnn } from "./select-ann.ts"
-import { analyzed, indexesFor } from "./select-index.ts"
+import { analyzingIndex, indexesFor } from "./select-index.ts"
 import type { SlowRows } from "./adaptive-batch-size.ts"
 import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
@@ -43,8 +43,8 @@ interface CompiledClauses extends Pick<
 }
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
-export function compileSelect(asked: SelectStatement, context: CompileContext): SelectPlan {
-  const clauses = compileClauses(asked, context)
+export function compileSelect(written: SelectStatement, context: CompileContext): SelectPlan {
+  const clauses = compileClauses(written, context)
   const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
   const { limit, perPartitionLimit } = clauses
   const { distinct } = statement
@@ -55,8 +55,8 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
   const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
-    ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzed(table, filter))),
-    ...compileConditions(where.conditions, slotOf, (condition) => analyzed(table, condition)),
+    ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(table, filter))),
+    ...compileConditions(where.conditions, slotOf, (condition) => analyzingIndex(table, condition)),
   ]
   return new SelectPlan(
     {
@@ -96,14 +96,14 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
 }
 
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */
-function compileClauses(asked: SelectStatement, context: CompileContext): CompiledClauses {
-  const stored = findTable(asked.table, context)
+function compileClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
+  const stored = findTable(written.table, context)
   const join = joinTables(stored, context.schema)
   const table = join === null ? stored : shownTable(stored)
-  const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
-  const statement = groups?.statement ?? asked
+  const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
+  const statement = groups?.statement ?? written
   const termContext: TermContext = { ...context, table, viewNodes: groups?.viewNodes }
-  const having = groups?.having ?? havingOf(asked)
+  const having = groups?.having ?? havingOf(written)
   const selectionOf = (): Selection =>
     compileSelection(table, statement, termContext, [
       ...having.map(({ operand }) => operand),
@@ -158,7 +158,7 @@ function compileClauses(asked: SelectStatement, context: CompileContext): Compil
  */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }
-  return [...where.filters, ...where.conditions].some((filter) => analyzed(table, filter) !== null)
+  return [...where.filters, ...where.conditions].some((filter) => analyzingIndex(table, filter) !== null)
     ? { functions, first: 256 }
     : null
 }

@@ -199,7 +199,7 @@ export class SelectableCompiler {
   #typeHint({ operand, type: written }: TypeHintNode<Selectable>): Expression {
     const type = resolveTypeNode(written, this.#context)
     const hint = hintName(type, written)
-    const whole = withFields(operand, type)
+    const whole = mapsAsUdtLiterals(operand, type)
     if (isTerm(whole)) {
       const expression = this.#termExpression(whole, type, "[selection]")
       return { ...expression, name: `(${hint})${expression.name}` }
@@ -217,7 +217,7 @@ export class SelectableCompiler {
    * contains columns.
    */
   #typedPart(node: Selectable, type: CqlType): Expression | null {
-    const term = withFields(node, type)
+    const term = mapsAsUdtLiterals(node, type)
     if (isTerm(term))
       return testAssignment(term, type, this.#context) === "none"
         ? null
@@ -307,13 +307,13 @@ export class SelectableCompiler {
       )
     const name = `${left.name} ${node.operator} ${right.name}`
     const folded = this.#folded(operation.type, name, [left, right], ([a, b]) =>
-      operated(operation, a ?? null, b ?? null),
+      applyOperation(operation, a ?? null, b ?? null),
     )
     return (
       folded ?? {
         type: operation.type,
         name,
-        evaluate: (scope) => operated(operation, left.evaluate(scope), right.evaluate(scope)),
+        evaluate: (scope) => applyOperation(operation, left.evaluate(scope), right.evaluate(scope)),
       }
     )
   }
@@ -326,9 +326,9 @@ export class SelectableCompiler {
 
   #function(node: FunctionNode<Selectable>): Expression {
     const before = this.aggregates.length
-    const given = node.arguments.map((argument) => withFields(argument))
-    const compiled = given.map((argument) => (isTerm(argument) ? null : this.compile(argument)))
-    const args = given.map((argument, index) => this.#describe(argument, compiled[index] ?? null))
+    const argumentNodes = node.arguments.map((argument) => mapsAsUdtLiterals(argument))
+    const compiled = argumentNodes.map((argument) => (isTerm(argument) ? null : this.compile(argument)))
+    const args = argumentNodes.map((argument, index) => this.#describe(argument, compiled[index] ?? null))
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))
     const written = node.name.keyspace === null ? node.name.name : `${node.name.keyspace}.${node.name.name}`
     if (found === null) throw new InvalidRequestError(`Unknown function '${written}'`)
@@ -336,7 +336,7 @@ export class SelectableCompiler {
       throw new InvalidRequestError("aggregate functions cannot be used as arguments of aggregate functions")
     const operands = compiled.map((expression, index): Expression => {
       const type = found.argumentTypes[index] as CqlType
-      return expression ?? this.#termExpression(given[index] as Term, type, "[selection]")
+      return expression ?? this.#termExpression(argumentNodes[index] as Term, type, "[selection]")
     })
     const name = `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`
     const { shownType } = found
@@ -427,7 +427,7 @@ function ifPresent(value: Uint8Array | null, body: (value: Buffer) => Uint8Array
   return value === null || value.length === 0 ? null : body(asBuffer(value))
 }
 
-function operated(operation: Operation, left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
+function applyOperation(operation: Operation, left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
   if (left === null || right === null) return null
   return operation.takesEmpty === true || (left.length > 0 && right.length > 0)
     ? operation.calculate(asBuffer(left), asBuffer(right))
@@ -451,19 +451,19 @@ function scalarEvaluator(
  * a function argument or under a type hint it is a UDT value, and so are such literals nested in it, unless the hinted
  * type has a map at that position.
  */
-function withFields(node: Selectable, type: CqlType | null = null): Selectable {
+function mapsAsUdtLiterals(node: Selectable, type: CqlType | null = null): Selectable {
   switch (node.kind) {
     case "list":
     case "set":
     case "tuple":
       return {
         kind: node.kind,
-        elements: node.elements.map((element, index) => withFields(element, partType(type, index))),
+        elements: node.elements.map((element, index) => mapsAsUdtLiterals(element, partType(type, index))),
       }
     case "map": {
       const entries = node.entries.map(({ key, value }) => ({
-        key: withFields(key, partType(type, 0)),
-        value: withFields(value, partType(type, 1)),
+        key: mapsAsUdtLiterals(key, partType(type, 0)),
+        value: mapsAsUdtLiterals(value, partType(type, 1)),
       }))
       const fields =
         type?.kind === "map"

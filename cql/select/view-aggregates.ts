@@ -88,20 +88,20 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
  */
 export function aggregateIndexes(
   view: TableSchema,
-  asked: Selection,
+  querySelection: Selection,
   { schema, hidesMasked }: CompileContext,
 ): readonly number[] | null {
   const depth = groupDepth(view)
   // Each group has one row, so reading it is just as fast.
   if (depth === view.clustering.length) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
-  if (hidesMasked === true && asked.fetched.some(({ mask }) => mask !== undefined)) return null
-  const kept = viewAggregates(view, schema).aggregates.map(({ node }) => node)
+  if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
+  const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)
   // ttl() changes every second, so it cannot be cached.
-  if (kept.flatMap(nodesIn).some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")) return null
+  if (cached.flatMap(nodesIn).some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")) return null
   // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
   if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
-  const indexes = asked.aggregates.map(({ node }) => kept.map(expressionCql).indexOf(expressionCql(node)))
+  const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
   return indexes.includes(-1) ? null : indexes
 }

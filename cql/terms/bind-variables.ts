@@ -83,9 +83,9 @@ function orderByName(
   const offsets = new Int32Array(variables.length)
   const lengths = new Int32Array(variables.length)
   // If a name appears more than once, its first value is used.
-  const places = new Map(names.map((name, place) => [name, place] as const).toReversed())
+  const indexByName = new Map(names.map((name, place) => [name, place] as const).toReversed())
   variables.forEach((variable, index) => {
-    const from = places.get(variable.name) ?? -1
+    const from = indexByName.get(variable.name) ?? -1
     if (from < 0) throw new InvalidRequestError("Invalid amount of bind variables")
     offsets[index] = values.offsets[from] as number
     lengths[index] = values.lengths[from] as number
@@ -125,13 +125,13 @@ class OrderedValues implements BoundValues {
  * conditional update needs the same key for routing, reading, comparing and writing. `call` identifies the call and
  * must be the same object each time.
  */
-export function drawnOnce(values: BoundValues, call: object, draw: () => Buffer | null): Buffer | null {
+export function evaluateOnce(values: BoundValues, call: object, evaluate: () => Buffer | null): Buffer | null {
   // NO_VALUES is shared, for example by all schema statements, so nothing may be cached in it.
-  if (values === NO_VALUES) return draw()
+  if (values === NO_VALUES) return evaluate()
   const drawn = (values.drawn ??= new Map<object, Buffer | null>())
   let value = drawn.get(call)
   if (value === undefined) {
-    value = draw()
+    value = evaluate()
     drawn.set(call, value)
   }
   return value

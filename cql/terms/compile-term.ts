@@ -15,7 +15,7 @@ import type { BoundValues } from "../request.ts"
 import { compileArithmetic, compileCast } from "./compile-arithmetic.ts"
 import { compileCollection } from "./compile-collection.ts"
 import { encodeConstant, hasTextForm, testConstant } from "../values/literals.ts"
-import { NO_VALUES, drawnOnce } from "./bind-variables.ts"
+import { NO_VALUES, evaluateOnce } from "./bind-variables.ts"
 import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
 import { termText } from "./term-text.ts"
 import { encodeTupleConstant, valueOfText } from "../values/text-values.ts"
@@ -136,6 +136,6 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
   }
   const value = found.deterministic
     ? call
-    : (values: BoundValues): TermValue => drawnOnce(values, call, () => call(values))
+    : (values: BoundValues): TermValue => evaluateOnce(values, call, () => call(values))
   return { receiver, marker: -1, constant: undefined, value }
 }

@@ -4,11 +4,11 @@
 export function inHashOrder<T>(items: readonly T[], hashOf: (item: T) => number): T[] {
   let size = 16
   while (items.length > 0.75 * size) size *= 2
-  const placeOf = (item: T): number => {
+  const bucketOf = (item: T): number => {
     const hash = hashOf(item)
     return (hash ^ (hash >>> 16)) & (size - 1)
   }
-  return items.toSorted((a, b) => placeOf(a) - placeOf(b))
+  return items.toSorted((a, b) => bucketOf(a) - bucketOf(b))
 }
 
 /** Java's `String.hashCode`. */

@@ -22,9 +22,9 @@ export class ConditionalPlan implements CasPlan {
 
   /** Binds all statements to one copy of the values, because they share one set of bind markers. */
   bind(values: BoundValues, nowSeconds: number): CasRequest {
-    const own = this.statements[0]?.ownValues(values) ?? values
+    const copiedValues = this.statements[0]?.copyValues(values) ?? values
     return new BoundCas(
-      this.statements.map((plan) => ({ plan, values: own })),
+      this.statements.map((plan) => ({ plan, values: copiedValues })),
       this.#isBatch,
       nowSeconds,
     )
@@ -54,7 +54,7 @@ export function bindConditionalBatch(entries: readonly ConditionalEntry[], nowSe
       throw new InvalidRequestError(
         "Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.",
       )
-    return { plan: statement, values: statement.ownValues(values) }
+    return { plan: statement, values: statement.copyValues(values) }
   })
   checkOneTable(members.map(({ plan }) => plan))
   return new BoundCas(members, true, nowSeconds)

@@ -62,7 +62,7 @@ export class BoundCas implements CasRequest {
   /** The columns in the conditions, in result order, or null if the result shows all columns. */
   #conditionColumns: Set<ColumnSchema> | null = new Set()
   /** The columns in the conditions, even if the result shows all columns. */
-  readonly #read = new Set<ColumnSchema>()
+  readonly #testedColumns = new Set<ColumnSchema>()
   #existing: ExistingRows
 
   /** Throws InvalidRequestError. REQUIRES: at least one statement has conditions, and all are on the same table. */
@@ -77,10 +77,10 @@ export class BoundCas implements CasRequest {
     this.#existing = new ExistingRows(first.plan.table, nowSeconds)
     let key: Buffer | null = null
     for (const member of members) {
-      const own = this.#keyOf(member)
-      if (key !== null && !key.equals(own))
+      const memberKey = this.#keyOf(member)
+      if (key !== null && !key.equals(memberKey))
         throw new InvalidRequestError("Batch with conditions cannot span multiple partitions")
-      key = own
+      key = memberKey
       this.#add(member)
     }
     this.key = key as Buffer
@@ -111,7 +111,7 @@ export class BoundCas implements CasRequest {
       },
       values: first,
     } = this.#members[0] as CasMember
-    if (this.#members.length === 1 && simple?.isComplete(first) === true) return simple.encode(first, context)
+    if (this.#members.length === 1 && simple?.canEncode(first) === true) return simple.encode(first, context)
     const writer = new MutationWriter(256)
     const listPaths = new BallotPaths(toNumber(context.timestampHigh, context.timestampLow))
     let count = 0
@@ -131,10 +131,10 @@ export class BoundCas implements CasRequest {
     hidesMasked = false,
   ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
     const flag = appliedMetadata(this.table)
-    const shown = applied ? [] : this.#shownRows()
+    const shown = applied ? [] : this.#resultRows()
     if (shown.length === 0) return { metadata: flag, count: 1, rows: applied ? APPLIED : NOT_APPLIED }
     const out = new ByteWriter(256)
-    const columns = this.#shownColumns()
+    const columns = this.#resultColumns()
     const key = partitionKeyValues(this.table, this.key)
     for (const row of shown) {
       out.bytes(NOT_APPLIED)
@@ -194,7 +194,7 @@ export class BoundCas implements CasRequest {
     this.#addColumns(conditions.statics, null, values)
     for (const { column } of [...conditions.regulars, ...conditions.statics]) {
       this.#conditionColumns?.add(column)
-      this.#read.add(column)
+      this.#testedColumns.add(column)
     }
   }
 
@@ -240,7 +240,7 @@ export class BoundCas implements CasRequest {
    * a conditional statement writes one, and regular columns do if any statement addresses a row.
    */
   #isRead(column: ColumnSchema): boolean {
-    if (this.#read.has(column)) return true
+    if (this.#testedColumns.has(column)) return true
     const { clustering } = this.table
     return this.#members.some(({ plan: { definition } }) =>
       column.kind === "static"
@@ -250,7 +250,7 @@ export class BoundCas implements CasRequest {
     )
   }
 
-  #shownColumns(): readonly ColumnSchema[] {
+  #resultColumns(): readonly ColumnSchema[] {
     const columns = this.#conditionColumns
     if (columns === null) return this.table.columns
     return this.#isBatch
@@ -262,7 +262,7 @@ export class BoundCas implements CasRequest {
    * Returns the rows for the result of an update that was not applied. Null stands for a result with only the static
    * row.
    */
-  #shownRows(): readonly (ExistingRow | null)[] {
+  #resultRows(): readonly (ExistingRow | null)[] {
     const { rows, statics } = this.#existing
     // If no condition is on a row and no regular column is read, only rows with a live row marker (Cassandra's primary
     // key liveness) count as existing.

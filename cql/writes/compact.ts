@@ -65,10 +65,10 @@ export function dropCompactStorage(table: TableDescriptor): TableDescriptor {
   const { compact, ...rest } = table
   if (compact !== true) throw new InvalidRequestError("Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE")
   const columns = table.columns.map((column) => (column.hidden === "compact" ? { ...column, hidden: null } : column))
-  const nothing = emptyValueColumn(table)
-  return nothing === null
+  const emptyColumn = emptyValueColumn(table)
+  return emptyColumn === null
     ? { ...rest, columns }
-    : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, nothing] }
+    : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, emptyColumn] }
 }
 
 /** Returns the `flags` of the table for system_schema.tables. */

@@ -1,7 +1,7 @@
 // The state of a row as a list operation sees it: the existing row with the earlier operations of the same statement
 // applied. In `l = [0] + l, l[1] = 9`, index 1 refers to the list after the 0 was prepended.
 import { compareDeletions, strongerDeletion } from "../../data/range-tombstones.ts"
-import { compareCells, complexDeletionOf, isLiveCell, removes } from "../../data/reconcile.ts"
+import { compareCells, complexDeletionOf, isLiveCell, shadows } from "../../data/reconcile.ts"
 import type { Cell, ComplexDeletion, Deletion } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -80,7 +80,7 @@ class DraftedList {
    * The same array as `cells` once that has been copied for writing. The statements of a batch share the existing row,
    * so its cells must not be modified.
    */
-  #own: Cell[] | null = null
+  #writableCells: Cell[] | null = null
   /** The strongest deletion of the row or the list. It also removes new cells with an older timestamp. */
   #deletion: Deletion | null
   readonly #existing: ExistingRow | null
@@ -109,12 +109,14 @@ class DraftedList {
   delete(deletion: Deletion): void {
     if (this.#deletion !== null && compareDeletions(deletion, this.#deletion) <= 0) return
     this.#deletion = deletion
-    this.cells = this.#own = this.cells.filter((cell) => !removes(deletion, cell.timestampHigh, cell.timestampLow))
+    this.cells = this.#writableCells = this.cells.filter(
+      (cell) => !shadows(deletion, cell.timestampHigh, cell.timestampLow),
+    )
   }
 
   write(cell: Cell, nowSeconds: number): void {
-    if (removes(this.#deletion, cell.timestampHigh, cell.timestampLow)) return
-    const list = (this.cells = this.#own ??= [...this.cells])
+    if (shadows(this.#deletion, cell.timestampHigh, cell.timestampLow)) return
+    const list = (this.cells = this.#writableCells ??= [...this.cells])
     const index = firstNotBefore(list, cell)
     const known = list[index]
     const isLive = isLiveCell(cell, nowSeconds)

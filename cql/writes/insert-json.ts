@@ -9,7 +9,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import type { InsertJsonStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
 import { type Conditions, checkConditional } from "./cas-conditions.ts"
-import { drawnOnce } from "../terms/bind-variables.ts"
+import { evaluateOnce } from "../terms/bind-variables.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type JsonValue, encodeJson, foldNames, parseJson } from "../values/json-values.ts"
 import {
@@ -89,8 +89,8 @@ class JsonSource {
   /** Returns the column's value, or undefined if the object omits the column. */
   value(column: ColumnSchema, values: BoundValues): Buffer | null | undefined {
     const value = this.#columnsOf(this.#term.value(values)).get(column.name)
-    // `drawnOnce` keeps the first value for the rest of the execution, so that 'now' is the same at every lookup.
-    return this.#usesCurrentTime && value !== undefined ? drawnOnce(values, column, () => value) : value
+    // `evaluateOnce` keeps the first value for the rest of the execution, so that 'now' is the same at every lookup.
+    return this.#usesCurrentTime && value !== undefined ? evaluateOnce(values, column, () => value) : value
   }
 
   #columnsOf(bytes: TermValue): ReadonlyMap<string, Buffer | null> {

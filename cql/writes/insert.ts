@@ -71,9 +71,9 @@ function checkKeyColumns(table: TableSchema, given: ReadonlyMap<ColumnSchema, Te
 /** Rejects a clustering column that is given although an earlier one is missing. */
 function checkGap(table: TableSchema, missing: readonly ColumnSchema[]): void {
   const [first] = missing as [ColumnSchema, ...ColumnSchema[]]
-  const behind = table.clustering.slice(first.position).find((column) => !missing.includes(column))
-  if (behind === undefined) return
+  const givenAfterGap = table.clustering.slice(first.position).find((column) => !missing.includes(column))
+  if (givenAfterGap === undefined) return
   throw new InvalidRequestError(
-    `PRIMARY KEY column "${behind.name}" cannot be restricted as preceding column "${first.name}" is not restricted`,
+    `PRIMARY KEY column "${givenAfterGap.name}" cannot be restricted as preceding column "${first.name}" is not restricted`,
   )
 }

@@ -97,17 +97,17 @@ export class BallotPaths implements ListPaths {
   }
 }
 
-const known = new WeakMap<FunctionContext, ListPaths>()
+const pathsByContext = new WeakMap<FunctionContext, ListPaths>()
 
 /**
  * Returns the path generator that uses this context's clock and randomness. All statements with that context share it,
  * so the elements of later statements get later times.
  */
 export function listPathsOf(context: FunctionContext): ListPaths {
-  let paths = known.get(context)
+  let paths = pathsByContext.get(context)
   if (paths === undefined) {
     paths = new ClockPaths(context)
-    known.set(context, paths)
+    pathsByContext.set(context, paths)
   }
   return paths
 }

@@ -2,7 +2,7 @@
 // static row. A draft has no clustering, because with IN the same content goes to several rows.
 import { Buffer } from "../../runtime/pure.ts"
 import { countBytes, countOf } from "../../data/counters.ts"
-import { compareCellPlaces, compareCells, complexDeletionOf, removes } from "../../data/reconcile.ts"
+import { compareCellPositions, compareCells, complexDeletionOf, shadows } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "../../data/row.ts"
 import type { WriteTime } from "./write-attributes.ts"
 
@@ -104,12 +104,12 @@ export class RowDraft {
       .toSorted((a, b) => a.column - b.column)
       .filter((item, index, all) => item.column !== all[index - 1]?.column)
     const isRemoved = (cell: Cell): boolean =>
-      removes(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
+      shadows(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
     const cells = this.#cells
       .filter((cell) => !isRemoved(cell))
-      .toSorted((a, b) => compareCellPlaces(a, b) || compareCells(b, a))
+      .toSorted((a, b) => compareCellPositions(a, b) || compareCells(b, a))
     const distinct = cells.filter(
-      (cell, index) => index === 0 || compareCellPlaces(cells[index - 1] as Cell, cell) !== 0,
+      (cell, index) => index === 0 || compareCellPositions(cells[index - 1] as Cell, cell) !== 0,
     )
     return { isStatic, clustering: NO_CLUSTERING, marker, deletion: null, complexDeletions, cells: distinct }
   }

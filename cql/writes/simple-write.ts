@@ -115,7 +115,7 @@ export class SimpleWrite {
    * Returns true if no bound value is null or unset and all can be copied verbatim. Throws InvalidRequestError if one
    * is invalid for its type.
    */
-  isComplete(values: BoundValues): boolean {
+  canEncode(values: BoundValues): boolean {
     const { offsets, lengths, buffer } = values
     const checks = this.#checks
     for (let index = 0; index < checks.length; index++) {

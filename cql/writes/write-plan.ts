@@ -111,7 +111,7 @@ export class ModificationPlan implements WritePlan {
    * Returns a copy of the values, in the order of the bind markers, that stays valid after the request's frame is
    * reused.
    */
-  ownValues(values: BoundValues): BoundValues {
+  copyValues(values: BoundValues): BoundValues {
     return copyBoundValues(orderValues(values, this.#variables))
   }
 
@@ -122,7 +122,7 @@ export class ModificationPlan implements WritePlan {
   /** Like `encode`, for values that are already in the order of the bind markers. */
   encodeOrdered(values: BoundValues, context: EncodeContext, prior?: PriorRows): number {
     const simple = this.definition.simple
-    if (simple !== null && simple.isComplete(values)) return simple.encode(values, context)
+    if (simple !== null && simple.canEncode(values)) return simple.encode(values, context)
     return this.encodeFrom(values, context, prior instanceof StatementPriorRows ? (key) => prior.of(key) : NOTHING_READ)
   }
 

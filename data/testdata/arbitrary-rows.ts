@@ -1,7 +1,7 @@
 // Random rows for property tests: few columns, few timestamps and few values, so that ties and shadowing are common.
 import fc from "fast-check"
 import { Buffer } from "../../runtime/pure.ts"
-import { compareCellPlaces } from "../reconcile.ts"
+import { compareCellPositions } from "../reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type RangeTombstone, type Row } from "../row.ts"
 import { MISSING_VALUE, encodeClustering } from "../row-format.ts"
 
@@ -44,8 +44,8 @@ const cells: fc.Arbitrary<Cell[]> = fc
     fc.array(cell(fc.constantFrom(...COMPLEX_COLUMNS), value), { maxLength: 4 }),
   )
   .map(([simple, complex]) => {
-    const sorted = [...simple, ...complex].sort(compareCellPlaces)
-    return sorted.filter((item, index) => index === 0 || compareCellPlaces(sorted[index - 1] as Cell, item) !== 0)
+    const sorted = [...simple, ...complex].sort(compareCellPositions)
+    return sorted.filter((item, index) => index === 0 || compareCellPositions(sorted[index - 1] as Cell, item) !== 0)
   })
 
 const complexDeletions: fc.Arbitrary<ComplexDeletion[]> = fc

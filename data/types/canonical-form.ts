@@ -31,11 +31,11 @@ const keepingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
  */
 export function canonicalFormOf(type: CqlType, keepsVectors: boolean = false): ToCanonicalForm | null {
   if (type.kind === "native") return null
-  const known = keepsVectors ? keepingVectors : sortingVectors
-  let form = known.get(type)
+  const cache = keepsVectors ? keepingVectors : sortingVectors
+  let form = cache.get(type)
   if (form === undefined) {
     form = type.kind === "vector" && keepsVectors ? null : build(type, (part) => canonicalFormOf(part, keepsVectors))
-    known.set(type, form)
+    cache.set(type, form)
   }
   return form
 }

@@ -82,14 +82,14 @@ function componentsOf(bytes: Uint8Array, start: number, stop: number, isDynamic:
   for (let at = start; at < stop;) {
     const head = isDynamic ? uint16(at) : 0
     const hasAlias = (head & ALIAS) !== 0
-    const name = isDynamic ? at + 2 : at
-    const size = name + (hasAlias ? 0 : head)
-    const to = size + 2 + uint16(size)
+    const nameAt = isDynamic ? at + 2 : at
+    const sizeAt = nameAt + (hasAlias ? 0 : head)
+    const to = sizeAt + 2 + uint16(sizeAt)
     // The end-of-component byte must follow the value.
     if (to >= stop) return null
     found.push({
       alias: hasAlias ? head & ~ALIAS : 0,
-      from: isDynamic && !hasAlias ? name : size + 2,
+      from: isDynamic && !hasAlias ? nameAt : sizeAt + 2,
       to,
       end: ((bytes[to] as number) << 24) >> 24,
     })

@@ -31,15 +31,15 @@ const NATIVE: Partial<Record<NativeTypeName, KeyForm>> = {
   decimal: decimalForm,
 }
 
-const known = new WeakMap<CqlType, KeyForm | null>()
+const cache = new WeakMap<CqlType, KeyForm | null>()
 
 /** Returns the key form function for a type, or null if equal values always have equal bytes, as for most types. */
 export function keyFormOf(type: CqlType): KeyForm | null {
-  let form = known.get(type)
+  let form = cache.get(type)
   if (form === undefined) {
-    const some = build(type)
-    form = some === null ? null : (bytes) => (bytes.length === 0 ? bytes : some(bytes))
-    known.set(type, form)
+    const nonEmptyForm = build(type)
+    form = nonEmptyForm === null ? null : (bytes) => (bytes.length === 0 ? bytes : nonEmptyForm(bytes))
+    cache.set(type, form)
   }
   return form
 }

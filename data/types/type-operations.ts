@@ -39,17 +39,17 @@ const NATIVE: Readonly<Record<NativeTypeName, TypeOperations>> = {
   varint: VARINT,
 }
 
-const known = new WeakMap<CqlType, TypeOperations>()
+const cache = new WeakMap<CqlType, TypeOperations>()
 
 /**
  * Returns the operations for a type. The lookup is cheap, but callers that process many values should keep the result.
  */
 export function operationsOf(type: CqlType): TypeOperations {
   if (type.kind === "native" && type.custom?.order === undefined) return NATIVE[type.name]
-  let operations = known.get(type)
+  let operations = cache.get(type)
   if (operations === undefined) {
     operations = buildOperations(type)
-    known.set(type, operations)
+    cache.set(type, operations)
   }
   return operations
 }

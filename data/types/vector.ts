@@ -26,13 +26,13 @@ export function unpackElements(bytes: Buffer, elementSize: number | null): Buffe
   return parts
 }
 
-interface Span {
+interface ByteRange {
   readonly from: number
   readonly to: number
 }
 
 /** Returns the byte range of the element at `at`, or null if the bytes end too early. */
-function elementAt(bytes: Uint8Array, at: number, end: number, fixedSize: number | null): Span | null {
+function elementAt(bytes: Uint8Array, at: number, end: number, fixedSize: number | null): ByteRange | null {
   const size = fixedSize === null ? readUnsignedVint(bytes, at, end) : { value: BigInt(fixedSize), end: at }
   if (size === null || size.value > BigInt(end - size.end)) return null
   return { from: size.end, to: size.end + Number(size.value) }
@@ -41,8 +41,8 @@ function elementAt(bytes: Uint8Array, at: number, end: number, fixedSize: number
 /** Builds the operations for a vector type. `name` is the type's name, for error messages. */
 export function vectorOperations(element: TypeOperations, dimension: number, name: string): TypeOperations {
   const fixedSize = element.vectorElementSize
-  const spans = (bytes: Uint8Array, from: number, to: number): Span[] => {
-    const found: Span[] = []
+  const spans = (bytes: Uint8Array, from: number, to: number): ByteRange[] => {
+    const found: ByteRange[] = []
     for (let at = from; found.length < dimension;) {
       const span = elementAt(bytes, at, to, fixedSize)
       assert(span !== null, "a valid vector")
@@ -83,7 +83,7 @@ export function vectorOperations(element: TypeOperations, dimension: number, nam
       if (empty !== null) return empty
       const others = spans(b, bFrom, bTo)
       for (const [index, span] of spans(a, aFrom, aTo).entries()) {
-        const other = others[index] as Span
+        const other = others[index] as ByteRange
         const order = element.compare(a, span.from, span.to, b, other.from, other.to)
         if (order !== 0) return order
       }

@@ -107,20 +107,20 @@ async function abortOfNode(
 ): Promise<string> {
   await parts.metadata.catchUpToLatest()
   const member = name === null ? null : await memberNamed(parts, name)
-  const isMeant = (move: Move): boolean => move.kind === kind && move.node === (member?.node ?? move.node)
-  return abort(parts, isMeant, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
+  const isTarget = (move: Move): boolean => move.kind === kind && move.node === (member?.node ?? move.node)
+  return abort(parts, isTarget, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
 }
 
 /**
  * Aborts the current movement if `isMeant` accepts it, and returns its name. `refusal` is the error message otherwise.
  */
-async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refusal: string): Promise<string> {
+async function abort(parts: MemberParts, isTarget: (move: Move) => boolean, refusal: string): Promise<string> {
   const { metadata } = parts
   // A rejected proposal was ordered after the change that made it stale, so each retry sees a newer state.
   for (;;) {
     const snapshot = metadata.current()
     const { move } = snapshot
-    if (move === null || !isMeant(move)) throw new OperationError(refusal)
+    if (move === null || !isTarget(move)) throw new OperationError(refusal)
     const name = moveName(snapshot, move)
     if (move.isAborted === true) return name
     if (move.step !== "copy") {

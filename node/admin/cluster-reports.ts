@@ -20,8 +20,8 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
     const ranges = snapshot.ranges(keyspace.name).map(({ startHigh, startLow, endHigh, endLow, placement }) => ({
       startToken: int64Text(startHigh, startLow),
       endToken: int64Text(endHigh, endLow),
-      endpoints: placement.read.flatMap((number) => {
-        const node = snapshot.nodes.get(number)
+      endpoints: placement.read.flatMap((nodeId) => {
+        const node = snapshot.nodes.get(nodeId)
         return node === undefined
           ? []
           : [
@@ -71,7 +71,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
     const snapshot = parts.system.snapshot()
     const isLocal = snapshot.replication(table.keyspace).kind === "local"
     const replicas = isLocal ? [parts.system.self] : snapshot.placement(table.keyspace, token.high, token.low).read
-    const endpoints = replicas.flatMap((number) => snapshot.nodes.get(number)?.listenAddress ?? [])
+    const endpoints = replicas.flatMap((nodeId) => snapshot.nodes.get(nodeId)?.listenAddress ?? [])
     return { token: int64Text(token.high, token.low), endpoints }
   },
   getsstables: (parts, parameters) => {

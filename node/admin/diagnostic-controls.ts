@@ -29,13 +29,13 @@ export const DIAGNOSTIC_CONTROLS: Controls = {
     const table = tableOf(node, parameters)
     const durationMs = wholeNumber(parameters, "duration", 1, MAX_SAMPLE_MS)
     const capacity = parameters.has("s") ? wholeNumber(parameters, "s", 1, MAX_CAPACITY) : 256
-    const shown = parameters.has("k") ? wholeNumber(parameters, "k", 1, capacity) : 10
+    const topCount = parameters.has("k") ? wholeNumber(parameters, "k", 1, capacity) : 10
     if (node.local.sample !== null) throw new OperationError("Sampling already in progress")
     const [reads, writes] = [new TopKeys(capacity), new TopKeys(capacity)]
     node.local.sample = (id, key, isWrite) => void (id === table.id && (isWrite ? writes : reads).add(key))
     await node.ports.clock.sleep(durationMs)
     node.local.sample = null
-    return { reads: reads.top(table, shown), writes: writes.top(table, shown) }
+    return { reads: reads.top(table, topCount), writes: writes.top(table, topCount) }
   },
 }
 

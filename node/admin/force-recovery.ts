@@ -56,26 +56,26 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   // A leader takes a moment to notice that it has lost its majority.
   const isSettled = (): boolean => metadata.leader === 0 || isMajorityUp(parts)
   await waitUntil(parts, isSettled, "The leader of the metadata log still reaches a majority of the voters")
-  const numbers = new Set(lost.map(({ node }) => node))
-  const isForced = needsForce(parts, numbers)
+  const lostIds = new Set(lost.map(({ node }) => node))
+  const isForced = needsForce(parts, lostIds)
   const snapshot = metadata.current()
-  const others = [...snapshot.nodes.values()].filter(({ node }) => !numbers.has(node))
+  const others = [...snapshot.nodes.values()].filter(({ node }) => !lostIds.has(node))
   const report: RecoveryReport = {
     isDryRun: request.isDryRun,
     epoch: snapshot.epoch,
     lost: lost.map(endpointOf),
     survivors: others.filter(({ node }) => heartbeats.isAlive(node)).map(endpointOf),
     down: others.filter(({ node }) => !heartbeats.isAlive(node)).map(endpointOf),
-    keyspaces: possibleLosses(snapshot, numbers),
+    keyspaces: possibleLosses(snapshot, lostIds),
   }
   if (request.isDryRun) return report
   if (isForced) {
     log.warn(`Forced recovery of the metadata log at epoch ${snapshot.epoch}, without ${report.lost.join(", ")}`)
-    metadata.forceLeadership([...numbers])
+    metadata.forceLeadership([...lostIds])
     await waitUntil(parts, () => metadata.isLeader, "This node could not write its metadata log")
   }
   try {
-    for (const node of numbers) {
+    for (const node of lostIds) {
       const member = metadata.current().nodes.get(node)
       if (member !== undefined && member.lost === undefined)
         await metadata.propose({ kind: "giveUp", node, fate: "replace" })

@@ -3,7 +3,7 @@
 //
 // Most of them start a range movement (`snapshot.move`; a Snapshot is a version of the cluster metadata), which
 // coordinator/moves/ carries out in the steps "copy" (streaming), "switch" and "clean". A node's `lost` field means
-// that an operator has declared it permanently gone, to be removed or replaced. The change "giveUp" sets that field.
+// that an operator has declared it permanently gone, to be removed or replaced. The change "markLost" sets that field.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
@@ -92,7 +92,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
     ({ name }) => name !== "system" && !name.startsWith("system_"),
   )
   const isAlike = new Set(users.map(({ replication }) => JSON.stringify(replication))).size === 1
-  const shown = keyspace ?? (isAlike ? (users[0]?.name ?? null) : null)
+  const ownershipKeyspace = keyspace ?? (isAlike ? (users[0]?.name ?? null) : null)
   return [...snapshot.nodes.values()].map((node) => ({
     hostId: node.hostId,
     address: node.listenAddress,
@@ -103,7 +103,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
     isUp: isAlive(node.node),
     state: stateOf(node),
     loadBytes: loadOf(node.node),
-    owns: shown === null ? null : ownedFractionOf(snapshot, shown, node.node),
+    owns: ownershipKeyspace === null ? null : ownedFractionOf(snapshot, ownershipKeyspace, node.node),
     clockSkewMs: isAlive(node.node) ? (clockSkew?.skewMs(node.node) ?? null) : null,
     isClockSkewed: isAlive(node.node) && clockSkew?.isSkewed(node.node) === true,
   }))
@@ -123,10 +123,10 @@ export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
 
 function ownedFractionOf(snapshot: Snapshot, keyspace: string, node: number): number {
   const ranges = snapshot.ranges(keyspace)
-  const place = (high: number, low: number): number => high * 2 ** 32 + low
+  const tokenAsNumber = (high: number, low: number): number => high * 2 ** 32 + low
   let owned = 0
   for (const { startHigh, startLow, endHigh, endLow, placement } of ranges) {
-    const size = place(endHigh, endLow) - place(startHigh, startLow)
+    const size = tokenAsNumber(endHigh, endLow) - tokenAsNumber(startHigh, startLow)
     if (placement.read.includes(node)) owned += size > 0 ? size : size + RING
   }
   return owned / RING
@@ -146,7 +146,7 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     await parts.mover.handOver()
     return propose(metadata, { kind: "remove", node: self })
   }
-  await beginOwnMove(parts, "leave", (snapshot, now) => {
+  await beginOwnMove(parts, "leave", (snapshot, ownDescriptor) => {
     const others = [...snapshot.nodes.values()].filter(
       ({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0,
     )
@@ -160,7 +160,7 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
           "Replicate it to another data centre, or drop it, first",
       )
     }
-    if (!isForced) checkFactors(snapshot, now, others)
+    if (!isForced) checkFactors(snapshot, ownDescriptor, others)
     return null
   })
 }
@@ -243,10 +243,10 @@ async function propose(metadata: ClusterMetadata, change: Change): Promise<void>
 export async function rebuild(parts: MemberParts, dataCenter: string | null, keyspace: string | null): Promise<void> {
   const { metadata, mover, clock } = parts
   const { nodes, schema } = metadata.current()
-  const known = [...new Set([...nodes.values()].map((node) => node.dataCenter))].sort()
-  if (dataCenter !== null && !known.includes(dataCenter))
+  const dataCenters = [...new Set([...nodes.values()].map((node) => node.dataCenter))].sort()
+  if (dataCenter !== null && !dataCenters.includes(dataCenter))
     throw new OperationError(
-      `Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`,
+      `Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${dataCenters.join(",")}`,
     )
   if (keyspace !== null && !schema.keyspaces.has(keyspace))
     throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
@@ -278,11 +278,11 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
   if (own === undefined || own.tokens.length === 0) throw new OperationError("This node has not joined the ring.")
   if (own.tokens.length > 1) throw new OperationError("This node has more than one token and cannot be moved thusly.")
   if ((own.nextTokens ?? own.tokens).includes(token)) return token
-  await beginOwnMove(parts, "tokens", (snapshot, now) => {
-    if ([...snapshot.nodes.values()].some((node) => node !== now && node.tokens.includes(token))) {
+  await beginOwnMove(parts, "tokens", (snapshot, ownDescriptor) => {
+    if ([...snapshot.nodes.values()].some((node) => node !== ownDescriptor && node.tokens.includes(token))) {
       throw new OperationError(`target token ${token} is already owned by another node.`)
     }
-    return { ...now, tokens: [token] }
+    return { ...ownDescriptor, tokens: [token] }
   })
   return token
 }
@@ -292,9 +292,9 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   const own = parts.metadata.current().nodes.get(parts.self)
   if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
   if (own.nextTokens !== undefined) return
-  await beginOwnMove(parts, "tokens", (_snapshot, now) => {
-    if (now.tokens.length > 0) throw new UsageError("This node has already joined the ring.")
-    return { ...now, tokens: parts.newTokens() }
+  await beginOwnMove(parts, "tokens", (_snapshot, ownDescriptor) => {
+    if (ownDescriptor.tokens.length > 0) throw new UsageError("This node has already joined the ring.")
+    return { ...ownDescriptor, tokens: parts.newTokens() }
   })
 }
 

@@ -38,7 +38,9 @@ export function watchNode({
   admission,
 }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
-  const places = new Map(nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]))
+  const endpoints = new Map(
+    nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]),
+  )
   const { preparedExecuted, regularExecuted } = executor.stats
   const links: readonly LinkStats[] = network.linkStats?.() ?? []
   return {
@@ -47,15 +49,17 @@ export function watchNode({
     viewUpdates: views.pending,
     stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
-    up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => places.get(node) as string),
-    sent: Object.fromEntries(links.map(({ node, outgoing }) => [places.get(node) ?? "", outgoing.sentCount])),
+    up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => endpoints.get(node) as string),
+    sent: Object.fromEntries(links.map(({ node, outgoing }) => [endpoints.get(node) ?? "", outgoing.sentCount])),
     ring: nodes
-      .flatMap(({ node, tokens }) => tokens.map((token) => [place(BigInt(token)), places.get(node) as string] as const))
+      .flatMap(({ node, tokens }) =>
+        tokens.map((token) => [ringPositionOf(BigInt(token)), endpoints.get(node) as string] as const),
+      )
       .toSorted(([one], [other]) => one - other),
   }
 }
 
-function place(token: bigint): number {
+function ringPositionOf(token: bigint): number {
   return Number(token + 2n ** 63n) / 2 ** 64
 }
 
@@ -79,16 +83,16 @@ export interface KeyPlace {
  * key column, or a single string as a user types it, with ":" between the columns. Throws an Error whose message is
  * meant for the user.
  */
-export function findKey({ metadata, ports }: NodeParts, table: string, given: readonly string[] | string): KeyPlace {
+export function findKey({ metadata, ports }: NodeParts, table: string, keyInput: readonly string[] | string): KeyPlace {
   const snapshot = metadata.current()
   const [keyspace = "", name = ""] = table.split(".")
   const schema = snapshot.schema.table(keyspace, name)
   if (schema === null) throw new Error(`there is no table ${table}`)
   const keyColumns = schema.partitionKey.map((column) => column.name)
   const key =
-    typeof given !== "string"
-      ? given
-      : (keyColumns.length === 1 ? [given] : given.split(":")).map((text) => JSON.stringify(text))
+    typeof keyInput !== "string"
+      ? keyInput
+      : (keyColumns.length === 1 ? [keyInput] : keyInput.split(":")).map((text) => JSON.stringify(text))
   if (key.length !== keyColumns.length) throw new Error(`the partition key of ${table} is ${keyColumns.join(":")}`)
   const values = schema.partitionKey.map(({ type, name: column }, index) => {
     const bytes = encodeJson(type, parseJson(key[index] as string), () => ports.clock.nowMicros())

@@ -44,15 +44,15 @@ export function servePage(
 }
 
 async function forward(request: IncomingMessage, response: ServerResponse, dataDirectory: string): Promise<void> {
-  const place = readControlEndpoint(dirname(dataDirectory))
-  if (place === null) throw new Error("this node is not part of a local cluster that `belvedere start` runs")
+  const controlServer = readControlEndpoint(dirname(dataDirectory))
+  if (controlServer === null) throw new Error("this node is not part of a local cluster that `belvedere start` runs")
   // Without an Origin header, check the Host header instead: a host name that resolves here by accident or through DNS
   // rebinding must be rejected like a foreign page.
   const origin = request.headers.origin ?? `http://${request.headers.host}`
   const method = request.method === "POST" ? "POST" : "GET"
-  const answer = await fetch(place.url + (request.url as string).slice("/cluster".length), {
+  const answer = await fetch(controlServer.url + (request.url as string).slice("/cluster".length), {
     method,
-    headers: { authorization: `Bearer ${place.token}`, "x-page": origin },
+    headers: { authorization: `Bearer ${controlServer.token}`, "x-page": origin },
     ...(method === "POST" ? { body: await text(request) } : {}),
   })
   response.writeHead(answer.status, {

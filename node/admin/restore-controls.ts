@@ -46,7 +46,7 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUserKeyspace)) {
       throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
     }
-    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
+    await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
   },
   restorerows: async (node, _, body) => {
     const { schema } = node.metadata.current()
@@ -73,8 +73,8 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     if (!isBegun) throw new OperationError("The schema was changed during the restore")
     // Restore the roles first: once the schema is complete, the restore can no longer be rerun.
     if (roles.roles.length > 0)
-      await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
-    await change(node, {
+      await proposeAndWait(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
+    await proposeAndWait(node, {
       kind: "schema",
       expected: now.schemaEpoch,
       schema: withViewsBuiltAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)),
@@ -93,19 +93,19 @@ async function planOf(
 ): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
   await metadata.catchUpToLatest()
   const now = metadata.current()
-  const given = JSON.parse(body.toString()) as Definitions
-  checkTableIds(given.schema)
+  const backup = JSON.parse(body.toString()) as Definitions
+  checkTableIds(backup.schema)
   const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
-  const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
-  const users = withViewRules(given.schema, metadata).keyspaces.filter(isUserKeyspace)
+  const builtIn = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
+  const users = withViewRules(backup.schema, metadata).keyspaces.filter(isUserKeyspace)
   const schema = {
-    ...given.schema,
-    keyspaces: [...own, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
+    ...backup.schema,
+    keyspaces: [...builtIn, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
   }
   return {
     now,
     schema,
-    roles: given.roles,
+    roles: backup.roles,
     isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)),
   }
 }
@@ -138,14 +138,15 @@ function checkTableIds({ keyspaces }: SchemaDescriptor): void {
 /** Applies --replication-factor to a keyspace, and checks that the cluster has enough nodes for its replication. */
 function withReplicationFactor(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
   const { class: strategy = "", ...before } = keyspace.replication
-  const room = new Map(
+  const nodeCounts = new Map(
     strategy.endsWith("SimpleStrategy")
       ? [["replication_factor", now.nodes.size]]
       : [...clusterShape(now).dataCenters].map(([name, { nodes }]) => [name, nodes]),
   )
-  const factors = factor === null ? before : Object.fromEntries([...room.keys()].map((name) => [name, String(factor)]))
+  const factors =
+    factor === null ? before : Object.fromEntries([...nodeCounts.keys()].map((name) => [name, String(factor)]))
   for (const [name, wanted] of Object.entries(factors)) {
-    const nodes = room.get(name) ?? 0
+    const nodes = nodeCounts.get(name) ?? 0
     if (Number(wanted) <= nodes) continue
     throw new OperationError(
       `Keyspace ${keyspace.name} has ${name}: ${wanted}, and there are ${nodes} nodes for that: choose a --replication-factor`,
@@ -197,7 +198,7 @@ function isUserKeyspace({ name }: KeyspaceDescriptor): boolean {
   return !systemKeyspaces().some((system) => system.name === name)
 }
 
-async function change({ metadata, ports: { clock } }: NodeParts, what: Change): Promise<void> {
+async function proposeAndWait({ metadata, ports: { clock } }: NodeParts, what: Change): Promise<void> {
   await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
 }
 

@@ -61,8 +61,8 @@ export class ChangeLog implements ChangeSink {
     this.#deps = deps
     this.#folder = `${deps.dataDirectory}/${CHANGES_FOLDER}`
     this.#segmentBytes = Math.min(MAX_SEGMENT_BYTES, deps.settings.cdcTotalSpaceBytes / 4)
-    this.#follow(deps.metadata.current())
-    deps.metadata.subscribe((snapshot) => this.#follow(snapshot))
+    this.#updateCdcTables(deps.metadata.current())
+    deps.metadata.subscribe((snapshot) => this.#updateCdcTables(snapshot))
   }
 
   record(mutation: Buffer): MaybePromise<void> {
@@ -86,7 +86,7 @@ export class ChangeLog implements ChangeSink {
     segment?.file.close()
   }
 
-  #follow({ schemaDescriptor: { keyspaces } }: Snapshot): void {
+  #updateCdcTables({ schemaDescriptor: { keyspaces } }: Snapshot): void {
     this.#tables = new Map(
       keyspaces
         .flatMap(({ tables }) => tables)

@@ -188,9 +188,9 @@ function linkFault(faults: readonly Fault[], from: string, to: string): LinkFaul
     } else if (fault.kind === "drop" && isLink(fault.link))
       found.dropShare = 1 - (1 - found.dropShare) * (1 - fault.fraction)
   }
-  const isWhole =
+  const isHealthy =
     !found.losesSent && !found.losesReceived && found.delayMs === 0 && found.jitterMs === 0 && found.dropShare === 0
-  return isWhole ? null : found
+  return isHealthy ? null : found
 }
 
 function quoted(word: string): string {

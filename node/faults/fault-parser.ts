@@ -45,58 +45,58 @@ const DISK_SLOW_MS = 100
 
 /** Parses one fault command. Throws FaultWordsError if the arguments are invalid or name an unknown node. */
 export function parseFault(args: readonly string[], nodes: readonly string[]): Fault {
-  const given = new FaultArgs(args, nodes)
-  const verb = given.next("a fault")
+  const cursor = new FaultArgs(args, nodes)
+  const verb = cursor.next("a fault")
   const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
   if (parse === undefined)
     throw new FaultWordsError(`unknown fault "${verb}"; the faults are ${Object.keys(PARSERS).join(", ")}`)
-  const fault = parse(given)
-  given.end()
+  const fault = parse(cursor)
+  cursor.end()
   return fault
 }
 
-const PARSERS: Readonly<Record<string, (given: FaultArgs) => Fault>> = {
-  partition(given) {
-    const isOneWay = given.flag("one-way")
-    const groups: (readonly string[])[] = [given.group()]
-    while (given.hasMore) groups.push(given.group())
+const PARSERS: Readonly<Record<string, (cursor: FaultArgs) => Fault>> = {
+  partition(cursor) {
+    const isOneWay = cursor.flag("one-way")
+    const groups: (readonly string[])[] = [cursor.group()]
+    while (cursor.hasMore) groups.push(cursor.group())
     const all = groups.flat()
     if (new Set(all).size < all.length) throw new FaultWordsError("a node can be on one side only")
-    if (groups.length === 1) groups.push(given.nodes.filter((node) => !all.includes(node)))
+    if (groups.length === 1) groups.push(cursor.nodes.filter((node) => !all.includes(node)))
     if (groups.some((group) => group.length === 0)) throw new FaultWordsError("no node is left on the other side")
     return { kind: "partition", groups, isOneWay }
   },
-  delay(given) {
-    const [delay, jitter, ...rest] = given.next("a time such as 50ms or 50ms±20ms").split(/±|\+-/)
+  delay(cursor) {
+    const [delay, jitter, ...rest] = cursor.next("a time such as 50ms or 50ms±20ms").split(/±|\+-/)
     if (rest.length > 0) throw new FaultWordsError("a time may have only one ±")
     return {
       kind: "delay",
       delayMs: parseDuration(delay as string),
       jitterMs: jitter === undefined ? 0 : parseDuration(jitter),
-      link: given.link(),
+      link: cursor.link(),
     }
   },
-  drop(given) {
-    const word = given.next("a percentage such as 5%")
+  drop(cursor) {
+    const word = cursor.next("a percentage such as 5%")
     const percent = /^\d+(\.\d+)?%$/.test(word) ? Number(word.slice(0, -1)) : NaN
     if (!(percent > 0 && percent <= 100))
       throw new FaultWordsError(`expected a percentage from 0% to 100%, not "${word}"`)
-    return { kind: "drop", fraction: percent / 100, link: given.link() }
+    return { kind: "drop", fraction: percent / 100, link: cursor.link() }
   },
-  clock(given) {
-    if (given.peek === "advance") {
-      given.next("advance")
-      return { kind: "advance", ms: parseDuration(given.next("how long, such as 1h")) }
+  clock(cursor) {
+    if (cursor.peek === "advance") {
+      cursor.next("advance")
+      return { kind: "advance", ms: parseDuration(cursor.next("how long, such as 1h")) }
     }
-    const node = given.node()
-    const word = given.next("by how much, such as +3s or -3s")
+    const node = cursor.node()
+    const word = cursor.next("by how much, such as +3s or -3s")
     if (!/^[+-]/.test(word)) throw new FaultWordsError(`expected + or - before the time, not "${word}"`)
     return { kind: "clock", node, offsetMs: parseDuration(word.slice(1)) * (word.startsWith("-") ? -1 : 1) }
   },
-  "disk-full": (given) => disk(given, ["write"], "ENOSPC", 0),
-  "disk-error": (given) => disk(given, ["write", "sync", "read"], "EIO", 0),
-  "disk-slow": (given) => disk(given, ["sync", "read"], null, DISK_SLOW_MS),
-  reply(given) {
+  "disk-full": (cursor) => disk(cursor, ["write"], "ENOSPC", 0),
+  "disk-error": (cursor) => disk(cursor, ["write", "sync", "read"], "EIO", 0),
+  "disk-slow": (cursor) => disk(cursor, ["sync", "read"], null, DISK_SLOW_MS),
+  reply(cursor) {
     const [table, statement, level, error, delay, node] = [
       "table",
       "statement",
@@ -104,7 +104,7 @@ const PARSERS: Readonly<Record<string, (given: FaultArgs) => Fault>> = {
       "error",
       "delay",
       "node",
-    ].map((name) => given.option(name))
+    ].map((name) => cursor.option(name))
     if (error === undefined && delay === undefined)
       throw new FaultWordsError("specify the reply: --error WriteTimeout, or --delay 200ms")
     if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
@@ -116,25 +116,25 @@ const PARSERS: Readonly<Record<string, (given: FaultArgs) => Fault>> = {
       throw new FaultWordsError(`unknown error ${error}; the errors are ${REPLY_ERRORS.join(", ")}`)
     return {
       kind: "reply",
-      node: node === undefined ? null : given.known(node),
+      node: node === undefined ? null : cursor.checkedNode(node),
       rule: {
         table: table ?? null,
         statement: statement ?? null,
         consistency: level ?? null,
         error: known ?? null,
         delayMs: delay === undefined ? 0 : parseDuration(delay),
-        isOnce: given.flag("once"),
+        isOnce: cursor.flag("once"),
       },
     }
   },
 }
 
-function disk(given: FaultArgs, kinds: readonly DiskFaultKind[], code: string | null, usualMs: number): Fault {
-  const [operation, path = ""] = [given.option("operation"), given.option("path")]
+function disk(cursor: FaultArgs, kinds: readonly DiskFaultKind[], code: string | null, defaultDelayMs: number): Fault {
+  const [operation, path = ""] = [cursor.option("operation"), cursor.option("path")]
   const meant = operation === undefined ? kinds : kinds.filter((kind) => kind === operation)
   if (meant.length === 0) throw new FaultWordsError(`operations of this fault: ${kinds.join(", ")}`)
-  const node = given.node()
-  const delayMs = usualMs > 0 && given.hasMore ? parseDuration(given.next("a time")) : usualMs
+  const node = cursor.node()
+  const delayMs = defaultDelayMs > 0 && cursor.hasMore ? parseDuration(cursor.next("a time")) : defaultDelayMs
   return { kind: "disk", node, faults: meant.map((kind) => ({ kind, code, delayMs, path })) }
 }
 
@@ -195,18 +195,18 @@ class FaultArgs {
     return value
   }
 
-  known(name: string): string {
+  checkedNode(name: string): string {
     if (!this.nodes.includes(name))
       throw new FaultWordsError(`there is no ${name}; the nodes are ${this.nodes.join(", ")}`)
     return name
   }
   node(): string {
-    return this.known(this.next("a node"))
+    return this.checkedNode(this.next("a node"))
   }
   group(): readonly string[] {
     return this.next("nodes, as in node2,node3")
       .split(",")
-      .map((name) => this.known(name))
+      .map((name) => this.checkedNode(name))
   }
   link(): Link {
     if (!this.hasMore) return null
@@ -214,6 +214,6 @@ class FaultArgs {
     const [one, other, ...rest] = word.split("-")
     if (other === undefined || rest.length > 0 || one === other)
       throw new FaultWordsError(`expected two nodes as in node1-node2, not "${word}"`)
-    return [this.known(one as string), this.known(other)]
+    return [this.checkedNode(one as string), this.checkedNode(other)]
   }
 }

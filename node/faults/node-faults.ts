@@ -28,7 +28,10 @@ export function readNodeFaults(text: string): NodeFaults {
   const clock = recordOf(given["clock"] ?? {}, "clock")
   return {
     links: Object.fromEntries(
-      Object.entries(recordOf(given["links"] ?? {}, "links")).map(([place, fault]) => [place, readLink(place, fault)]),
+      Object.entries(recordOf(given["links"] ?? {}, "links")).map(([endpoint, fault]) => [
+        endpoint,
+        readLink(endpoint, fault),
+      ]),
     ),
     disk: listOf(given["disk"] ?? [], "disk").map(readDisk),
     clock: {
@@ -42,9 +45,9 @@ export function readNodeFaults(text: string): NodeFaults {
 /** The longest duration of a fault: a hundred years. Within it, times stay exact and in the range of CQL's types. */
 export const MAX_MS = 100 * 365.25 * 86_400_000
 
-function readLink(place: string, value: unknown): LinkFault {
-  if (!/:\d+$/.test(place)) throw new Error(`links are keyed by "address:port", not ${place}`)
-  const { losesSent, losesReceived, delayMs, jitterMs, dropShare } = { ...NO_LINK_FAULT, ...recordOf(value, place) }
+function readLink(endpoint: string, value: unknown): LinkFault {
+  if (!/:\d+$/.test(endpoint)) throw new Error(`links are keyed by "address:port", not ${endpoint}`)
+  const { losesSent, losesReceived, delayMs, jitterMs, dropShare } = { ...NO_LINK_FAULT, ...recordOf(value, endpoint) }
   return {
     losesSent: losesSent === true,
     losesReceived: losesReceived === true,

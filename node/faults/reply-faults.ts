@@ -27,7 +27,7 @@ import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from 
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { ownOptions } from "../../coordinator/statements/prior-reads.ts"
+import { copyOptions } from "../../coordinator/statements/prior-reads.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 /** The errors that a rule can return, under the names that drivers use. */
@@ -104,35 +104,35 @@ export class ReplyFaults implements RequestHandler {
 
   query(text: string, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.query(text, options, reply)
-    const own = ownOptions(options)
-    this.#applyMatchingRule(this.#summarize([this.#compiled(text, options, reply)]), own, reply, () =>
-      this.#handler.query(text, own, reply),
+    const copiedOptions = copyOptions(options)
+    this.#applyMatchingRule(this.#summarize([this.#compiled(text, options, reply)]), copiedOptions, reply, () =>
+      this.#handler.query(text, copiedOptions, reply),
     )
   }
 
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.execute(id, resultMetadataId, options, reply)
-    const own = ownOptions(options)
-    this.#applyMatchingRule(this.#summarize([this.#prepared(id)]), own, reply, () =>
-      this.#handler.execute(id, resultMetadataId, own, reply),
+    const copiedOptions = copyOptions(options)
+    this.#applyMatchingRule(this.#summarize([this.#prepared(id)]), copiedOptions, reply, () =>
+      this.#handler.execute(id, resultMetadataId, copiedOptions, reply),
     )
   }
 
   batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.batch(type, entries, options, reply)
-    const own = ownOptions(options)
-    const ownEntries = entries.map(({ query, preparedId, values }) => ({
+    const copiedOptions = copyOptions(options)
+    const copiedEntries = entries.map(({ query, preparedId, values }) => ({
       query,
       preparedId,
       values: copyBoundValues(values),
     }))
-    const asked = this.#summarize(
+    const summary = this.#summarize(
       entries.map(({ query, preparedId }) =>
         query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
       ),
     )
-    this.#applyMatchingRule({ ...asked, writeType: writeTypeOfBatch(type) }, own, reply, () =>
-      this.#handler.batch(type, ownEntries, own, reply),
+    this.#applyMatchingRule({ ...summary, writeType: writeTypeOfBatch(type) }, copiedOptions, reply, () =>
+      this.#handler.batch(type, copiedEntries, copiedOptions, reply),
     )
   }
 
@@ -160,15 +160,15 @@ export class ReplyFaults implements RequestHandler {
     }
   }
 
-  #applyMatchingRule(asked: RequestSummary, options: QueryOptions, reply: Reply, run: () => void): void {
-    const rule = this.#rules?.find((each) => ruleMatches(each, asked, options.consistency))
+  #applyMatchingRule(summary: RequestSummary, options: QueryOptions, reply: Reply, run: () => void): void {
+    const rule = this.#rules?.find((each) => ruleMatches(each, summary, options.consistency))
     if (rule === undefined) return run()
-    this.#applyRule(rule, asked, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
+    this.#applyRule(rule, summary, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
   }
 
   async #applyRule(
     rule: ReplyRule,
-    asked: RequestSummary,
+    summary: RequestSummary,
     options: QueryOptions,
     reply: Reply,
     run: () => void,
@@ -176,7 +176,7 @@ export class ReplyFaults implements RequestHandler {
     if (rule.isOnce && !(await this.#parts.claim(rule.id))) return run()
     if (rule.delayMs > 0) await this.#parts.clock.sleep(rule.delayMs)
     if (rule.error === null) return run()
-    reply.error(this.#errorOf(rule.error, asked, options))
+    reply.error(this.#errorOf(rule.error, summary, options))
   }
 
   /** Builds the error as if exactly one acknowledgement had been missing. */

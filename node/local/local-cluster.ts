@@ -85,7 +85,7 @@ export class LocalCluster {
   #addAt(index: number): LocalNode {
     const options = this.#options
     const portOffset = this.#hasOwnAddresses ? 0 : index
-    const place = {
+    const location = {
       address: this.#hasOwnAddresses ? addressAfter(options.firstAddress ?? "127.0.0.1", index) : "127.0.0.1",
       nativePort: (options.nativePort ?? DEFAULTS.nativePort) + portOffset,
       listenPort: (options.listenPort ?? DEFAULTS.listenPort) + portOffset,
@@ -94,24 +94,24 @@ export class LocalCluster {
     }
     const node: LocalNode = new LocalNode({
       node: index + 1,
-      ...place,
+      ...location,
       args: () => [
         "--data",
-        place.dataDirectory,
+        location.dataDirectory,
         "--address",
-        place.address,
+        location.address,
         "--native-port",
-        String(place.nativePort),
+        String(location.nativePort),
         "--listen-port",
-        String(place.listenPort),
+        String(location.listenPort),
         "--admin-address",
-        place.address,
+        location.address,
         "--admin-port",
-        String(place.adminPort),
+        String(location.adminPort),
         "--seeds",
         this.#nodes.map(({ address, listenPort }) => `${address}:${listenPort}`).join(","),
         ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
-        ...(this.#replacing.has(node) ? ["--replace", `${place.address}:${place.listenPort}`] : []),
+        ...(this.#replacing.has(node) ? ["--replace", `${location.address}:${location.listenPort}`] : []),
         ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
         ...(options.layout === undefined ? [] : placementArgs(options.layout, index)),
         "--cluster-name",

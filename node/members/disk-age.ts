@@ -65,7 +65,7 @@ export class DiskAge {
 
   /** Starts incrementing the age; call it just before the node serves. `position` returns the end of the commit log. */
   start(position: () => LogPosition): void {
-    void this.#mark(position()).then(() => {
+    void this.#incrementAge(position()).then(() => {
       if (!this.#isStopped) this.#timer = this.#clock.after(MARK_MS, () => this.start(position))
     })
   }
@@ -74,7 +74,7 @@ export class DiskAge {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
   }
 
-  async #mark(position: LogPosition): Promise<void> {
+  async #incrementAge(position: LogPosition): Promise<void> {
     const marked = this.#marked
     // Nothing was written since the last increment, so a copy taken then is still up to date.
     if (marked !== null && marked.segment === position.segment && marked.offset === position.offset) return

@@ -38,9 +38,9 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
     after: ReadonlyMap<string, object>,
   ): void => {
     for (const [name, value] of after) {
-      const known = before.get(name)
-      if (known === undefined) events.push({ change: "CREATED", target, keyspace: keyspace.name, name })
-      else if (known !== value && definitionText(known) !== definitionText(value))
+      const previous = before.get(name)
+      if (previous === undefined) events.push({ change: "CREATED", target, keyspace: keyspace.name, name })
+      else if (previous !== value && definitionText(previous) !== definitionText(value))
         events.push({ change: "UPDATED", target, keyspace: keyspace.name, name })
     }
     for (const name of before.keys()) {
@@ -77,9 +77,9 @@ function functionDifferences(
   const events: SchemaEvent[] = []
   const [old, now] = [bySignature(before), bySignature(after)]
   for (const [signature, each] of now) {
-    const known = old.get(signature)
-    if (known === undefined) events.push(event("CREATED", each))
-    else if (text(known) !== text(each)) events.push(event("UPDATED", each))
+    const previous = old.get(signature)
+    if (previous === undefined) events.push(event("CREATED", each))
+    else if (text(previous) !== text(each)) events.push(event("UPDATED", each))
   }
   for (const [signature, each] of old) if (!now.has(signature)) events.push(event("DROPPED", each))
   return events
@@ -98,10 +98,10 @@ function definitionText(descriptor: object): string {
  * leaves out hidden views (a join's right side or a rebuild's copy), which clients cannot see.
  */
 function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
-  const shown = [...(keyspace?.tables.values() ?? [])].filter(
+  const changedTables = [...(keyspace?.tables.values() ?? [])].filter(
     (table) => other?.tables.get(table.name) !== table && !isHiddenView(table),
   )
-  return new Map(shown.map(({ name, descriptor }) => [name, descriptor]))
+  return new Map(changedTables.map(({ name, descriptor }) => [name, descriptor]))
 }
 
 /**
@@ -118,9 +118,9 @@ export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent
     events.push({ kind: "topology", change, address, port })
   }
   for (const [address, node] of now) {
-    const known = old.get(address)
-    if (known?.node !== node.node) addEvent("NEW_NODE", node)
-    else if (known !== node && known.tokens.join() !== node.tokens.join()) addEvent("MOVED_NODE", node)
+    const previous = old.get(address)
+    if (previous?.node !== node.node) addEvent("NEW_NODE", node)
+    else if (previous !== node && previous.tokens.join() !== node.tokens.join()) addEvent("MOVED_NODE", node)
   }
   for (const [address, node] of old) if (!now.has(address)) addEvent("REMOVED_NODE", node)
   return events

@@ -102,7 +102,7 @@ class ClusterSearch {
   /** When the wait for members to dial in ended; Infinity until then. The node creates no cluster before that. */
   #waitEndedAtMs = Infinity
   /** The addresses being polled, each with its latest response, or null if there is none yet. */
-  readonly #asked = new Map<string, LatestResponse | null>()
+  readonly #latestResponses = new Map<string, LatestResponse | null>()
   #isDone = false
   #settle: { readonly resolve: (membership: Membership) => void; readonly reject: (error: Error) => void } | null = null
 
@@ -177,12 +177,12 @@ class ClusterSearch {
     const target = this.#targetOf(text)
     if (
       this.#isDone ||
-      this.#asked.has(target) ||
-      this.#asked.size >= MAX_POLLED_ADDRESSES ||
+      this.#latestResponses.has(target) ||
+      this.#latestResponses.size >= MAX_POLLED_ADDRESSES ||
       isOwnAddress(this.#config, target)
     )
       return
-    this.#asked.set(target, null)
+    this.#latestResponses.set(target, null)
     void this.#pollUntilDone(target)
   }
 
@@ -192,7 +192,7 @@ class ClusterSearch {
       const askedMs = clock.monotonicMs()
       const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
-      this.#asked.set(target, { answer, askedMs })
+      this.#latestResponses.set(target, { answer, askedMs })
       if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#onReachedSelf(target)
       if (answer.kind === "welcome") this.#finish(answer.membership)
       else if (answer.kind === "refused") this.#refused(answer.reason)
@@ -209,7 +209,7 @@ class ClusterSearch {
       latest.answer.kind === "empty" &&
       latest.askedMs >= this.#waitEndedAtMs &&
       !(latest.answer.isFirst && latest.answer.hostId < this.#hostId)
-    if (![...this.#asked.values()].every(isEmpty)) return
+    if (![...this.#latestResponses.values()].every(isEmpty)) return
     this.#log.info("No member was found: this node starts a new cluster")
     this.#finish(beginCluster(this.#config, this.#hostId, this.#ports.random))
   }
@@ -226,7 +226,7 @@ class ClusterSearch {
 
   #logProgress(): void {
     if (this.#isDone) return
-    const missing = [...this.#asked].map(
+    const missing = [...this.#latestResponses].map(
       ([target, latest]) => `${target} (${latest === null ? "no response yet" : responseText(latest.answer)})`,
     )
     if (missing.length > 0) {

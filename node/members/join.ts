@@ -77,9 +77,9 @@ export async function askToJoin(
     config.replace ?? "",
     hasJoined,
   ])
-  let asked = target
+  let currentTarget = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
-    const answer = await askByAddress(network, asked, config.listenPort, question)
+    const answer = await askByAddress(network, currentTarget, config.listenPort, question)
     if (typeof answer === "string") return { kind: hops === 0 ? "silent" : "later", reason: answer }
     const [kind, first, second] = answer
     if (kind === "welcome") return welcome(Number(first), String(second))
@@ -87,9 +87,9 @@ export async function askToJoin(
     if (kind === "empty")
       return hops === 0
         ? { kind, isFirst: first === true, hostId: String(second) }
-        : { kind: "later", reason: `${asked} has not joined either` }
+        : { kind: "later", reason: `${currentTarget} has not joined either` }
     if (kind !== "redirect") return { kind: "later", reason: String(first) }
-    asked = String(first)
+    currentTarget = String(first)
   }
   return { kind: "later", reason: "too many redirects while looking for the metadata leader" }
 }
@@ -184,7 +184,7 @@ interface JoinMatches {
 
 function matchMembers(
   { self, config, network, metadata }: JoinResponder,
-  { node: asked, replaced }: JoinRequest,
+  { node: requester, replaced }: JoinRequest,
 ): JoinMatches {
   // Use the address at which each member was last seen, which the metadata may not have recorded yet.
   const nodes = [...metadata.current().nodes.values()].map((node): NodeDescriptor => {
@@ -194,7 +194,7 @@ function matchMembers(
         : network.peerAddress(node.node)
     return heard === null ? node : { ...node, listenAddress: heard.address, listenPort: heard.port }
   })
-  const known = nodes.find((node) => node.hostId === asked.hostId)
+  const known = nodes.find((node) => node.hostId === requester.hostId)
   const dead =
     known !== undefined || replaced === ""
       ? undefined
@@ -208,9 +208,9 @@ function matchMembers(
     (node) =>
       node !== dead &&
       (known === undefined || node.lost === undefined) &&
-      node.hostId !== asked.hostId &&
-      node.listenAddress === asked.listenAddress &&
-      node.listenPort === asked.listenPort,
+      node.hostId !== requester.hostId &&
+      node.listenAddress === requester.listenAddress &&
+      node.listenPort === requester.listenPort,
   )
   return { nodes, known, dead, rival }
 }
@@ -239,12 +239,12 @@ function respondAsFollower(
 /** Decides on a join request. On the leader, it proposes the metadata change that adds or updates the member. */
 async function admit(host: JoinResponder, question: JoinRequest): Promise<ControlMessage> {
   const { metadata, heartbeats, ports, log } = host
-  const { node: asked, tokens, replaced } = question
+  const { node: requester, tokens, replaced } = question
   const matches = matchMembers(host, question)
   const { nodes, known, dead, rival } = matches
   if (host.admission.rejection !== null) return ["later", "the cluster rejects this seed's data as stale"]
   if (!metadata.isLeader) return respondAsFollower(host, matches)
-  const tooOld = whyTooOld(metadata.state().schema, asked.featureLevel ?? FEATURE_LEVEL.none)
+  const tooOld = whyTooOld(metadata.state().schema, requester.featureLevel ?? FEATURE_LEVEL.none)
   if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
   if (known === undefined && question.hasJoined)
     return ["refused", "This node has left the cluster, and cannot rejoin with its old data"]
@@ -261,8 +261,10 @@ async function admit(host: JoinResponder, question: JoinRequest): Promise<Contro
   if (known !== undefined) {
     const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
     const isThere =
-      listenAddress === asked.listenAddress && listenPort === asked.listenPort && nativeAddress === asked.nativeAddress
-    if (!isThere || nativePort !== asked.nativePort) await metadata.propose({ kind: "addresses", node: asked })
+      listenAddress === requester.listenAddress &&
+      listenPort === requester.listenPort &&
+      nativeAddress === requester.nativeAddress
+    if (!isThere || nativePort !== requester.nativePort) await metadata.propose({ kind: "addresses", node: requester })
     return ["welcome", known.node, JSON.stringify(metadata.state())]
   }
   const hasData = metadata.state().schema.keyspaces.length > 0
@@ -271,11 +273,11 @@ async function admit(host: JoinResponder, question: JoinRequest): Promise<Contro
   else if (replaced !== "" || (hasData && tokens > 0)) return admitWithStreaming(host, question, nodes, dead)
   // The nodes of a new cluster join in any order and may ask for any free number. Once there are keyspaces, numbers are
   // never reused.
-  const isWishFree =
-    asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
-  const number = isWishFree ? asked.node : metadata.state().lastNode + 1
+  const isRequestedNumberFree =
+    requester.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === requester.node)
+  const number = isRequestedNumberFree ? requester.node : metadata.state().lastNode + 1
   const node: NodeDescriptor = {
-    ...asked,
+    ...requester,
     node: number,
     state: "normal",
     tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random),
@@ -288,7 +290,7 @@ async function admit(host: JoinResponder, question: JoinRequest): Promise<Contro
 /** Admits a node that must stream data before it serves, by starting a bootstrap or replacement move. */
 async function admitWithStreaming(
   host: JoinResponder,
-  { node: asked, tokens, replaced }: JoinRequest,
+  { node: requester, tokens, replaced }: JoinRequest,
   nodes: readonly NodeDescriptor[],
   dead: NodeDescriptor | undefined,
 ): Promise<ControlMessage> {
@@ -296,7 +298,7 @@ async function admitWithStreaming(
   if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
   if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0))
     return ["refused", `Cannot replace ${replaced}: join_ring differs`]
-  if (dead !== undefined && dead.dataCenter !== asked.dataCenter)
+  if (dead !== undefined && dead.dataCenter !== requester.dataCenter)
     return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
   // Ask the requester to retry, because the node may have just died without being marked as down yet.
   if (dead !== undefined && heartbeats.isAlive(dead.node))
@@ -307,14 +309,14 @@ async function admitWithStreaming(
   const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
   const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
   if (obstacle !== null) return ["later", obstacle]
-  if (altering === null && !mayBegin(state, dead, asked))
+  if (altering === null && !mayBegin(state, dead, requester))
     return dead === undefined ? MOVING : makeWayForReplacement(host, dead)
   const cleanup = altering === null ? whyNotDuringCleanup(host, dead) : null
   if (cleanup !== null) return ["later", cleanup]
-  const isWishFree = asked.node > state.lastNode
+  const isRequestedNumberFree = requester.node > state.lastNode
   const node: NodeDescriptor = {
-    ...asked,
-    node: isWishFree ? asked.node : state.lastNode + 1,
+    ...requester,
+    node: isRequestedNumberFree ? requester.node : state.lastNode + 1,
     state: "joining",
     tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random),
   }
@@ -353,16 +355,18 @@ function isAltering({ move }: MetadataState): boolean {
 function whyNotInMove({ metadata, heartbeats }: JoinResponder, dead: NodeDescriptor): string | null {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
   if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
-  const heir = metadata
+  const replacement = metadata
     .state()
     .nodes.find(({ state, tokens }) => state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
-  return heir !== undefined && heartbeats.isAlive(heir.node) ? `${heir.listenAddress} is replacing that node` : null
+  return replacement !== undefined && heartbeats.isAlive(replacement.node)
+    ? `${replacement.listenAddress} is replacing that node`
+    : null
 }
 
 /**
  * Clears the way for replacing a dead node while another move is in progress, and asks the requester to retry. If that
  * move is the dead node's removal, it is aborted. Otherwise the node is marked as lost (permanently gone; the change
- * "giveUp"), so that the move stops waiting for it.
+ * "markLost"), so that the move stops waiting for it.
  */
 async function makeWayForReplacement(
   { metadata }: JoinResponder,

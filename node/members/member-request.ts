@@ -66,9 +66,11 @@ function verdictOfOlderRelease(
 /** Builds the response to a membership check from the node with the given host id. */
 export function memberResponse(parts: MemberCheckParts, hostId: unknown, helloText?: unknown): ControlMessage {
   const { metadata, heartbeats, peerAges, peerJudge } = parts
-  const asked = parseHello(helloText)
+  const peerHello = parseHello(helloText)
   const hello =
-    asked === null ? null : JSON.stringify(helloWithVerdict(asked, parts.ownHello(), peerJudge.judge(asked)))
+    peerHello === null
+      ? null
+      : JSON.stringify(helloWithVerdict(peerHello, parts.ownHello(), peerJudge.judge(peerHello)))
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]

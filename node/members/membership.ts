@@ -36,8 +36,8 @@ export function readMembership(disk: Disk, directory: string): Membership | null
   const saved = readStateFile(disk, `${directory}/${STATE_FILE}`) as OldMembership | null
   if (saved === null) return null
   const { self, state, unfinished, leader } = saved
-  const known = (one: MetadataState): MetadataState => (leader === undefined ? one : withVoter(one, leader))
-  return { self, state: known(state), ...(unfinished === undefined ? {} : { unfinished: known(unfinished) }) }
+  const upgraded = (one: MetadataState): MetadataState => (leader === undefined ? one : withVoter(one, leader))
+  return { self, state: upgraded(state), ...(unfinished === undefined ? {} : { unfinished: upgraded(unfinished) }) }
 }
 
 /**

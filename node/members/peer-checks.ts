@@ -66,7 +66,8 @@ export class PeerChecks {
   constructor(options: PeerChecksOptions) {
     const { router } = options
     this.#options = options
-    router.gate = (from, bytes) => this.#admitted.has(from) || bytes[0] === VERB.heartbeat || this.#hold(from, bytes)
+    router.gate = (from, bytes) =>
+      this.#admitted.has(from) || bytes[0] === VERB.heartbeat || this.#bufferMessage(from, bytes)
     router.handle(VERB.hello, (message) => this.#receive(message))
     router.onLink((node, isUp) => (isUp ? this.#sendHello(node) : this.#reset(node)))
   }
@@ -181,7 +182,7 @@ export class PeerChecks {
   }
 
   /** Buffers a message from an unchecked peer, because it may have overtaken the peer's hello. */
-  #hold(from: number, bytes: Buffer): false {
+  #bufferMessage(from: number, bytes: Buffer): false {
     if (this.#checked.has(from)) return false
     const held = this.#heldOf(from)
     if (held.bytes + bytes.length > MAX_HELD_BYTES) return false

@@ -39,12 +39,12 @@ export class EpochWatch {
     this.#changed()
   }
   /** Records the epoch that a peer reports having applied. */
-  heard(node: number, epoch: Epoch): void {
+  peerApplied(node: number, epoch: Epoch): void {
     this.#peerEpochs.set(node, epoch)
     this.#changed()
   }
   /** Returns the last epoch that the peer reported, or 0 if it has reported none. */
-  of(node: number): Epoch {
+  epochOf(node: number): Epoch {
     return this.#peerEpochs.get(node) ?? 0
   }
 
@@ -85,7 +85,7 @@ export class EpochWatch {
   }
 
   #isAppliedByAll(epoch: Epoch): boolean {
-    return this.#epoch >= epoch && Array.from(this.#peersUp()).every((node) => this.of(node) >= epoch)
+    return this.#epoch >= epoch && Array.from(this.#peersUp()).every((node) => this.epochOf(node) >= epoch)
   }
   #changed(): void {
     for (const listener of this.#listeners) listener()

@@ -76,8 +76,8 @@ function tryApplyChange(state: MetadataState, change: Change): MetadataState | n
   }
 }
 
-function withOutcome(known: Proposer | undefined, { run, number, open }: Proposal, outcome: number): Proposer {
-  const before = known?.run === run ? known : { open: 0, outcomes: {} }
+function withOutcome(proposer: Proposer | undefined, { run, number, open }: Proposal, outcome: number): Proposer {
+  const before = proposer?.run === run ? proposer : { open: 0, outcomes: {} }
   const from = Math.max(before.open, open)
   const outcomes: Readonly<Record<string, number>> = { ...before.outcomes, [number]: outcome }
   const kept = Object.entries(outcomes).filter(([key]) => Number(key) >= from)

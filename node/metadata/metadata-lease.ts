@@ -59,7 +59,7 @@ export class MetadataLease {
   #ledSinceMs = 0
   readonly #grantedMs = new Map<number, number>()
   // The holder's side: this node's own lease.
-  #endMs = -Infinity
+  #leaseEndMs = -Infinity
   /** When the last heartbeat from any peer arrived. */
   #heardMs = -Infinity
   #isLeaderless = false
@@ -71,7 +71,7 @@ export class MetadataLease {
   readonly #askedMs = new Map<number, number>()
   /** Only a response to this request or a later one counts for the current catch-up. It sets `#leaderEpoch`. */
   #firstCatchUpRequestId = 0
-  #newest: Epoch | null = null
+  #leaderEpoch: Epoch | null = null
   #wake: () => void = () => undefined
   #running: Promise<boolean> | null = null
   #next: Promise<boolean> | null = null
@@ -101,7 +101,7 @@ export class MetadataLease {
   }
 
   isInDoubt(nowMs: number): boolean {
-    return nowMs > this.#endMs && !this.#isLeaderless && !this.#deps.isOnlyMember()
+    return nowMs > this.#leaseEndMs && !this.#isLeaderless && !this.#deps.isOnlyMember()
   }
 
   /**
@@ -116,7 +116,10 @@ export class MetadataLease {
   onHeartbeat(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
-    if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS && this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS)
+    if (
+      this.#heardMs > this.#leaseEndMs - LEASE_MS + RENEWAL_MS &&
+      this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS
+    )
       this.#ask()
   }
 
@@ -126,9 +129,9 @@ export class MetadataLease {
     this.#waitsSinceMs = this.#askedMs.get(requestId + 1) ?? Infinity
     // While the lease is valid, schema changes wait for this node, so it can be extended right away. After it has
     // expired, changes may have been acknowledged without this node, which must apply them first.
-    if (this.#deps.clock.monotonicMs() <= this.#endMs || this.#deps.epoch() >= epoch) this.#extend(askedMs)
+    if (this.#deps.clock.monotonicMs() <= this.#leaseEndMs || this.#deps.epoch() >= epoch) this.#extend(askedMs)
     if (requestId < this.#firstCatchUpRequestId) return
-    this.#newest = epoch
+    this.#leaderEpoch = epoch
     this.#wake()
   }
 
@@ -136,7 +139,7 @@ export class MetadataLease {
    * Catches up with the leader. Resolves with true once this node has applied everything committed before the call, and
    * with false if no leader responds or the epoch cannot be applied in time.
    */
-  reachedNewest(): MaybePromise<boolean> {
+  catchUpToLatest(): MaybePromise<boolean> {
     if (this.#deps.isOnlyMember()) return true
     if (this.#isLeaderless && !this.#deps.isAnyPeerUp()) return false
     if (this.#running === null) return this.#startCatchUp()
@@ -160,11 +163,11 @@ export class MetadataLease {
     const { clock, waitFor } = this.#deps
     const startedMs = clock.monotonicMs()
     this.#firstCatchUpRequestId = this.#requestId + 1
-    this.#newest = null
+    this.#leaderEpoch = null
     await this.#pollLeader(startedMs)
     try {
-      if (this.#newest !== null) {
-        await waitFor(this.#newest, startedMs + CATCH_UP_TIMEOUT_MS)
+      if (this.#leaderEpoch !== null) {
+        await waitFor(this.#leaderEpoch, startedMs + CATCH_UP_TIMEOUT_MS)
         this.#extend(startedMs)
         return true
       }
@@ -181,7 +184,7 @@ export class MetadataLease {
       this.#ask()
       await this.#waitForResponseOrRetry()
       const nowMs = clock.monotonicMs()
-      if (this.#newest !== null || nowMs - startedMs > CATCH_UP_TIMEOUT_MS) return
+      if (this.#leaderEpoch !== null || nowMs - startedMs > CATCH_UP_TIMEOUT_MS) return
       if (this.#heardMs < startedMs && nowMs - startedMs > SILENCE_MS) return
     }
   }
@@ -213,7 +216,7 @@ export class MetadataLease {
   }
 
   #extend(askedMs: number): void {
-    this.#endMs = Math.max(this.#endMs, askedMs + LEASE_MS)
+    this.#leaseEndMs = Math.max(this.#leaseEndMs, askedMs + LEASE_MS)
     this.#isLeaderless = false
   }
 }

@@ -38,7 +38,7 @@ import { LogReplica } from "../raft/log-replica.ts"
 import type { RaftMessage, RaftHeartbeat } from "../raft/raft-messages.ts"
 
 /** The pause before retrying an entry that this node's disk has rejected. */
-const REFUSED_PAUSE_MS = 1000
+const DISK_RETRY_MS = 1000
 /**
  * How long to wait for a newer epoch to arrive through the log. After that the link to the leader may be cut, so the
  * whole state is fetched from the peer that reported the epoch.
@@ -91,7 +91,7 @@ export class MetadataService implements ClusterMetadata {
   #ahead = { epoch: 0, untilMs: 0 }
   #startedMs = 0
   #nextRequest = 1
-  readonly #pendingRequests = new Map<number, (isLed: boolean) => void>()
+  readonly #pendingRequests = new Map<number, (isConfirmed: boolean) => void>()
   readonly #epochs: EpochWatch
   readonly #lease: MetadataLease
   readonly #subscribers = new Set<(snapshot: Snapshot, previous: Snapshot) => void>()
@@ -230,10 +230,10 @@ export class MetadataService implements ClusterMetadata {
     return this.#lease.isInDoubt(nowMs)
   }
   catchUpToLatest(): MaybePromise<boolean> {
-    return this.#lease.reachedNewest()
+    return this.#lease.catchUpToLatest()
   }
   appliedEpoch(node: number): Epoch {
-    return node === this.#options.router.self ? this.#snapshot.epoch : this.#epochs.of(node)
+    return node === this.#options.router.self ? this.#snapshot.epoch : this.#epochs.epochOf(node)
   }
 
   outdatedMember(level: number, except?: ReadonlySet<number>): NodeDescriptor | null {
@@ -264,7 +264,7 @@ export class MetadataService implements ClusterMetadata {
       this.#fetchLater(node, epoch)
     }
     this.#replica.heartbeat(node, raftHeartbeat)
-    this.#epochs.heard(node, epoch)
+    this.#epochs.peerApplied(node, epoch)
   }
   peerChanged(node: number, isUp: boolean): void {
     this.#replica.peerChanged(node, isUp)
@@ -274,7 +274,7 @@ export class MetadataService implements ClusterMetadata {
   catchUp(): Promise<void> {
     return this.#enqueue(async () => {
       const { unfinished, clock } = this.#options
-      while (unfinished !== undefined && !(await this.#apply(unfinished, true))) await clock.sleep(REFUSED_PAUSE_MS)
+      while (unfinished !== undefined && !(await this.#apply(unfinished, true))) await clock.sleep(DISK_RETRY_MS)
       await this.#applyCommitted()
     })
   }
@@ -312,10 +312,10 @@ export class MetadataService implements ClusterMetadata {
     const id = this.#nextRequest++
     return new Promise((resolve) => {
       let timer: Timer
-      const answered = (isLed: boolean): void => {
+      const answered = (isConfirmed: boolean): void => {
         this.#pendingRequests.delete(id)
         clock.cancel(timer)
-        resolve(isLed)
+        resolve(isConfirmed)
       }
       const ask = (): void => {
         timer = clock.after(ASK_AGAIN_MS, () =>
@@ -344,7 +344,7 @@ export class MetadataService implements ClusterMetadata {
     return [...this.#snapshot.nodes.keys()].every(
       (node) =>
         node === router.self ||
-        this.#epochs.of(node) >= epoch ||
+        this.#epochs.epochOf(node) >= epoch ||
         (!isAlive(node) && !this.#lease.mayBeLeased(node, term)),
     )
   }
@@ -465,10 +465,10 @@ export class MetadataService implements ClusterMetadata {
         if (log.saved.commit < entry.index) await log.add({ commit: raft.savedCommit })
       } catch (error) {
         failed(error)
-        await clock.sleep(REFUSED_PAUSE_MS)
+        await clock.sleep(DISK_RETRY_MS)
         continue
       }
-      if (!(await this.#apply(applyEntry(this.#state, entry), false))) await clock.sleep(REFUSED_PAUSE_MS)
+      if (!(await this.#apply(applyEntry(this.#state, entry), false))) await clock.sleep(DISK_RETRY_MS)
     }
   }
 

@@ -71,14 +71,14 @@ export class Proposals {
 
   /** Called with each state that this node applies. Settles the proposals whose outcome the state records. */
   applied({ proposers }: MetadataState): void {
-    const own = proposers[this.#options.self]
-    if (own === undefined) return
+    const proposer = proposers[this.#options.self]
+    if (proposer === undefined) return
     // After a restore from backup, the node's start count (`run`) may be one that the log has already seen. Skip past
     // it, or the log would ignore new proposals as duplicates.
-    if (own.run > this.#run || (own.run === this.#run && this.#next === 1)) this.#run = own.run + 1
-    if (own.run !== this.#run) return
+    if (proposer.run > this.#run || (proposer.run === this.#run && this.#next === 1)) this.#run = proposer.run + 1
+    if (proposer.run !== this.#run) return
     for (const [number, { resolve, reject }] of this.#open) {
-      const outcome = own.outcomes[number]
+      const outcome = proposer.outcomes[number]
       if (outcome === undefined) continue
       this.#open.delete(number)
       if (outcome === OUTCOME.refused) reject(new StaleSchemaError("the metadata has changed concurrently"))

@@ -63,15 +63,15 @@ export class FaultSwitch {
     const byAddress = new Map(Object.entries(this.#faults.links))
     this.#network?.setFaults({
       size: byAddress.size + this.#queryFaults.links.size,
-      get: (place) => this.#queryFaultAt(place) ?? byAddress.get(place),
+      get: (endpoint) => this.#queryFaultAt(endpoint) ?? byAddress.get(endpoint),
     })
   }
 
   /** Node numbers are resolved at each lookup, because the node may join or change its address later. */
-  #queryFaultAt(place: string): LinkFault | undefined {
+  #queryFaultAt(endpoint: string): LinkFault | undefined {
     for (const [node, fault] of this.#queryFaults.links) {
       const peer = this.#network?.peerAddress(node) ?? null
-      if (peer !== null && `${peer.address}:${peer.port}` === place) return fault
+      if (peer !== null && `${peer.address}:${peer.port}` === endpoint) return fault
     }
     return undefined
   }
@@ -90,12 +90,12 @@ function claim(id: number): Promise<boolean> {
     return Promise.resolve(isFirst)
   }
   return new Promise((resolve) => {
-    const hear = (answer: ClaimResponse): void => {
+    const onResponse = (answer: ClaimResponse): void => {
       if (answer.claim !== id) return
-      process.off("message", hear)
+      process.off("message", onResponse)
       resolve(answer.isGranted)
     }
-    process.on("message", hear)
+    process.on("message", onResponse)
     process.send?.({ claim: id } satisfies NodeIpcMessage)
   })
 }

@@ -12,7 +12,7 @@ import type { RaftMessage, RaftOutput, RaftHeartbeat } from "./raft-messages.ts"
 import type { LogRecord } from "./saved-log.ts"
 
 const TICK_MS = CLOCK_TICK_MS / 2
-const REFUSED_PAUSE_MS = 1000
+const DISK_RETRY_MS = 1000
 /**
  * The timeout of a leadership confirmation. It is long to allow for slow links; a leader without a majority steps down
  * sooner.
@@ -179,7 +179,7 @@ export class LogReplica<Data> {
         this.#isDiskFailing = true
         this.raft.resign()
         failed(error)
-        await clock.sleep(REFUSED_PAUSE_MS)
+        await clock.sleep(DISK_RETRY_MS)
       }
     }
   }

@@ -412,10 +412,10 @@ export class Raft<Data> {
   }
 
   #handleVoteResponse(from: number, { term, isTrial, isGranted }: RaftMessage<Data> & { kind: "voted" }): void {
-    const isMeant = isTrial
+    const isForThisElection = isTrial
       ? this.#role === "preCandidate" && term === this.#term + 1
       : this.#role === "candidate" && term === this.#term
-    if (!isMeant) return
+    if (!isForThisElection) return
     if (!isGranted) {
       // The vote may be split, so retry soon. If another candidate has won, its first append normally arrives before
       // that.

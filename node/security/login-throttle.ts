@@ -54,7 +54,7 @@ export class LoginThrottle {
     if ((attempts.waiting === 0 ? this.#waitingAddresses : attempts.waiting) >= MAX_WAITING) throw tooMany()
     if (attempts.waiting++ === 0) this.#waitingAddresses++
     const deadlineMs = this.#clock.monotonicMs() + MAX_WAIT_MS
-    const verdict = attempts.last.then(() => this.#judge(attempts, name, deadlineMs, check))
+    const verdict = attempts.last.then(() => this.#checkAfterDelay(attempts, name, deadlineMs, check))
     attempts.last = verdict.catch(() => undefined)
     try {
       return await verdict
@@ -63,7 +63,12 @@ export class LoginThrottle {
     }
   }
 
-  async #judge(attempts: Attempts, name: string, deadlineMs: number, check: () => Promise<boolean>): Promise<boolean> {
+  async #checkAfterDelay(
+    attempts: Attempts,
+    name: string,
+    deadlineMs: number,
+    check: () => Promise<boolean>,
+  ): Promise<boolean> {
     const clock = this.#clock
     if (attempts.failures > 0) {
       const turnMs = attempts.failedMs + Math.min(FIRST_PAUSE_MS * 2 ** (attempts.failures - 1), MAX_PAUSE_MS)
@@ -82,21 +87,21 @@ export class LoginThrottle {
   }
 
   #attemptsOf(address: string): Attempts {
-    const known = this.#byAddress.get(address) ?? {
+    const attempts = this.#byAddress.get(address) ?? {
       failures: 0,
       failedMs: 0,
       waiting: 0,
       suspects: new Set(),
       last: Promise.resolve(),
     }
-    if (this.#clock.monotonicMs() - known.failedMs > FORGOTTEN_AFTER_MS) known.failures = 0
+    if (this.#clock.monotonicMs() - attempts.failedMs > FORGOTTEN_AFTER_MS) attempts.failures = 0
     this.#byAddress.delete(address)
     for (const oldest of this.#byAddress.keys()) {
       if (this.#byAddress.size < MAX_ADDRESSES) break
       this.#byAddress.delete(oldest)
     }
-    this.#byAddress.set(address, known)
-    return known
+    this.#byAddress.set(address, attempts)
+    return attempts
   }
 }
 

@@ -77,17 +77,17 @@ export class Logins implements Authenticator {
       throw badCredentialsError(`Provided username ${name} and/or password are incorrect`)
     }
     const { cidrMode, checksSuperuserCidrs } = this.#deps.settings
-    const outside =
+    const cidrError =
       cidrMode === "OFF" ? null : cidrRejection(metadata.current().roles, name, remote, checksSuperuserCidrs)
-    const isKeptOut = outside !== null && cidrMode === "ENFORCE"
+    const isKeptOut = cidrError !== null && cidrMode === "ENFORCE"
     audit?.(
       "AUTH",
       { role: name, remote, keyspace: null },
       role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE",
     )
     if (!role.canLogin) throw badCredentialsError(`${name} is not permitted to log in`)
-    if (isKeptOut) throw outside
-    if (outside !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
+    if (isKeptOut) throw cidrError
+    if (cidrError !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
     if (client !== undefined) client.loginEpoch = metadata.current().epoch
     return name
   }
@@ -144,8 +144,8 @@ export class Logins implements Authenticator {
    */
   async makeFirstRole(isStopped: () => boolean): Promise<void> {
     const { metadata, clock, random, log, settings } = this.#deps
-    const given = settings.superuserPassword
-    const password = given ?? random.bytes(18).toString("base64url")
+    const configuredPassword = settings.superuserPassword
+    const password = configuredPassword ?? random.bytes(18).toString("base64url")
     let saltedHash: string | null = null
     while (!isStopped() && metadata.current().roles.roles.length === 0) {
       await metadata.catchUpToLatest()
@@ -168,7 +168,7 @@ export class Logins implements Authenticator {
       try {
         await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
         log.info(`Created default superuser role '${SUPERUSER}'`)
-        if (given === null)
+        if (configuredPassword === null)
           log.warn(
             `Its password is ${password} - it is shown only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`,
           )

@@ -160,14 +160,14 @@ export function readCassandraYaml(path: string): YamlArgs {
     throw new Error(`${path}: expected names and values`)
   const args: string[] = []
   const ignored: string[] = []
-  for (const [given, value] of Object.entries(settings ?? {})) {
+  for (const [nameInFile, value] of Object.entries(settings ?? {})) {
     // A setting without a value means Cassandra's default.
     if (value === null) continue
-    const [setting, withUnit] = toCurrentSetting(given, value)
+    const [setting, withUnit] = toCurrentSetting(nameInFile, value)
     const convert = SETTINGS[setting]
     try {
       if (convert !== undefined) pushAll(args, convert(withUnit, setting, settings as Section) ?? [])
-      else if (FIXED_SETTINGS[setting]?.includes(value) !== true) ignored.push(given)
+      else if (FIXED_SETTINGS[setting]?.includes(value) !== true) ignored.push(nameInFile)
     } catch (error) {
       throw new Error(`${path}: ${(error as Error).message}`)
     }
@@ -176,14 +176,14 @@ export function readCassandraYaml(path: string): YamlArgs {
 }
 
 /** Converts a setting from its name before Cassandra 4.1 to the current name, moving the unit into the value. */
-function toCurrentSetting(given: string, value: unknown): readonly [string, unknown] {
-  if (SETTINGS[given] !== undefined) return [given, value]
+function toCurrentSetting(nameInFile: string, value: unknown): readonly [string, unknown] {
+  if (SETTINGS[nameInFile] !== undefined) return [nameInFile, value]
   const suffix = Object.keys(OLD_UNITS).find(
-    (each) => given.endsWith(each) && SETTINGS[given.slice(0, -each.length)] !== undefined,
+    (each) => nameInFile.endsWith(each) && SETTINGS[nameInFile.slice(0, -each.length)] !== undefined,
   )
   return suffix === undefined
-    ? [given, value]
-    : [given.slice(0, -suffix.length), `${String(value)}${OLD_UNITS[suffix] as string}`]
+    ? [nameInFile, value]
+    : [nameInFile.slice(0, -suffix.length), `${String(value)}${OLD_UNITS[suffix] as string}`]
 }
 
 /** Converts dc= and rack= in cassandra-rackdc.properties, the file of GossipingPropertyFileSnitch, to arguments. */

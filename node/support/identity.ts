@@ -45,24 +45,24 @@ export async function openIdentity(
   random: Random,
   mayBeCopy = false,
 ): Promise<Identity> {
-  const known = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
-  if (known !== null) {
-    if (known.formatVersion > FORMAT_VERSION) {
+  const saved = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
+  if (saved !== null) {
+    if (saved.formatVersion > FORMAT_VERSION) {
       throw new DataDirectoryError(
-        `${directory} was written by a newer release (format ${known.formatVersion}; this one knows ${FORMAT_VERSION})`,
+        `${directory} was written by a newer release (format ${saved.formatVersion}; this one knows ${FORMAT_VERSION})`,
       )
     }
-    if (known.clusterName !== clusterName) {
+    if (saved.clusterName !== clusterName) {
       throw new DataDirectoryError(
-        `Saved cluster name ${known.clusterName} != configured name ${clusterName} in ${directory}`,
+        `Saved cluster name ${saved.clusterName} != configured name ${clusterName} in ${directory}`,
       )
     }
   }
   const identity: Identity = {
-    formatVersion: Math.max(known?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
+    formatVersion: Math.max(saved?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
     clusterName,
-    hostId: known?.hostId ?? random.uuid(),
-    incarnation: (known?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
+    hostId: saved?.hostId ?? random.uuid(),
+    incarnation: (saved?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity

@@ -37,7 +37,7 @@ export function taskUuid(id: string, startedAtMicros: number): string {
 export function historyMutation(table: TableSchema, record: CompactionRecord, nowMicros: number): Buffer | null {
   if (record.keyspace === table.keyspace && record.table === table.name) return null
   const { defaultTimeToLive } = table.descriptor.options
-  const dying = {
+  const expiry = {
     timestampHigh: highOf(nowMicros),
     timestampLow: lowOf(nowMicros),
     ttlSeconds: defaultTimeToLive,
@@ -46,7 +46,7 @@ export function historyMutation(table: TableSchema, record: CompactionRecord, no
   const cell = (name: string, path: Buffer | null, value: Buffer): Cell => {
     const column = table.regulars.find((other) => other.name === name)
     assert(column !== undefined, `compaction_history has a column ${name}`)
-    return { column: column.id, path, kind: CELL_KIND.expiring, ...dying, value }
+    return { column: column.id, path, kind: CELL_KIND.expiring, ...expiry, value }
   }
   const values: Readonly<Record<string, CqlValue>> = {
     keyspace_name: record.keyspace,
@@ -77,7 +77,7 @@ export function historyMutation(table: TableSchema, record: CompactionRecord, no
   writer.row({
     isStatic: false,
     clustering: NO_BYTES,
-    marker: dying,
+    marker: expiry,
     deletion: null,
     complexDeletions: [],
     cells: cells.toSorted((a, b) => a.column - b.column || Buffer.compare(a.path ?? NO_BYTES, b.path ?? NO_BYTES)),

@@ -142,9 +142,9 @@ export function viewBuildStatusRows(source: SystemSource): SystemRow[] {
   for (const [id, statuses] of viewBuilds) {
     const view = schema.tableById(id)
     if (view?.kind !== "view" || isHiddenView(view)) continue
-    for (const number of statuses.keys()) {
-      const status = buildStatus({ viewBuilds }, view, number)
-      const node = nodes.get(number)
+    for (const nodeId of statuses.keys()) {
+      const status = buildStatus({ viewBuilds }, view, nodeId)
+      const node = nodes.get(nodeId)
       if (node !== undefined)
         rows.push({ keyspace_name: view.keyspace, view_name: view.name, host_id: node.hostId, status })
     }

@@ -179,11 +179,11 @@ function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
 }
 
 function shownColumns(table: TableSchema): ColumnSchema[] {
-  const nothing = emptyValueColumn(table.descriptor)
+  const emptyValue = emptyValueColumn(table.descriptor)
   return [
     ...table.columns,
     ...table.hidden.filter(({ hidden }) => hidden === "compact"),
-    ...(nothing === null ? [] : [nothing]),
+    ...(emptyValue === null ? [] : [emptyValue]),
   ]
 }
 

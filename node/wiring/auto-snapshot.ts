@@ -22,9 +22,9 @@ export async function takeAutoSnapshots(
   nowMicros: number,
   log: Log,
 ): Promise<void> {
-  const now = new Map(tablesOf(next.schema).map((table) => [table.id, table]))
+  const nextTables = new Map(tablesOf(next.schema).map((table) => [table.id, table]))
   const ended = tablesOf(before.schema).flatMap((table): { table: TableDescriptor; how: "truncated" | "dropped" }[] => {
-    const later = now.get(table.id)
+    const later = nextTables.get(table.id)
     if (table.view !== null || !table.options.allowAutoSnapshot) return []
     if (later === undefined) return [{ table, how: "dropped" }]
     return later.truncationEpoch > table.truncationEpoch ? [{ table, how: "truncated" }] : []

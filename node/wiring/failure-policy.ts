@@ -71,17 +71,17 @@ export class FailurePolicy {
   /** Handles a failed flush or compaction (StoreEvents.failed). */
   readonly backgroundFailed = (error: Error): void => {
     this.#options.log.error(`A background storage task failed: ${error.message}`)
-    this.#judge(error)
+    this.#applyPolicyIfDiskFailed(error)
   }
 
   /** Handles a schema or topology change that this node could not make durable. Rethrows errors that are bugs. */
   readonly metadataFailed = (error: unknown): void => {
     if (kindOfError(error) !== "expected") throw error
     this.#options.log.error(`A change of the cluster's metadata could not be applied: ${(error as Error).message}`)
-    this.#judge(error as Error)
+    this.#applyPolicyIfDiskFailed(error as Error)
   }
 
-  #judge(error: Error): void {
+  #applyPolicyIfDiskFailed(error: Error): void {
     if (!isResourceExhausted(error) && (error instanceof DiskError || error.name === "CorruptFileError"))
       this.diskFailed(error)
   }

@@ -63,7 +63,7 @@ export class StaleDataWatch {
     this.#timer = this.#parts.ports.clock.every(TICK_MS, () => {
       this.#parts.peerChecks.tick()
       this.#checkOwnMetadata()
-      void this.#askMissing()
+      void this.#askDownPeers()
       if (this.#parts.router.isFenced || this.#reason !== null) this.#changed()
     })
   }
@@ -169,7 +169,7 @@ export class StaleDataWatch {
     return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
   }
 
-  async #askMissing(): Promise<void> {
+  async #askDownPeers(): Promise<void> {
     const parts = this.#parts
     const {
       metadata,

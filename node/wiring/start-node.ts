@@ -175,24 +175,24 @@ function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
  */
 async function announceAddresses(parts: NodeParts): Promise<void> {
   const { ports, config, identity, network, metadata, self } = parts
-  const now = describeSelf(config, identity.hostId)
+  const ownDescriptor = describeSelf(config, identity.hostId)
   const isKnown = (): boolean => {
-    const known = metadata.current().nodes.get(self)
+    const recorded = metadata.current().nodes.get(self)
     return (
-      known !== undefined &&
-      known.listenAddress === now.listenAddress &&
-      known.listenPort === now.listenPort &&
-      known.nativeAddress === now.nativeAddress &&
-      known.nativePort === now.nativePort
+      recorded !== undefined &&
+      recorded.listenAddress === ownDescriptor.listenAddress &&
+      recorded.listenPort === ownDescriptor.listenPort &&
+      recorded.nativeAddress === ownDescriptor.nativeAddress &&
+      recorded.nativePort === ownDescriptor.nativePort
     )
   }
   while (!parts.isStopped && !isKnown()) {
-    const known = metadata.current().nodes.get(self)
+    const recorded = metadata.current().nodes.get(self)
     // The node is no longer a member.
-    if (known === undefined) return
+    if (recorded === undefined) return
     if (metadata.isLeader) {
       try {
-        await metadata.propose({ kind: "addresses", node: now })
+        await metadata.propose({ kind: "addresses", node: ownDescriptor })
         return
       } catch (error) {
         // This node has lost its majority in the meantime. Try the other nodes.

@@ -2,7 +2,7 @@
 // them with Raft.
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
-import { truncateFirst } from "../../coordinator/cluster/schema-follower.ts"
+import { truncateThenPersist } from "../../coordinator/cluster/schema-follower.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
 import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
@@ -71,7 +71,7 @@ export function wireCluster(
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined)
         await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)
-      await truncateFirst(store, truncationBarrier, snapshot, previous, () => save(next))
+      await truncateThenPersist(store, truncationBarrier, snapshot, previous, () => save(next))
     },
   })
   const members = wireMembers({

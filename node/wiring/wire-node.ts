@@ -55,12 +55,17 @@ export interface NodeEvents {
 }
 
 /** Throws if the data directory or an address is unusable, or the cluster rejects the node. */
-export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, events: NodeEvents): Promise<NodeParts> {
+export async function wireNode(
+  ports: NodePorts,
+  initialConfig: NodeConfig,
+  log: Log,
+  events: NodeEvents,
+): Promise<NodeParts> {
   const { clock, disk, random } = ports
   const startedMicros = clock.nowMicros()
-  await makeDurableDirectory(disk, given.dataDirectory)
-  const lock = disk.lock(`${given.dataDirectory}/node.lock`)
-  const config = await putSupersededAside(disk, given)
+  await makeDurableDirectory(disk, initialConfig.dataDirectory)
+  const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
+  const config = await putSupersededAside(disk, initialConfig)
   const identity = await openIdentity(
     disk,
     config.dataDirectory,

@@ -181,7 +181,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     log: (line) => base.log.info(line),
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
-    beginCopy: () => coordinator.beginCopy(),
+    openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
     durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)),
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),

@@ -96,20 +96,20 @@ export function wireProtocol(
   const { config, bugs } = base
   const { clock } = base.ports
   const { security = OPEN } = config
-  const newest = rateLimited(
+  const realHandler = rateLimited(
     new SchemaBarrier(executor, metadata, heartbeats.quiescence.markActive),
     security.maxRequestsPerSecond,
     clock,
   )
   const handler =
     base.ports.faultyHandler?.({
-      handler: newest,
+      handler: realHandler,
       clock,
       compile: (text, keyspace) => compileStatement(text, metadata.current().schema, keyspace, functions),
       prepared: () => executor.preparedStatements(),
       blockFor: (consistency, keyspace) =>
         blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),
-    }) ?? newest
+    }) ?? realHandler
   const protocol = createProtocolServer({
     handler,
     atTurnEnd: (fn) => clock.atTurnEnd(fn),

@@ -34,13 +34,19 @@ export function newNonce(): string {
 }
 
 /** Computes one side's proof. */
-export function proofOf(secret: string, side: SecretSide, dialled: string, accepted: string): string {
-  return createHmac("sha256", secret).update(`${side} ${dialled} ${accepted}`).digest("hex")
+export function proofOf(secret: string, side: SecretSide, diallerNonce: string, acceptorNonce: string): string {
+  return createHmac("sha256", secret).update(`${side} ${diallerNonce} ${acceptorNonce}`).digest("hex")
 }
 
-export function isProof(given: unknown, secret: string, side: SecretSide, dialled: string, accepted: string): boolean {
+export function isValidProof(
+  given: unknown,
+  secret: string,
+  side: SecretSide,
+  diallerNonce: string,
+  acceptorNonce: string,
+): boolean {
   if (typeof given !== "string") return false
-  const wanted = Buffer.from(proofOf(secret, side, dialled, accepted))
+  const wanted = Buffer.from(proofOf(secret, side, diallerNonce, acceptorNonce))
   const got = Buffer.from(given)
   return got.length === wanted.length && timingSafeEqual(got, wanted)
 }

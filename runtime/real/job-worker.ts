@@ -57,12 +57,12 @@ const disk = new RealDisk()
 const clock = new RealClock()
 let running: { readonly id: number; readonly controller: AbortController } | null = null
 
-async function runJob(order: JobRequest, signal: AbortSignal): Promise<JobResponse> {
+async function runJob(request: JobRequest, signal: AbortSignal): Promise<JobResponse> {
   try {
-    const module = (await import(order.module)) as JobModule
-    return { id: order.id, result: await module.run(order.spec, disk, signal, clock) }
+    const module = (await import(request.module)) as JobModule
+    return { id: request.id, result: await module.run(request.spec, disk, signal, clock) }
   } catch (error) {
-    return { id: order.id, failure: describe(error) }
+    return { id: request.id, failure: describe(error) }
   }
 }
 
@@ -79,14 +79,14 @@ function describe(error: unknown): JobFailure {
   }
 }
 
-async function runJobAndRespond(order: JobRequest, signal: AbortSignal): Promise<void> {
-  const answer = await runJob(order, signal)
+async function runJobAndRespond(request: JobRequest, signal: AbortSignal): Promise<void> {
+  const answer = await runJob(request, signal)
   running = null
   try {
     port?.postMessage(answer)
   } catch (error) {
     // The result could not be cloned.
-    port?.postMessage({ id: order.id, failure: describe(error) })
+    port?.postMessage({ id: request.id, failure: describe(error) })
   }
 }
 

@@ -209,9 +209,9 @@ class JobThread {
     this.#job = job
     this.#worker.ref()
     job.signal.addEventListener("abort", this.#onAbort)
-    const order: JobRequest = { id: this.#nextId++, module, spec: job.spec }
+    const request: JobRequest = { id: this.#nextId++, module, spec: job.spec }
     try {
-      this.#worker.postMessage(order)
+      this.#worker.postMessage(request)
     } catch (error) {
       // The spec could not be cloned.
       this.#settle((refused) => refused.reject(error))

@@ -108,19 +108,19 @@ export class Scripts {
   }
 }
 
-function write(place: string, { script, sourceCrc, cached }: Loaded): void {
+function write(cachePath: string, { script, sourceCrc, cached }: Loaded): void {
   const file = Buffer.concat([Buffer.alloc(HEADER_BYTES), script.createCachedData()])
   file.writeUInt32BE(sourceCrc, 4)
   file[STARTED_AT] = cached === "started" ? 1 : 0
   file.writeUInt32BE(crc32(file.subarray(4)), 0)
   // Several processes may write at once, so each uses its own temporary file. Threads of one process share that file,
   // but the checksum detects a torn write.
-  const own = `${place}.${process.pid}`
+  const temporaryPath = `${cachePath}.${process.pid}`
   try {
-    writeFileSync(own, file, { mode: 0o600 })
-    renameSync(own, place)
+    writeFileSync(temporaryPath, file, { mode: 0o600 })
+    renameSync(temporaryPath, cachePath)
   } finally {
-    rmSync(own, { force: true })
+    rmSync(temporaryPath, { force: true })
   }
 }
 

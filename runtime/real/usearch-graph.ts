@@ -45,11 +45,11 @@ class UsearchGraph implements VectorGraph {
     this.#worker.postMessage({ kind: "close" } satisfies GraphRequest, [])
   }
 
-  #request(order: Exclude<GraphRequest, { kind: "close" }>): Promise<readonly Neighbour[]> {
+  #request(request: Exclude<GraphRequest, { kind: "close" }>): Promise<readonly Neighbour[]> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     const answer = Promise.withResolvers<readonly Neighbour[]>()
-    this.#waiting.set(order.id, answer)
-    this.#worker.postMessage(order, [])
+    this.#waiting.set(request.id, answer)
+    this.#worker.postMessage(request, [])
     return answer.promise
   }
 

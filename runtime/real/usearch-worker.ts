@@ -46,12 +46,12 @@ const graph = new Index({ dimensions: dimension, metric: METRICS[metric], ...PAR
 const port = parentPort as MessagePort
 let added = 0n
 
-port.on("message", (order: GraphRequest) => {
-  if (order.kind === "close") process.exit()
+port.on("message", (request: GraphRequest) => {
+  if (request.kind === "close") process.exit()
   const answer = (neighbours: readonly Neighbour[]): void =>
-    port.postMessage({ id: order.id, neighbours } satisfies GraphResponse, [])
-  if (order.kind === "add") void add(order.floats).then(() => answer([]))
-  else answer(search(order.floats, order.count))
+    port.postMessage({ id: request.id, neighbours } satisfies GraphResponse, [])
+  if (request.kind === "add") void add(request.floats).then(() => answer([]))
+  else answer(search(request.floats, request.count))
 })
 
 async function add(floats: Float32Array): Promise<void> {

@@ -5,7 +5,7 @@ import {
   NONCE_HEADER,
   OPEN_LINKS,
   PROOF_HEADER,
-  isProof,
+  isValidProof,
   newNonce,
   proofOf,
 } from "./cluster-secret.ts"
@@ -32,13 +32,13 @@ export interface DialHandlers {
 export function dial(
   address: string,
   port: number,
-  own: Handshake,
+  ownHandshake: Handshake,
   handlers: DialHandlers,
   { secret, tls, verifiesEndpoint }: LinkSecurity = OPEN_LINKS,
 ): WebSocket {
   const host = address.includes(":") ? `[${address}]` : address
   const nonce = newNonce()
-  let accepted = ""
+  let acceptorNonce = ""
   const socket = new WebSocket(`${tls === null ? "ws" : "wss"}://${host}:${port}`, {
     headers: { [NONCE_HEADER]: nonce },
     ...tls?.current,
@@ -57,19 +57,19 @@ export function dial(
     socket.terminate()
   }, DIAL_TIMEOUT_MS).unref()
   socket.on("upgrade", ({ headers }) => {
-    accepted = String(headers[NONCE_HEADER])
-    if (secret === null || isProof(headers[PROOF_HEADER], secret, "accepts", nonce, accepted)) return
+    acceptorNonce = String(headers[NONCE_HEADER])
+    if (secret === null || isValidProof(headers[PROOF_HEADER], secret, "accepts", nonce, acceptorNonce)) return
     failure ??= "the other side does not know this cluster's secret"
     socket.terminate()
   })
   socket.on("open", () => {
-    if (secret !== null) socket.send(proofOf(secret, "dials", nonce, accepted))
-    socket.send(encodeHandshake(own))
+    if (secret !== null) socket.send(proofOf(secret, "dials", nonce, acceptorNonce))
+    socket.send(encodeHandshake(ownHandshake))
   })
   socket.on("message", (data) => {
     const bytes = data as Buffer
     if (isOpen) return handlers.message(bytes)
-    const peer = readHandshake(bytes, own)
+    const peer = readHandshake(bytes, ownHandshake)
     if (typeof peer === "string") {
       failure ??= `rejected the other side: ${peer}`
       socket.close(REFUSED, closeReason(peer))

@@ -24,7 +24,7 @@ import {
   NONCE_HEADER,
   OPEN_LINKS,
   PROOF_HEADER,
-  isProof,
+  isValidProof,
   newNonce,
   proofOf,
 } from "./cluster-secret.ts"
@@ -99,8 +99,8 @@ export class WsNetwork implements NodeNetwork {
   readonly #incomingStats = new Map<NodeId, IncomingStats>()
   readonly #log: (line: string) => void
   readonly #security: LinkSecurity
-  readonly #own = (): Handshake => this.#handshake(this.#self)
-  readonly #book = new PeerBook()
+  readonly #ownHandshake = (): Handshake => this.#handshake(this.#self)
+  readonly #peerAddresses = new PeerBook()
   readonly #loggedRejections = new Set<string>()
   #self: NodeId
   #clusterId: string
@@ -148,10 +148,10 @@ export class WsNetwork implements NodeNetwork {
         headers.push(`${PROOF_HEADER}: ${proofOf(secret, "accepts", String(request.headers[NONCE_HEADER]), nonce)}`)
     })
     sockets.on("connection", (socket, request) => {
-      const isRight = (message: string): boolean =>
-        isProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
+      const checkProof = (message: string): boolean =>
+        isValidProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
       const raw = request.socket
-      const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : isRight)
+      const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : checkProof)
       // `ws` buffers a whole message of up to MAX_FRAME_SIZE before it emits it, so limit unauthenticated connections
       // on the raw socket.
       const bound = (): void => {
@@ -187,12 +187,12 @@ export class WsNetwork implements NodeNetwork {
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
-    this.#book.updateFromMetadata(peers.filter((peer) => peer.node !== this.#self))
+    this.#peerAddresses.updateFromMetadata(peers.filter((peer) => peer.node !== this.#self))
     this.#linkPeers()
   }
 
   peerAddress(node: NodeId): PeerAddress | null {
-    return this.#book.get(node)
+    return this.#peerAddresses.get(node)
   }
 
   onDialled(fn: DialledHandler): void {
@@ -201,7 +201,7 @@ export class WsNetwork implements NodeNetwork {
 
   #linkPeers(): void {
     if (this.#isStopped) return
-    const wanted = new Map(Array.from(this.#book.peers, (peer) => [peer.node, peer]))
+    const wanted = new Map(Array.from(this.#peerAddresses.peers, (peer) => [peer.node, peer]))
     for (const [node, link] of this.#links) {
       const peer = wanted.get(node)
       if (peer?.address === link.address && peer.port === link.port) wanted.delete(node)
@@ -314,7 +314,7 @@ export class WsNetwork implements NodeNetwork {
       maxQueueBytes: this.#options.maxQueueBytes,
       clock: this.#options.clock,
       faults: this.#faults,
-      own: this.#own,
+      own: this.#ownHandshake,
       log: this.#log,
       security: this.#security,
       onLink: (node, up) => this.#handlers?.link(node, up),
@@ -347,7 +347,7 @@ export class WsNetwork implements NodeNetwork {
       isProof,
       clock: this.#options.clock,
       faults: this.#faults,
-      own: this.#own,
+      own: this.#ownHandshake,
       log: this.#log,
       rejected: (reason) => this.#logRejection(remote, reason),
       admit: (peer, candidate) => this.#admit(peer, candidate),
@@ -368,7 +368,7 @@ export class WsNetwork implements NodeNetwork {
       return NOT_JOINED
     }
     if (peer.self === this.#self) return `this is node ${peer.self}`
-    const known = this.#book.get(peer.self)
+    const known = this.#peerAddresses.get(peer.self)
     // An unknown peer is allowed, because a node that has just joined may connect before its metadata arrives here.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
     if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0)) return `node ${peer.self} has restarted since`
@@ -383,7 +383,7 @@ export class WsNetwork implements NodeNetwork {
     const newest = this.#incarnations.get(self) ?? 0
     if (self === 0 || incarnation < newest) return
     this.#incarnations.set(self, incarnation)
-    if (!this.#book.updateFromHandshake({ node: self, hostId, address, port })) return
+    if (!this.#peerAddresses.updateFromHandshake({ node: self, hostId, address, port })) return
     this.#log(`node ${self} is at ${address}:${port} now`)
     this.#linkPeers()
   }

@@ -25,10 +25,10 @@ export class FileNode {
    * them.
    */
   #cutTail: Buffer | null = null
-  #cuts = 0
+  #truncationCount = 0
   /** The undo log of the overwrites since the last sync, oldest first: each one's offset and the previous bytes. */
   #overwritten: { readonly at: number; readonly bytes: Buffer }[] = []
-  #overwrites = 0
+  #overwriteCount = 0
 
   append(bytes: Uint8Array): void {
     this.overwrite(bytes, this.length)
@@ -40,7 +40,7 @@ export class FileNode {
     const oldEnd = Math.min(end, this.length)
     if (oldEnd > at) {
       this.#overwritten.push({ at, bytes: Buffer.from(this.bytes.subarray(at, oldEnd)) })
-      this.#overwrites++
+      this.#overwriteCount++
     }
     if (end > this.bytes.length) {
       const larger = Buffer.alloc(Math.max(end, this.bytes.length * 2, 256))
@@ -53,7 +53,7 @@ export class FileNode {
 
   truncate(length: number): void {
     if (length > this.length) return this.append(Buffer.alloc(length - this.length))
-    if (length < this.length) this.#cuts++
+    if (length < this.length) this.#truncationCount++
     if (length < this.durableLength) {
       const tail = this.bytes.subarray(length, this.durableLength)
       this.#cutTail = Buffer.concat(this.#cutTail === null ? [tail] : [tail, this.#cutTail])
@@ -68,14 +68,14 @@ export class FileNode {
    */
   beginSync(): () => void {
     const { length } = this
-    const cuts = this.#cuts
-    const overwrites = this.#overwrites
+    const cuts = this.#truncationCount
+    const overwrites = this.#overwriteCount
     return () => {
-      if (cuts !== this.#cuts) return
+      if (cuts !== this.#truncationCount) return
       this.#cutTail = null
       // Overwrites made after the sync began are not durable yet.
       this.#overwritten = this.#overwritten.slice(
-        Math.max(this.#overwritten.length - (this.#overwrites - overwrites), 0),
+        Math.max(this.#overwritten.length - (this.#overwriteCount - overwrites), 0),
       )
       this.durableLength = Math.max(this.durableLength, length)
     }

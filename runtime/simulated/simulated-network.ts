@@ -202,12 +202,12 @@ export class SimulatedHub {
     return this.pair(a, b).isCut || this.pair(b, a).isCut
   }
 
-  instance(node: NodeId): SimulatedNetwork | null {
+  runningProcess(node: NodeId): SimulatedNetwork | null {
     const network = this.#nodes.get(node)
     return network?.isRunning === true ? network : null
   }
   /** Returns the latest process that was given the address, whether or not it is alive. */
-  machineAt(address: string): SimulatedNetwork | null {
+  processAt(address: string): SimulatedNetwork | null {
     return this.#addresses.get(address) ?? null
   }
 
@@ -230,8 +230,8 @@ export class SimulatedHub {
   /** Brings the link from one machine to another up or down, after the time that it takes the sender to notice. */
   refresh(from: NodeId, to: NodeId): void {
     const pair = this.pair(from, to)
-    const sender = this.instance(from)
-    const receiver = this.instance(to)
+    const sender = this.runningProcess(from)
+    const receiver = this.runningProcess(to)
     pair.generation++
     if (sender !== pair.linkedFrom) {
       pair.linkedFrom = sender
@@ -450,7 +450,7 @@ export class SimulatedNetwork implements NodeNetwork {
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new Error(`request to ${target}: ${reason}`))
       this.#clock.after(timeoutMs, () => fail("no response in time"))
-      const other = hub.machineAt(target)
+      const other = hub.processAt(target)
       if (other === null) return
       const back = (fn: () => void): void =>
         void hub.transport(other.machine, this.machine, (isAnswered) => {

@@ -32,9 +32,9 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
   const search = (state: State, left: number): boolean => {
     if (left === 0) return true
     // The outcome depends only on the set of ordered operations and the state, so each such pair is searched once.
-    const place = `${Buffer.from(done).toString("latin1")}${JSON.stringify(state)}`
-    if (seen.has(place)) return false
-    seen.add(place)
+    const memoKey = `${Buffer.from(done).toString("latin1")}${JSON.stringify(state)}`
+    if (seen.has(memoKey)) return false
+    seen.add(memoKey)
     if (++steps > MAX_STEPS)
       throw new Error(`the search gave up after ${MAX_STEPS} steps on ${operations.length} operations`)
     // Real-time order: the next operation must have been called before the earliest response among the remaining ones.

@@ -8,7 +8,7 @@ import {
   tombstoneTouches,
 } from "../../data/range-tombstones.ts"
 import { mergeRows } from "../../data/reconcile.ts"
-import type { RowSink, RowView } from "../../data/local-store.ts"
+import type { RowSink, KeyedRow } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import { rowBytes } from "../../data/row-format.ts"
@@ -68,7 +68,7 @@ export class MemoryPartition {
    * Returns the row as the callback that derives view updates (Derive) sees it, merged with the strongest deletion that
    * covers it. Returns null if there is neither a row nor a deletion.
    */
-  view(clustering: Uint8Array, table: TableSchema): RowView | null {
+  rowView(clustering: Uint8Array, table: TableSchema): KeyedRow | null {
     const row = this.#rows.find((other) => compare(table, other.clustering, clustering) === 0) ?? null
     const covering = this.#covering(clustering, table)
     const deleted: Row | null =

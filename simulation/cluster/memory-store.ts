@@ -100,7 +100,7 @@ export class MemoryStore implements LocalStore {
     const { schema } = table
     const partition = partitionOf(table, token, key)
     const touched = derive === null || schema.views.length === 0 ? [] : touchedRows(partition, update, schema)
-    const before = touched.map((clustering) => partition.view(clustering, schema))
+    const before = touched.map((clustering) => partition.rowView(clustering, schema))
     if (update.deletion !== null) partition.delete(update.deletion, schema)
     for (const tombstone of update.tombstones) partition.deleteRange(tombstone, schema)
     for (const row of update.rows) {
@@ -121,7 +121,7 @@ export class MemoryStore implements LocalStore {
     }
     touched.forEach((clustering, index) => {
       const incoming = incomingRow(update, clustering, schema)
-      const merged = partition.view(clustering, schema)
+      const merged = partition.rowView(clustering, schema)
       if (merged !== null) derive?.(schema, before[index] ?? null, { row: incoming, key, token }, merged, out)
     })
   }

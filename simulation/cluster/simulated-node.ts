@@ -116,12 +116,17 @@ export class SimulatedNode {
       storeOptions
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
-    const given = { ...config, storage, ...options.config }
+    const mergedConfig = { ...config, storage, ...options.config }
     // `options.config` may have replaced all storage settings. Put the store's sync mode back, because hints and
     // deadlines read it from there and must agree with the store.
-    if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
-    const ports = portsOf(process, given, options, lag)
-    const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
+    if (storeOptions.commitlogSync !== undefined) mergedConfig.storage = { ...mergedConfig.storage, commitlogSync }
+    const ports = portsOf(process, mergedConfig, options, lag)
+    const parts = await wireNode(
+      options.ports?.(ports, process) ?? ports,
+      mergedConfig,
+      logOf(process, options),
+      NODE_EVENTS,
+    )
     lendToCoordinator(parts.coordinator)
     await startNode(parts)
     return new SimulatedNode(process, parts, lag)

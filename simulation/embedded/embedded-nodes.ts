@@ -33,10 +33,11 @@ export async function findFreeEndpoints(nodes: number): Promise<Endpoint[]> {
   for (let left = PORT_ATTEMPTS; left > 0; left--) {
     // Stay below the ephemeral port range, where an outgoing connection could take the port of a node that is down.
     const port = randomInt(10_000, 32_000)
-    const places = Array.from({ length: nodes }, (_, index) =>
+    const endpoints = Array.from({ length: nodes }, (_, index) =>
       hasOwnAddresses ? { address: `127.0.0.${index + 1}`, port } : { address: "127.0.0.1", port: port + index },
     )
-    if ((await Promise.all(places.map((place) => canBind(place.address, place.port)))).every(Boolean)) return places
+    if ((await Promise.all(endpoints.map((place) => canBind(place.address, place.port)))).every(Boolean))
+      return endpoints
   }
   throw new Error("no free port was found")
 }
@@ -48,20 +49,20 @@ export async function findFreeEndpoints(nodes: number): Promise<Endpoint[]> {
 export class EmbeddedNodes {
   readonly runner: RealTimeRunner
   readonly #bed: SimulatedTestbed
-  readonly #places: readonly Endpoint[]
+  readonly #endpoints: readonly Endpoint[]
 
-  constructor(places: readonly Endpoint[], hasActivity: boolean) {
-    this.#places = places
+  constructor(endpoints: readonly Endpoint[], hasActivity: boolean) {
+    this.#endpoints = endpoints
     const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
     this.#bed = new SimulatedTestbed({
       seed: randomInt(2 ** 47),
-      nodes: places.length,
+      nodes: endpoints.length,
       metadataLagMs: 0,
       warned: () => undefined,
       onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
       simulation: { conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 } },
       configure: (node) => {
-        const { address, port } = places[node - 1] as Endpoint
+        const { address, port } = endpoints[node - 1] as Endpoint
         return {
           clusterName: "Test Cluster",
           rack: "rack1",
@@ -88,7 +89,7 @@ export class EmbeddedNodes {
 
   async begin(): Promise<readonly Endpoint[]> {
     await this.#bed.begin()
-    return this.#places
+    return this.#endpoints
   }
 
   async execute(script: string): Promise<void> {

@@ -91,7 +91,7 @@ async function batchProblem(world: World): Promise<string | null> {
   const half = model.rowsOf("batches").find((row) => {
     const other = model.find("batches", row.k + BATCH_OFFSET, 0)
     if (other === null || row.exemption !== null || other.exemption !== null) return false
-    return !model.unloggedBatches.has(row) && found.get(row.k) !== found.get(other.k)
+    return !model.batchesWithLostLog.has(row) && found.get(row.k) !== found.get(other.k)
   })
   return half === undefined ? null : `the logged batch on k=${half.k} is half applied`
 }

@@ -25,11 +25,11 @@ export async function outage(operator: Operator): Promise<boolean> {
     world.note(`kill ${machine.name}`)
     fleet.kill(machine)
     machine.isOn = false
-    operator.addFault(machine, operationsOf(operator), () => operator.start(machine, oneIn(random, 3)))
+    operator.addFault(machine, drawFaultLifetime(operator), () => operator.start(machine, oneIn(random, 3)))
   } else {
     world.note(`cut off ${machine.name}`)
     fleet.setCutOff(machine, true)
-    operator.addFault(machine, operationsOf(operator), () => {
+    operator.addFault(machine, drawFaultLifetime(operator), () => {
       world.note(`  reconnect ${machine.name}`)
       fleet.setCutOff(machine, false)
     })
@@ -46,7 +46,7 @@ export async function fillDisk(operator: Operator): Promise<boolean> {
   world.note(`fill the disk of ${machine.name}`)
   const disk = world.fleet.diskOf(machine)
   disk.capacityBytes = 0
-  operator.addFault(machine, operationsOf(operator), () => {
+  operator.addFault(machine, drawFaultLifetime(operator), () => {
     world.note(`  free the disk of ${machine.name}`)
     disk.capacityBytes = null
   })
@@ -71,7 +71,7 @@ export async function setWrongClock(operator: Operator): Promise<boolean> {
   world.note(`set the clock of ${machine.name} ${Math.abs(errorMs) / 1000} s ${errorMs > 0 ? "ahead" : "back"}`)
   model.clockErrorMs = Math.max(model.clockErrorMs, Math.abs(errorMs))
   fleet.setClockError(machine, errorMs)
-  operator.addFault(machine, operationsOf(operator), async () => {
+  operator.addFault(machine, drawFaultLifetime(operator), async () => {
     const isRestarted = oneIn(random, 2)
     world.note(`  correct the clock of ${machine.name}${isRestarted ? " and restart it" : ""}`)
     fleet.setClockError(machine, 0)
@@ -92,7 +92,7 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
     traffic,
   } = operator
   const machine = chooseMachine(operator)
-  if (machine === null || traffic.favorite !== null) return false
+  if (machine === null || traffic.slowLinkMachine !== null) return false
   await traffic.incrementAll(machine)
   const { hub } = fleet.cluster.simulation
   // Usually spare the Raft leader, which orders the steps of a range movement. A slow link to it would slow those steps
@@ -105,14 +105,14 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   world.note(`delay messages from ${machine.name} to ${targets.map(({ name }) => name).join(", ")} by ${delayMs} ms`)
   const conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   for (const { id } of targets) hub.setConditions(machine.id, id, conditions)
-  traffic.favorite = machine
+  traffic.slowLinkMachine = machine
   operator.addFault(
     machine,
     operations,
     async () => {
       world.note(`  end the delay of ${machine.name}`)
       for (const { id } of targets) hub.setConditions(machine.id, id, null)
-      traffic.favorite = null
+      traffic.slowLinkMachine = null
       await operator.wait(delayMs)
     },
     true,
@@ -126,6 +126,6 @@ function chooseMachine({ healthy, random }: Operator): Machine | null {
 }
 
 /** Draws the number of further operations that a fault lasts for. */
-function operationsOf({ world, random }: Operator): number {
+function drawFaultLifetime({ world, random }: Operator): number {
   return world.plan.overlaps ? random.below(2) : 0
 }

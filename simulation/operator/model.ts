@@ -139,7 +139,7 @@ export class Model {
    * The logged batches of unknown outcome whose batchlog entry may have been lost or have expired, and that may
    * therefore stay half applied. Each is identified by its first row.
    */
-  readonly unloggedBatches = new Set<RowModel>()
+  readonly batchesWithLostLog = new Set<RowModel>()
   readonly #tables = new Map<string, Map<string, RowModel>>()
   #lastValue = 0
 
@@ -171,7 +171,7 @@ export class Model {
    */
   loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
     for (const row of this.rows) {
-      if (row.table === "batches" && row.isInDoubt) this.unloggedBatches.add(row)
+      if (row.table === "batches" && row.isInDoubt) this.batchesWithLostLog.add(row)
       if (!isReplica(row)) continue
       if (row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
     }
@@ -183,7 +183,7 @@ export class Model {
    */
   expireBatches(nowMs: number): void {
     for (const row of this.rowsOf("batches")) {
-      if (row.isInDoubt && nowMs - row.lastWrittenMs >= GC_GRACE_MS) this.unloggedBatches.add(row)
+      if (row.isInDoubt && nowMs - row.lastWrittenMs >= GC_GRACE_MS) this.batchesWithLostLog.add(row)
     }
   }
 

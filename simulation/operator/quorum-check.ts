@@ -94,16 +94,18 @@ function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
     .filter(({ isCutOff }) => !isCutOff)
     .map((machine) => fleet.partsOf(machine))
     .filter(({ metadata }) => metadata.current().epoch === epoch)
-  const views = current.map((one) => current.filter((other) => one === other || one.heartbeats.isAlive(other.self)))
-  return views.toSorted((a, b) => b.length - a.length)[0] ?? []
+  const reachableSets = current.map((one) =>
+    current.filter((other) => one === other || one.heartbeats.isAlive(other.self)),
+  )
+  return reachableSets.toSorted((a, b) => b.length - a.length)[0] ?? []
 }
 
 async function readReplica({ fleet }: World, parts: NodeParts, command: ReadCommand): Promise<DecodedResponse | null> {
-  const own = parts.metadata.current().schema.tableById(command.table.id)
+  const localTable = parts.metadata.current().schema.tableById(command.table.id)
   const machine = fleet.machines.find(({ hostId }) => hostId === parts.identity.hostId)
-  if (own === null || machine === undefined) return null
+  if (localTable === null || machine === undefined) return null
   const writer = new ResponseWriter()
-  const reading = Promise.resolve(parts.store.read({ ...command, table: own }, writer)).then(() => true)
+  const reading = Promise.resolve(parts.store.read({ ...command, table: localTable }, writer)).then(() => true)
   if ((await fleet.whileRunning(machine, reading)) === null) return null
   return { node: parts.self, partitions: readResponse(writer.out.take()) }
 }

@@ -157,7 +157,7 @@ export class Supervisor {
    * Records a lost disk in the model. A row may lose writes once `quorumSize` of its replicas are lost, so Infinity
    * records the loss without excusing any lost write.
    */
-  #countLoss(hostId: string, tolerated: number): void {
+  #countLoss(hostId: string, quorumSize: number): void {
     const {
       fleet: { snapshot },
       model,
@@ -165,7 +165,7 @@ export class Supervisor {
     const member = [...snapshot.nodes.values()].find((node) => node.hostId === hostId)
     if (member === undefined) return
     this.#lostHosts.add(hostId)
-    model.loseDisk(hostId, ({ k }) => placementOf(snapshot, k).write.includes(member.node), tolerated)
+    model.loseDisk(hostId, ({ k }) => placementOf(snapshot, k).write.includes(member.node), quorumSize)
   }
 
   #noteQuorum(): void {

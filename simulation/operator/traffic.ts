@@ -35,7 +35,7 @@ export class Traffic {
    * The machine with a slow link to other nodes, if any. It is chosen to coordinate half of the statements, and while
    * it is set, the clients slow down more gradually.
    */
-  favorite: Machine | null = null
+  slowLinkMachine: Machine | null = null
   readonly #world: World
   readonly #random: Random
   readonly #running = new Set<Promise<void>>()
@@ -56,7 +56,7 @@ export class Traffic {
     const next = (): void => {
       if (this.#loop !== loop) return
       this.#launch((machine) => this.#step(machine))
-      const pauseMs = MIN_PAUSE_MS + (this.#world.nowMs - begunMs) / (this.favorite === null ? 8 : 60)
+      const pauseMs = MIN_PAUSE_MS + (this.#world.nowMs - begunMs) / (this.slowLinkMachine === null ? 8 : 60)
       this.#world.fleet.cluster.simulation.clock.after(2 * pauseMs * this.#random.float(), next)
     }
     next()
@@ -119,8 +119,8 @@ export class Traffic {
   #launch(work: (machine: Machine) => Promise<unknown>): Promise<void> {
     const { serving } = this.#world.fleet
     if (serving.length === 0) return Promise.resolve()
-    const isFavored = this.favorite !== null && serving.includes(this.favorite) && oneIn(this.#random, 2)
-    const machine = isFavored ? (this.favorite as Machine) : pick(this.#random, serving)
+    const isFavored = this.slowLinkMachine !== null && serving.includes(this.slowLinkMachine) && oneIn(this.#random, 2)
+    const machine = isFavored ? (this.slowLinkMachine as Machine) : pick(this.#random, serving)
     const running: Promise<void> = work(machine).then(() => void this.#running.delete(running))
     this.#running.add(running)
     return running
@@ -129,7 +129,7 @@ export class Traffic {
   #step(machine: Machine): Promise<void> {
     const { model } = this.#world
     const random = this.#random
-    const table = machine === this.favorite && oneIn(random, 2) ? "counters" : pick(random, TABLES)
+    const table = machine === this.slowLinkMachine && oneIn(random, 2) ? "counters" : pick(random, TABLES)
     if (table === "counters") return this.#increment(machine, model.row(table, random.below(COUNTERS)))
     if (table === "series") {
       const point = model.row(table, random.below(4), model.nextValue())
@@ -189,7 +189,7 @@ export class Traffic {
   async #increment(machine: Machine, row: RowModel): Promise<void> {
     // Over a slow link, many increments have an unknown outcome. Keep those small, so that they cannot hide the loss of
     // an acknowledged one.
-    const value = this.favorite === null ? 1000 * (1 + this.#random.below(9)) : 1
+    const value = this.slowLinkMachine === null ? 1000 * (1 + this.#random.below(9)) : 1
     await this.#write(machine, [row], { value }, `UPDATE ks.counters SET v = v + ${value} ${where(row)}`)
   }
 

@@ -56,16 +56,18 @@ function signature({ failure }: SimulationResult): string | null {
 function* candidates({ knobs, steps }: Scenario): Generator<string> {
   const lines = steps.map(({ text }) => text)
   const faultFree: Knobs = { ...FAULT_FREE_KNOBS, nodes: Math.min(knobs.nodes, 3), copies: Math.min(knobs.copies, 3) }
-  const rough = (Object.keys(faultFree) as (keyof Knobs)[]).filter((name) => knobs[name] !== faultFree[name])
+  const nonDefault = (Object.keys(faultFree) as (keyof Knobs)[]).filter((name) => knobs[name] !== faultFree[name])
   // Keep the sync mode if there is a power loss. It determines which writes may be lost, so changing it could cause a
   // different failure.
-  const turnable = rough.filter((name) => name !== "sync" || !lines.some((line) => line.startsWith("power-loss")))
-  const turned = (names: readonly (keyof Knobs)[]): Knobs => ({
+  const resettable = nonDefault.filter(
+    (name) => name !== "sync" || !lines.some((line) => line.startsWith("power-loss")),
+  )
+  const withReset = (names: readonly (keyof Knobs)[]): Knobs => ({
     ...knobs,
     ...Object.fromEntries(names.map((name) => [name, faultFree[name]])),
   })
-  const allButNodes = turnable.filter((name) => name !== "nodes")
-  if (allButNodes.length > 1) yield scenarioText(turned(allButNodes), lines)
+  const allButNodes = resettable.filter((name) => name !== "nodes")
+  if (allButNodes.length > 1) yield scenarioText(withReset(allButNodes), lines)
   // Keep statements and workloads, which define the expectations: without its write, a read would fail for a different
   // reason.
   const removable = steps.filter(
@@ -80,7 +82,7 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
       )
     }
   }
-  for (const name of turnable) yield scenarioText(turned([name]), lines)
+  for (const name of resettable) yield scenarioText(withReset([name]), lines)
   for (const [at, { action }] of steps.entries()) {
     if (action.kind === "wait" && action.ms > MIN_WAIT_MS)
       yield scenarioText(knobs, lines.with(at, `wait ${Math.floor(action.ms / 2)}ms`))

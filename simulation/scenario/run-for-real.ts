@@ -22,7 +22,7 @@ export async function runForReal(
   seed: number,
   { image, interrupted }: RealOptions = {},
 ): Promise<RunResult> {
-  const makers = await workloadsOf(scenario)
+  const factories = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
   const { knobs } = environment
   if (knobs.dataCenters > 1) throw new Error("only the simulator has several data centres")
@@ -33,7 +33,7 @@ export async function runForReal(
   }
   const bed =
     image === undefined ? await ProcessTestbed.create(knobs, logged) : new ContainerTestbed(knobs, image, logged)
-  const run: ScenarioRun = new ScenarioRun(bed, environment, makers)
+  const run: ScenarioRun = new ScenarioRun(bed, environment, factories)
   const running = run.run(scenario.steps)
   await Promise.race([running, interrupted?.then(() => run.fail("interrupted")) ?? running])
   await bed.end()

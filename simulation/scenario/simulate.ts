@@ -21,7 +21,7 @@ const LIMITS = { maxMs: Infinity, maxEvents: 100_000_000 }
  * REQUIRES: no other simulation is running in this process.
  */
 export async function simulate(scenario: Scenario, seed: number): Promise<SimulationResult> {
-  const makers = await workloadsOf(scenario)
+  const factories = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
   const bed: SimulatedTestbed & Testbed = new SimulatedTestbed(
     environment.clusterOptions({
@@ -34,7 +34,7 @@ export async function simulate(scenario: Scenario, seed: number): Promise<Simula
   const { cluster } = bed
   bed.setBackgroundFaults = (isEnabled) =>
     isEnabled ? environment.startBackgroundFaults(cluster) : environment.stopBackgroundFaults(cluster)
-  const run: ScenarioRun = new ScenarioRun(bed, environment, makers)
+  const run: ScenarioRun = new ScenarioRun(bed, environment, factories)
   const { scheduler, trace } = cluster.simulation
   let isOver = false
   try {

@@ -27,13 +27,13 @@ export class ProcessTestbed implements Testbed {
    */
   static async create({ nodes, sync }: Knobs, logged: (name: string, line: string) => void): Promise<ProcessTestbed> {
     const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
-    const own = `127.${randomInt(1, 255)}.${randomInt(256)}.1`
+    const randomAddress = `127.${randomInt(1, 255)}.${randomInt(256)}.1`
     const port = randomInt(10_000, 30_000)
     return new ProcessTestbed(
       await LocalCluster.create({
         nodes,
         directory,
-        firstAddress: (await canBind(own)) ? own : "127.0.0.1",
+        firstAddress: (await canBind(randomAddress)) ? randomAddress : "127.0.0.1",
         nativePort: port,
         listenPort: port + 100,
         adminPort: port + 200,

@@ -48,7 +48,7 @@ export class SimulatedMachine implements FaultyNode {
   }
 
   /** The node's internode endpoint, as "address:port". */
-  get place(): string {
+  get endpoint(): string {
     return `${this.address}:${this.listenPort}`
   }
   get isPaused(): boolean {
@@ -93,9 +93,9 @@ export class SimulatedMachine implements FaultyNode {
   }
 
   /** Applies the fault of the outgoing link to a peer. The peer's machine handles the opposite direction. */
-  #applyLinkFault({ node, place }: SimulatedMachine): void {
+  #applyLinkFault({ node, endpoint }: SimulatedMachine): void {
     const { hub } = this.#world
-    const fault = this.#faults.links[place]
+    const fault = this.#faults.links[endpoint]
     const { losesSent, delayMs, jitterMs, dropShare } = fault ?? NO_LINK_FAULT
     if (hub.pair(this.node, node).isCut !== losesSent) hub.cutOneWay(this.node, node, losesSent)
     const { delayMinMs, delayMaxMs, dropRate, duplicateRate } = hub.conditions

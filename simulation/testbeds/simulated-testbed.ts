@@ -137,7 +137,7 @@ export class SimulatedTestbed implements Testbed {
         this.#replacing.add(node)
         return this.#start(node)
       case "remove":
-        await leaveRing(this, name, machine.place)
+        await leaveRing(this, name, machine.endpoint)
         this.machines.splice(this.machines.indexOf(machine), 1)
         return cluster.kill(node)
       case "disconnect":
@@ -197,7 +197,7 @@ export class SimulatedTestbed implements Testbed {
   }
 
   #configOf(node: number): NodeConfig {
-    const seeds = this.machines.map(({ place }) => place)
+    const seeds = this.machines.map(({ endpoint }) => endpoint)
     const config = { ...configOf(node), hasViewExtensions: true, seeds, ...this.#options.configure?.(node) }
     if (!this.#replacing.has(node)) return config
     return { ...config, begin: false, preferredNodeNumber: 0, replace: `${config.address}:${config.listenPort}` }

@@ -99,15 +99,15 @@ export async function endFaults(faults: ClusterFaults): Promise<void> {
  * Removes a node from the ring, and resolves when the other nodes own its ranges. `endpoint` is its "address:port". A
  * running node is decommissioned; otherwise another node runs removenode for it.
  */
-export async function leaveRing(bed: Testbed, name: string, place: string): Promise<void> {
+export async function leaveRing(bed: Testbed, name: string, endpoint: string): Promise<void> {
   const other = bed.names.find((each) => each !== name && bed.isRunning(each))
   if (other === undefined) throw new Error(`no other node is running to take over the data of ${name}`)
   if (bed.isRunning(name)) await bed.operate(name, "decommission", [])
   // Retry, because removenode is rejected while the node is still marked as up.
-  else await eventually(bed.time, () => bed.operate(other, "removenode", [["host", place]]))
+  else await eventually(bed.time, () => bed.operate(other, "removenode", [["host", endpoint]]))
   await eventually(bed.time, async () => {
     const { members } = (await bed.operate(other, "status", [])) as { members: { address: string; port: number }[] }
-    if (members.some(({ address, port }) => `${address}:${port}` === place))
+    if (members.some(({ address, port }) => `${address}:${port}` === endpoint))
       throw new Error(`${name} is still a member`)
   })
 }

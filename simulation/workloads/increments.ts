@@ -31,12 +31,12 @@ export class Increments implements Workload {
   /** The current row of each lane. */
   readonly #current = Array.from({ length: LANES }, () => this.#newRow())
   /** For each client, its row and the value that it expects there. */
-  readonly #known = new Map<number, { readonly row: Row; readonly value: string }>()
+  readonly #expectedByClient = new Map<number, { readonly row: Row; readonly value: string }>()
 
   async step(client: number, session: Session, random: Random): Promise<void> {
     const lane = client % LANES
     const row = this.#current[lane] as Row
-    const known = this.#known.get(client)
+    const known = this.#expectedByClient.get(client)
     // Occasionally refresh the expected value with a serial read, which must see every earlier applied update.
     const value = known?.row === row && random.below(5) > 0 ? known.value : await this.#read(row, session)
     if (value === null) return
@@ -49,11 +49,11 @@ export class Increments implements Workload {
     if (kind === "unknown") {
       this.unknown++
       row.uncertain.push(mark)
-      this.#known.delete(client)
+      this.#expectedByClient.delete(client)
     } else if (kind === "done") {
       const [applied, current = "null"] = rows[0] ?? []
       if (applied === "true") row.applied.push(mark)
-      this.#known.set(client, { row, value: applied === "true" ? String(next) : current })
+      this.#expectedByClient.set(client, { row, value: applied === "true" ? String(next) : current })
     }
     if (row.applied.length >= MARKS_PER_ROW && row === this.#current[lane]) this.#current[lane] = this.#newRow()
   }

@@ -47,10 +47,10 @@ export class FlatDerivation {
     derive: FlatDerive,
   ): boolean {
     if (hasPartitionDeletion(bytes, update) || !derive.supports(table.schema)) return false
-    const over = table.deferred.memtable
+    const deferredDeletions = table.deferred.memtable
     if (
-      over !== null &&
-      over.find(
+      deferredDeletions !== null &&
+      deferredDeletions.find(
         readInt32(bytes, MUTATION_TOKEN_AT),
         readUint32(bytes, MUTATION_TOKEN_AT + 4),
         bytes,
@@ -130,9 +130,9 @@ export class FlatDerivation {
     if (partition === 0) return FOUND.nothing
     const { arena, rows } = active
     if (hasExtras(arena, partition)) return FOUND.elsewhere
-    const place = rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
+    const position = rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
     if (!rows.found) return FOUND.nothing
-    const row = rows.row(partition, place)
+    const row = rows.row(partition, position)
     const slab = slabOf(row)
     if ((arena.ints[slab] as Int32Array)[intOf(row) + ROW.next] !== 0) return FOUND.elsewhere
     const { dropped } = table.schema

@@ -9,7 +9,7 @@
 // the write or the chunk reaches the row first, and no old view key is missed.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
-import type { Derive, DerivedWriter, ObligationWriter, RowView } from "../../data/local-store.ts"
+import type { Derive, DerivedWriter, ObligationWriter, KeyedRow } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { coveringDeletion, disjointRangeTombstones, strongerDeletion } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
@@ -326,17 +326,17 @@ class UpdateDerivation {
   #writtenRow(mutation: Buffer, row: Row): void {
     const { contexts } = this.#out
     const { clustering } = row
-    const place = { table: this.#table, token: this.#token, key: this.#key, clustering }
-    const mayAdd = this.#deferredCover(clustering) === null
-    const known = mayAdd ? contexts.find(mutation, place, row) : null
-    if (known !== null) return this.#callPartial(known, row)
+    const location = { table: this.#table, token: this.#token, key: this.#key, clustering }
+    const mayUseCachedContext = this.#deferredCover(clustering) === null
+    const cachedContext = mayUseCachedContext ? contexts.find(mutation, location, row) : null
+    if (cachedContext !== null) return this.#callPartial(cachedContext, row)
     const slice = { start: row.clustering, startInclusive: true, end: row.clustering, endInclusive: true }
     this.#open([slice])
     try {
       const merge = this.#merge
       const existing = this.#covered(clustering, merge.next() ? decodeRow(new ByteReader(merge.bytes, merge.at)) : null)
       const size = existing === null || existing.cells.length === 0 ? 0 : merge.end - merge.at
-      if (mayAdd && existing !== null) contexts.learn(mutation, place, existing, size, row)
+      if (mayUseCachedContext && existing !== null) contexts.learn(mutation, location, existing, size, row)
       this.#call(clustering, existing, row)
     } finally {
       this.#merge.close()
@@ -411,7 +411,7 @@ class UpdateDerivation {
   #callPartial(context: Row, written: Row): void {
     const merged = mergeRows([context, written], null)
     if (merged === null) return
-    const partial = (row: Row): RowView => ({ row, key: this.#key, token: this.#token, isPartial: true })
+    const partial = (row: Row): KeyedRow => ({ row, key: this.#key, token: this.#token, isPartial: true })
     this.#derive(this.#table.schema, partial(context), this.#view(written), partial(merged), this.#out)
   }
 
@@ -455,7 +455,7 @@ class UpdateDerivation {
     return cover
   }
 
-  #view(row: Row): RowView {
+  #view(row: Row): KeyedRow {
     return { row, key: this.#key, token: this.#token }
   }
 }

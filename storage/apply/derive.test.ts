@@ -3,7 +3,7 @@
 import { expect, test } from "vitest"
 import { type Simulation, createSimulation } from "../../runtime/simulated/simulation.ts"
 import { isPromise } from "../../runtime/pure.ts"
-import type { Derive, LogPosition, RowView, StoreEvents } from "../../data/local-store.ts"
+import type { Derive, LogPosition, KeyedRow, StoreEvents } from "../../data/local-store.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { run as compact } from "../jobs/compact.ts"
 import { run as flush } from "../jobs/flush.ts"
@@ -57,7 +57,7 @@ class Machine {
   }
 }
 
-function viewText(view: RowView | null): string {
+function viewText(view: KeyedRow | null): string {
   return view === null ? "nothing" : rowText(view.row)
 }
 

@@ -39,15 +39,15 @@ export function isKnownEntry(bytes: Buffer, tables: ReadonlyMap<TableId, TableSt
   )
   if (partition === 0) return false
   const item = items + 4
-  const place = active.rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
+  const position = active.rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
   if (!active.rows.found) return false
   const { arena } = active
   const size = itemSize(bytes, item)
-  for (let fragment = active.rows.row(partition, place); fragment !== 0;) {
+  for (let fragment = active.rows.row(partition, position); fragment !== 0;) {
     const slab = slabOf(fragment)
-    const known = arena.buffers[slab] as Buffer
+    const stored = arena.buffers[slab] as Buffer
     const at = byteOf(fragment) + ROW.byte
-    if (itemSize(known, at) === size && known.compare(bytes, item, item + size, at, at + size) === 0) return true
+    if (itemSize(stored, at) === size && stored.compare(bytes, item, item + size, at, at + size) === 0) return true
     fragment = (arena.ints[slab] as Int32Array)[intOf(fragment) + ROW.next] as number
   }
   return false

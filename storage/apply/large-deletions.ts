@@ -41,7 +41,7 @@ interface Work {
   readonly deletion: DeferredDeletion
   readonly derive: Derive
   /** The clustering at which the previous chunk ended, or null before the first chunk. */
-  after: Buffer | null
+  resumeAfter: Buffer | null
 }
 
 export class LargeDeletions {
@@ -88,7 +88,7 @@ export class LargeDeletions {
         taken.push(deletion.ended)
         const name = `${table.id}:${deletion.key.toString("latin1")}`
         const before = this.#partitions.get(name)
-        const work: Work = { table, deletion, derive, after: null }
+        const work: Work = { table, deletion, derive, resumeAfter: null }
         if (before === undefined) this.#partitions.set(name, [work])
         else before.push(work)
       }
@@ -147,9 +147,9 @@ export class LargeDeletions {
   }
 
   /** Prefetches the blocks that the next chunk reads first, if the disk is too slow for blocking reads. */
-  #prefetch({ table, deletion, after }: Work): Promise<void> | null {
-    return this.#state.readPolicy.shouldWait()
-      ? loadMissingBlocks((into) => addMissingForChunk(table, deletion, after, into))
+  #prefetch({ table, deletion, resumeAfter }: Work): Promise<void> | null {
+    return this.#state.readPolicy.shouldReadAsync()
+      ? loadMissingBlocks((into) => addMissingForChunk(table, deletion, resumeAfter, into))
       : null
   }
 
@@ -160,10 +160,10 @@ export class LargeDeletions {
     if (!table.deferred.has(deletion)) return false
     if (table.schema.immediateViews.length > 0) {
       this.#derived.reset()
-      const after = deriveChunk(table, deletion, work.after, derive, this.#derived, this.#chunkLimits)
+      const after = deriveChunk(table, deletion, work.resumeAfter, derive, this.#derived, this.#chunkLimits)
       if (this.#derived.size > 0) this.#record(this.#emptyMutation(deletion.key))
       // Advance only after the append, so that the chunk is repeated if the commit log rejects its record.
-      work.after = after
+      work.resumeAfter = after
       if (this.#state.space.isFull) this.#files.makeRoom()
       if (after !== null) return true
     }

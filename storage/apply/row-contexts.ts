@@ -86,15 +86,16 @@ export class RowContexts {
   }
 
   /** Returns the row's cached context if that is enough to derive view updates for `written`, a row of `mutation`. */
-  find(mutation: Buffer, place: RowLocation, written: Row): Row | null {
+  find(mutation: Buffer, location: RowLocation, written: Row): Row | null {
     if (this.#rows.size === 0) return null
-    const name = nameOf(place)
+    const name = nameOf(location)
     const cached = this.#rows.get(name)
     if (cached === undefined) return null
-    const { schema, quarantinedFiles } = place.table
+    const { schema, quarantinedFiles } = location.table
     const isCurrent =
       cached.watch.isUntouched && cached.schema === schema && cached.quarantinedFiles === quarantinedFiles
-    if (!isCurrent || !isNewer(written, cached.newestPurgeable) || !this.#addsOnly(mutation, place.table)) return null
+    if (!isCurrent || !isNewer(written, cached.newestPurgeable) || !this.#addsOnly(mutation, location.table))
+      return null
     this.#rows.delete(name)
     this.#rows.set(name, cached)
     this.#added.push({ cached, written })
@@ -102,18 +103,18 @@ export class RowContexts {
   }
 
   /** Caches the context of a row of `size` bytes that was read in full, if it is large and the write is an addition. */
-  learn(mutation: Buffer, place: RowLocation, existing: Row, size: number, written: Row): void {
-    const { table, token } = place
+  learn(mutation: Buffer, location: RowLocation, existing: Row, size: number, written: Row): void {
+    const { table, token } = location
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
-    const name = nameOf(place)
+    const name = nameOf(location)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))
     // Copy the context, because the row's cells point into buffers that are reused.
-    const own = rowBytes({ ...existing, marker: null, complexDeletions: [], cells })
-    const context = decodeRow(new ByteReader(Buffer.from(own)))
-    const key = Buffer.from(place.key)
+    const contextBytes = rowBytes({ ...existing, marker: null, complexDeletions: [], cells })
+    const context = decodeRow(new ByteReader(Buffer.from(contextBytes)))
+    const key = Buffer.from(location.key)
     const watchAgain = (): RowWatch => table.watches.open(token, key, Buffer.from(context.clustering))
-    const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + own.length)
+    const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + contextBytes.length)
     const cached: Cached = {
       schema: table.schema,
       quarantinedFiles: table.quarantinedFiles,
@@ -184,8 +185,8 @@ function isNewer({ marker, cells }: Row, than: Stamp | null): boolean {
   return (marker === null || compareStamps(marker, than) > 0) && cells.every((cell) => compareStamps(cell, than) > 0)
 }
 
-function newestPurgeable({ marker, complexDeletions, cells }: Row, known: Stamp | null): Stamp | null {
-  let newest = known
+function newestPurgeable({ marker, complexDeletions, cells }: Row, newestSoFar: Stamp | null): Stamp | null {
+  let newest = newestSoFar
   const note = ({ timestampHigh, timestampLow }: Stamp): void => {
     const stamp = { timestampHigh, timestampLow }
     if (newest === null || compareStamps(stamp, newest) > 0) newest = stamp

@@ -11,33 +11,37 @@ import { densityOf, levelOfDensity, overlapSets, scalingOfLevel, threshold } fro
  * Returns the backlog in SSTables, which is 0 if the strategy has nothing to merge or is disabled. Inputs of running
  * compactions count, because reads still use them.
  */
-export function sstablesBehind(tables: readonly SSTableInfo[], options: CompactionOptions, flushBytes: number): number {
+export function sstablesBehind(
+  sstables: readonly SSTableInfo[],
+  options: CompactionOptions,
+  flushBytes: number,
+): number {
   if (!options.enabled) return 0
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
-      return tieredBacklog(tables, options.tiers)
+      return tieredBacklog(sstables, options.tiers)
     case "LeveledCompactionStrategy":
       return excess(
-        tables.filter(({ level }) => level === 0),
+        sstables.filter(({ level }) => level === 0),
         options.tiers.minThreshold,
       )
     case "TimeWindowCompactionStrategy":
-      return sum(windowsOf(tables, options.windows).map((window) => tieredBacklog(window, options.tiers)))
+      return sum(windowsOf(sstables, options.windows).map((window) => tieredBacklog(window, options.tiers)))
     case "UnifiedCompactionStrategy": {
       const { unified } = options
-      const levels = Map.groupBy(tables, (table) => levelOfDensity(densityOf([table]), unified, flushBytes))
+      const levels = Map.groupBy(sstables, (sstable) => levelOfDensity(densityOf([sstable]), unified, flushBytes))
       return sum([...levels].map(([level, members]) => excess(members, threshold(scalingOfLevel(level, unified)))))
     }
   }
 }
 
-function tieredBacklog(tables: readonly SSTableInfo[], options: SizeTieredOptions): number {
-  return sum(sizeTiers(tables, options).map((tier) => excess(tier, options.minThreshold)))
+function tieredBacklog(sstables: readonly SSTableInfo[], options: SizeTieredOptions): number {
+  return sum(sizeTiers(sstables, options).map((tier) => excess(tier, options.minThreshold)))
 }
 
 /** The backlog of a group of SSTables that the strategy merges once `mergedAt` of them overlap. */
-function excess(tables: readonly SSTableInfo[], mergedAt: number): number {
-  return overlapSets(tables).reduce((max, { length }) => Math.max(max, length - mergedAt + 1), 0)
+function excess(sstables: readonly SSTableInfo[], mergedAt: number): number {
+  return overlapSets(sstables).reduce((max, { length }) => Math.max(max, length - mergedAt + 1), 0)
 }
 
 function sum(numbers: readonly number[]): number {

@@ -72,13 +72,13 @@ export interface Choice {
 
 export function merge(
   reason: string,
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   more: Partial<Omit<Choice, "kind" | "reason" | "inputs">> = {},
 ): Choice {
   return {
     kind: "merge",
     reason,
-    inputs: tables.map(({ number }) => number),
+    inputs: sstables.map(({ number }) => number),
     level: 0,
     maxOutputBytes: Number.POSITIVE_INFINITY,
     boundaries: [],
@@ -86,8 +86,8 @@ export function merge(
   }
 }
 
-export function totalBytes(tables: readonly SSTableInfo[]): number {
-  return tables.reduce((sum, { bytes }) => sum + bytes, 0)
+export function totalBytes(sstables: readonly SSTableInfo[]): number {
+  return sstables.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
 /** Whether the token ranges of two SSTables overlap. */

@@ -207,11 +207,11 @@ export class CompactionOutput {
     if (this.#droppedCells === null || !this.#droppedCells.touches(bytes, at)) return this.#write(bytes, at)
     const row = this.#droppedCells.filterAt(bytes, at)
     if (row === null) return
-    this.#left.reset()
-    encodeRow(row, this.#left)
-    this.#write(this.#left.buffer, 0)
+    this.#rowWithoutDroppedCells.reset()
+    encodeRow(row, this.#rowWithoutDroppedCells)
+    this.#write(this.#rowWithoutDroppedCells.buffer, 0)
   }
-  readonly #left = new ByteWriter(256)
+  readonly #rowWithoutDroppedCells = new ByteWriter(256)
 
   #write(bytes: Buffer, at: number): void {
     const fate = this.#purger === null ? "kept" : this.#purger.row(bytes, at)

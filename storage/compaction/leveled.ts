@@ -27,28 +27,28 @@ export function maxLevelBytes(level: number, options: LeveledOptions): number {
 }
 
 /** Groups the SSTables by level. One that overlaps another in its level is assigned to level 0. */
-export function levelsOf(tables: readonly SSTableInfo[]): SSTableInfo[][] {
+export function levelsOf(sstables: readonly SSTableInfo[]): SSTableInfo[][] {
   const levels: SSTableInfo[][] = Array.from({ length: TOP_LEVEL + 2 }, () => [])
   const zero = levels[0] as SSTableInfo[]
-  for (const table of tables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
-    const level = levels[Math.min(table.level, TOP_LEVEL)] as SSTableInfo[]
+  for (const sstable of sstables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
+    const level = levels[Math.min(sstable.level, TOP_LEVEL)] as SSTableInfo[]
     const before = level.at(-1)
-    if (level !== zero && before !== undefined && overlap(before, table)) zero.push(table)
-    else level.push(table)
+    if (level !== zero && before !== undefined && overlap(before, sstable)) zero.push(sstable)
+    else level.push(sstable)
   }
   return levels
 }
 
 export function chooseLeveled(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: LeveledOptions,
   tiers: SizeTieredOptions,
 ): Choice | null {
-  const levels = levelsOf(tables)
+  const levels = levelsOf(sstables)
   const zero = (levels[0] as SSTableInfo[]).filter(({ busy }) => !busy)
   if (zero.length > LEVEL_0_LIMIT) {
-    const behind = chooseSizeTiered(zero, tiers)
-    if (behind !== null) return { ...behind, reason: "level 0 is behind" }
+    const sizeTiered = chooseSizeTiered(zero, tiers)
+    if (sizeTiered !== null) return { ...sizeTiered, reason: "level 0 is behind" }
   }
   const scores = levels.map((level, index) => ({
     index,
@@ -72,12 +72,12 @@ interface Span {
 function promote(levels: readonly SSTableInfo[][], from: number, options: LeveledOptions): Choice | null {
   const next = levels[from + 1] as SSTableInfo[]
   let best: { readonly table: SSTableInfo; readonly below: SSTableInfo[]; readonly cost: number } | null = null
-  for (const table of levels[from] as SSTableInfo[]) {
-    if (table.busy) continue
-    const below = within(next, table)
-    if (overlapsRunningCompaction([table, ...below], levels, from + 1)) continue
-    const cost = totalBytes(below) / table.bytes
-    if (best === null || cost < best.cost) best = { table, below, cost }
+  for (const sstable of levels[from] as SSTableInfo[]) {
+    if (sstable.busy) continue
+    const below = within(next, sstable)
+    if (overlapsRunningCompaction([sstable, ...below], levels, from + 1)) continue
+    const cost = totalBytes(below) / sstable.bytes
+    if (best === null || cost < best.cost) best = { table: sstable, below, cost }
   }
   if (best === null) return null
   const choice = merge(`level ${from} to ${from + 1}`, [best.table, ...best.below], {
@@ -133,11 +133,11 @@ function overlapsRunningCompaction(
   return false
 }
 
-function spanOf(tables: readonly SSTableInfo[]): Span {
-  let { firstToken, lastToken } = tables[0] as SSTableInfo
-  for (const table of tables) {
-    if (table.firstToken < firstToken) firstToken = table.firstToken
-    if (table.lastToken > lastToken) lastToken = table.lastToken
+function spanOf(sstables: readonly SSTableInfo[]): Span {
+  let { firstToken, lastToken } = sstables[0] as SSTableInfo
+  for (const sstable of sstables) {
+    if (sstable.firstToken < firstToken) firstToken = sstable.firstToken
+    if (sstable.lastToken > lastToken) lastToken = sstable.lastToken
   }
   return { firstToken, lastToken }
 }

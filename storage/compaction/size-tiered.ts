@@ -8,30 +8,30 @@ import { type Choice, type SSTableInfo, merge } from "./choice.ts"
  * Groups the SSTables into tiers, smallest first. Each is within bucket_low and bucket_high of its tier's average size,
  * or below min_sstable_size.
  */
-export function sizeTiers(tables: readonly SSTableInfo[], options: SizeTieredOptions): SSTableInfo[][] {
+export function sizeTiers(sstables: readonly SSTableInfo[], options: SizeTieredOptions): SSTableInfo[][] {
   const tiers: SSTableInfo[][] = []
   let tier: SSTableInfo[] = []
   let sum = 0
-  for (const table of tables.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number)) {
+  for (const sstable of sstables.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number)) {
     const average = sum / tier.length
-    const areBothSmall = table.bytes < options.minSSTableBytes && average < options.minSSTableBytes
+    const areBothSmall = sstable.bytes < options.minSSTableBytes && average < options.minSSTableBytes
     // Sizes ascend, so the SSTable can only be too large. Apply bucket_low in reverse, to the tier's average.
-    const isAlike = table.bytes < average * options.bucketHigh && average > table.bytes * options.bucketLow
+    const isAlike = sstable.bytes < average * options.bucketHigh && average > sstable.bytes * options.bucketLow
     if (tier.length === 0 || (!areBothSmall && !isAlike)) {
       tier = []
       tiers.push(tier)
       sum = 0
     }
-    tier.push(table)
-    sum += table.bytes
+    tier.push(sstable)
+    sum += sstable.bytes
   }
   return tiers
 }
 
 /** Chooses the smallest tier with enough SSTables: it is the cheapest to merge and removes as many files as any. */
-export function chooseSizeTiered(tables: readonly SSTableInfo[], options: SizeTieredOptions): Choice | null {
+export function chooseSizeTiered(sstables: readonly SSTableInfo[], options: SizeTieredOptions): Choice | null {
   for (const tier of sizeTiers(
-    tables.filter(({ busy }) => !busy),
+    sstables.filter(({ busy }) => !busy),
     options,
   )) {
     if (tier.length >= options.minThreshold) return merge("size tier", tier.slice(0, options.maxThreshold))

@@ -17,38 +17,38 @@ import { chooseTimeWindow, windowsOf } from "./time-window.ts"
 import { chooseUnified, densityOf, shardBoundaries, shardsOf } from "./unified.ts"
 
 export function chooseCompaction(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   if (!options.enabled) return null
   return (
-    (context.checkExpired ? chooseExpired(tables, options, context) : null) ??
-    chooseByStrategy(tables, options, context) ??
-    chooseTombstones(tables, options, context)
+    (context.checkExpired ? chooseExpired(sstables, options, context) : null) ??
+    chooseByStrategy(sstables, options, context) ??
+    chooseTombstones(sstables, options, context)
   )
 }
 
 function chooseByStrategy(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
-      return chooseSizeTiered(tables, options.tiers)
+      return chooseSizeTiered(sstables, options.tiers)
     case "LeveledCompactionStrategy":
-      return chooseLeveled(tables, options.levels, options.tiers)
+      return chooseLeveled(sstables, options.levels, options.tiers)
     case "TimeWindowCompactionStrategy":
-      return chooseTimeWindow(tables, options.windows, options.tiers)
+      return chooseTimeWindow(sstables, options.windows, options.tiers)
     case "UnifiedCompactionStrategy":
-      return chooseUnified(tables, options.unified, context.flushBytes)
+      return chooseUnified(sstables, options.unified, context.flushBytes)
   }
 }
 
 /** Plans a major compaction: all SSTables that are not busy are merged, as far as the strategy allows. */
-export function chooseMajor(tables: readonly SSTableInfo[], options: CompactionOptions): Choice[] {
-  const free = tables.filter(({ busy }) => !busy)
+export function chooseMajor(sstables: readonly SSTableInfo[], options: CompactionOptions): Choice[] {
+  const free = sstables.filter(({ busy }) => !busy)
   if (free.length === 0) return []
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
@@ -66,7 +66,7 @@ export function chooseMajor(tables: readonly SSTableInfo[], options: CompactionO
 }
 
 function chooseExpired(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
@@ -78,39 +78,42 @@ function chooseExpired(
   const isUnsafe =
     (options.strategy === "TimeWindowCompactionStrategy" && options.windows.unsafeExpiration) ||
     (options.strategy === "UnifiedCompactionStrategy" && options.unified.unsafeExpiration)
-  const others = tables.filter((table) => !isExpired(table))
-  const expired = tables.filter(
-    (table) => !table.busy && isExpired(table) && (isUnsafe || shadowsNothing(table, others, context)),
+  const others = sstables.filter((sstable) => !isExpired(sstable))
+  const expired = sstables.filter(
+    (sstable) => !sstable.busy && isExpired(sstable) && (isUnsafe || shadowsNothing(sstable, others, context)),
   )
   return expired.length === 0 ? null : { ...merge("expired", expired), kind: "drop" }
 }
 
 /** Whether all overlapping data is newer than this SSTable's newest, so that purging cannot resurrect anything. */
 function shadowsNothing(
-  table: SSTableInfo,
+  sstable: SSTableInfo,
   others: readonly SSTableInfo[],
   { memtableMinTimestamp }: ChoiceContext,
 ): boolean {
-  if (memtableMinTimestamp !== null && memtableMinTimestamp <= table.maxTimestamp) return false
-  return others.every((other) => other === table || other.minTimestamp > table.maxTimestamp || !overlap(table, other))
+  if (memtableMinTimestamp !== null && memtableMinTimestamp <= sstable.maxTimestamp) return false
+  return others.every(
+    (other) => other === sstable || other.minTimestamp > sstable.maxTimestamp || !overlap(sstable, other),
+  )
 }
 
 function chooseTombstones(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   if (options.onlyPurgeRepairedTombstones) return null
   let best: { readonly table: SSTableInfo; readonly ratio: number } | null = null
-  for (const table of tables) {
-    if (table.busy || context.nowSeconds - table.createdAt <= options.tombstoneIntervalSeconds) continue
-    const ratio = hasPurgeableRetractions(table, context) ? 1 : droppableRatio(table, context.gcBefore)
+  for (const sstable of sstables) {
+    if (sstable.busy || context.nowSeconds - sstable.createdAt <= options.tombstoneIntervalSeconds) continue
+    const ratio = hasPurgeableRetractions(sstable, context) ? 1 : droppableRatio(sstable, context.gcBefore)
     if (ratio <= options.tombstoneThreshold || (best !== null && ratio <= best.ratio)) continue
-    if (options.uncheckedTombstoneCompaction || shadowsNothing(table, tables, context)) best = { table, ratio }
+    if (options.uncheckedTombstoneCompaction || shadowsNothing(sstable, sstables, context))
+      best = { table: sstable, ratio }
   }
   if (best === null) return null
-  const { table } = best
-  return merge("tombstones", [table], { level: table.level })
+  const { table: sstable } = best
+  return merge("tombstones", [sstable], { level: sstable.level })
 }
 
 /** Whether the SSTable was written before its retractions could be purged, and they can be now. */
@@ -126,8 +129,8 @@ function hasPurgeableRetractions(
 }
 
 /** Estimates the fraction of the SSTable's contents, from 0 to 1, that was deleted or expired before `gcBefore`. */
-export function droppableRatio(table: SSTableInfo, gcBefore: number): number {
-  const { tombstones, expiringCells, lasting, minLocalDeletionTime: first, maxLocalDeletionTime: last } = table
+export function droppableRatio(sstable: SSTableInfo, gcBefore: number): number {
+  const { tombstones, expiringCells, lasting, minLocalDeletionTime: first, maxLocalDeletionTime: last } = sstable
   const all = tombstones + expiringCells + lasting
   if (first === null || last === null || all === 0 || first >= gcBefore) return 0
   const fraction = last < gcBefore ? 1 : (gcBefore - first) / (last - first + 1)

@@ -6,31 +6,31 @@ import { type Choice, type SSTableInfo, compareBigInt, merge } from "./choice.ts
 import { chooseSizeTiered } from "./size-tiered.ts"
 
 /** Returns the number of the window that an SSTable belongs to. */
-export function windowOf(table: SSTableInfo, options: TimeWindowOptions): bigint {
+export function windowOf(sstable: SSTableInfo, options: TimeWindowOptions): bigint {
   const { windowTimestamps: size } = options
-  const { maxTimestamp } = table
+  const { maxTimestamp } = sstable
   // Round down for negative timestamps too; BigInt division rounds towards zero.
   return maxTimestamp >= 0n ? maxTimestamp / size : (maxTimestamp - size + 1n) / size
 }
 
 /** Groups the SSTables by window, newest window first. */
-export function windowsOf(tables: readonly SSTableInfo[], options: TimeWindowOptions): SSTableInfo[][] {
+export function windowsOf(sstables: readonly SSTableInfo[], options: TimeWindowOptions): SSTableInfo[][] {
   const windows = new Map<bigint, SSTableInfo[]>()
-  for (const table of tables) {
-    const window = windowOf(table, options)
-    const known = windows.get(window)
-    if (known === undefined) windows.set(window, [table])
-    else known.push(table)
+  for (const sstable of sstables) {
+    const window = windowOf(sstable, options)
+    const group = windows.get(window)
+    if (group === undefined) windows.set(window, [sstable])
+    else group.push(sstable)
   }
   return [...windows].toSorted(([a], [b]) => compareBigInt(b, a)).map(([, members]) => members)
 }
 
 export function chooseTimeWindow(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: TimeWindowOptions,
   tiers: SizeTieredOptions,
 ): Choice | null {
-  for (const [index, window] of windowsOf(tables, options).entries()) {
+  for (const [index, window] of windowsOf(sstables, options).entries()) {
     const free = window.filter(({ busy }) => !busy)
     const choice = index === 0 ? chooseSizeTiered(free, tiers) : wholeWindow(free, tiers)
     if (choice !== null) return choice

@@ -25,14 +25,14 @@ const MAX_LEVELS = 32
 const MAX_SHARDS = 1 << 16
 
 /** Returns the combined size of the SSTables divided by the fraction of the ring that they span. */
-export function densityOf(tables: readonly SSTableInfo[]): number {
-  const first = tables.reduce(
+export function densityOf(sstables: readonly SSTableInfo[]): number {
+  const first = sstables.reduce(
     (min, { firstToken }) => (firstToken < min ? firstToken : min),
-    (tables[0] as SSTableInfo).firstToken,
+    (sstables[0] as SSTableInfo).firstToken,
   )
-  const last = tables.reduce((max, { lastToken }) => (lastToken > max ? lastToken : max), first)
+  const last = sstables.reduce((max, { lastToken }) => (lastToken > max ? lastToken : max), first)
   const covered = Number(last - first) / RING
-  return totalBytes(tables) / (covered < MIN_COVERED ? 1 : covered)
+  return totalBytes(sstables) / (covered < MIN_COVERED ? 1 : covered)
 }
 
 function fanOut(scaling: number): number {
@@ -80,17 +80,17 @@ export function shardBoundaries(shards: number): bigint[] {
 }
 
 /** Returns the maximal sets of SSTables that overlap at a common token, in token order. */
-export function overlapSets(tables: readonly SSTableInfo[]): SSTableInfo[][] {
+export function overlapSets(sstables: readonly SSTableInfo[]): SSTableInfo[][] {
   const sets: SSTableInfo[][] = []
   let open: SSTableInfo[] = []
   let grew = false
-  for (const table of tables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
-    const left = open.filter(({ lastToken }) => lastToken >= table.firstToken)
+  for (const sstable of sstables.toSorted((a, b) => compareBigInt(a.firstToken, b.firstToken) || a.number - b.number)) {
+    const left = open.filter(({ lastToken }) => lastToken >= sstable.firstToken)
     if (left.length < open.length && grew) {
       sets.push(open)
       grew = false
     }
-    open = [...left, table]
+    open = [...left, sstable]
     grew = true
   }
   if (grew) sets.push(open)
@@ -105,15 +105,15 @@ interface Group {
 }
 
 export function chooseUnified(
-  tables: readonly SSTableInfo[],
+  sstables: readonly SSTableInfo[],
   options: UnifiedOptions,
   flushBytes: number,
 ): Choice | null {
   const levels = new Map<number, SSTableInfo[]>()
-  for (const table of tables) {
-    if (table.busy) continue
-    const level = levelOfDensity(densityOf([table]), options, flushBytes)
-    levels.set(level, [...(levels.get(level) ?? []), table])
+  for (const sstable of sstables) {
+    if (sstable.busy) continue
+    const level = levelOfDensity(densityOf([sstable]), options, flushBytes)
+    levels.set(level, [...(levels.get(level) ?? []), sstable])
   }
   let best: Group | null = null
   for (const [level, members] of [...levels].toSorted(([a], [b]) => a - b)) {
@@ -145,7 +145,7 @@ function included(set: readonly SSTableInfo[], sets: readonly SSTableInfo[][], o
     const before = taken.size
     const base = [...taken]
     for (const other of sets)
-      if (other.some((table) => base.includes(table))) for (const table of other) taken.add(table)
+      if (other.some((sstable) => base.includes(sstable))) for (const sstable of other) taken.add(sstable)
     if (taken.size === before || options.overlapInclusion === "SINGLE") return [...taken]
   }
 }

@@ -164,7 +164,9 @@ export class Manifest {
   mayReference(table: TableId, number: number): boolean {
     return (
       this.#possiblyReferenced.has(nameOf(table, number)) ||
-      this.#state.tables.some(({ id, sstables }) => id === table && sstables.some((place) => place.number === number))
+      this.#state.tables.some(
+        ({ id, sstables }) => id === table && sstables.some((sstable) => sstable.number === number),
+      )
     )
   }
 

@@ -24,7 +24,7 @@ const CACHE_BYTES = 1 << 20
  * The number of partitions or rows between checks of the rate limit and the stop flag. A batch takes a fraction of a
  * millisecond.
  */
-const PER_TURN = 500
+const BATCH_SIZE = 500
 
 export interface CompactSpec {
   readonly table: TableDescriptor
@@ -119,7 +119,7 @@ async function isAllOwned(
   walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
   for (let count = 1; walk.next(); count++) {
     if (!isOwned(walk.tokenHigh, walk.tokenLow)) return false
-    if (count % PER_TURN === 0) await pause()
+    if (count % BATCH_SIZE === 0) await pause()
   }
   return true
 }
@@ -136,7 +136,7 @@ async function mergeAll(
   walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
   for (let count = 1; walk.next(); count++) {
     if (isOwned !== null && !isOwned(walk.tokenHigh, walk.tokenLow)) {
-      if (count % PER_TURN === 0) await pause()
+      if (count % BATCH_SIZE === 0) await pause()
       continue
     }
     const sources = walk.sourceCount
@@ -150,12 +150,12 @@ async function mergeAll(
         walk.open(merge, table, null)
         output.begin(merge, walk.tokenHigh, walk.tokenLow, walk.key)
       }
-      while (output.rows(PER_TURN)) {
+      while (output.rows(BATCH_SIZE)) {
         await output.drain()
         await pause()
       }
     }
-    if (count % PER_TURN !== 0) continue
+    if (count % BATCH_SIZE !== 0) continue
     await output.drain()
     await pause()
   }

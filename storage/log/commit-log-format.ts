@@ -170,8 +170,12 @@ export function uncheckedChunkEnd(bytes: Buffer, at: number, segment: number, ge
 export function findChunk(bytes: Buffer, at: number, segment: number, generation: number | null): number {
   const magic = Buffer.alloc(4)
   magic.writeUInt32BE(CHUNK_MAGIC, 0)
-  for (let place = bytes.indexOf(magic, at + 1); place !== -1; place = bytes.indexOf(magic, place + 1)) {
-    if (chunkEnd(bytes, place, segment, generation) !== 0) return place
+  for (
+    let candidate = bytes.indexOf(magic, at + 1);
+    candidate !== -1;
+    candidate = bytes.indexOf(magic, candidate + 1)
+  ) {
+    if (chunkEnd(bytes, candidate, segment, generation) !== 0) return candidate
   }
   return -1
 }

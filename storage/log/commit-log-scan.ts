@@ -188,7 +188,7 @@ async function truncateLog(
   disk: Disk,
   directory: string,
   ids: readonly number[],
-  whole: readonly SegmentScan[],
+  toTruncate: readonly SegmentScan[],
   kept: readonly SegmentScan[],
 ): Promise<void> {
   const keptIds = new Set(kept.map(({ id }) => id))
@@ -197,7 +197,7 @@ async function truncateLog(
   if (ids.length > kept.length) await syncDirectory(disk, directory)
   for (const segment of kept) {
     const path = `${directory}/${segmentName(segment.id)}`
-    const isCut = whole.includes(segment) && segment.end < segment.size
+    const isCut = toTruncate.includes(segment) && segment.end < segment.size
     const file = isCut ? disk.appendFile(path, { truncateTo: segment.end }) : disk.appendFile(path)
     await syncFile(file)
     file.close()

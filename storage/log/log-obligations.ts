@@ -22,7 +22,7 @@ export async function readObligations(
   segment: number,
   visit: (bytes: Buffer) => void,
 ): Promise<void> {
-  const bytes = await readSlowly(disk, clock, path)
+  const bytes = await readInPieces(disk, clock, path)
   const visitor = {
     mutation: () => undefined,
     obligation: (found: Buffer) => visit(Buffer.from(found)),
@@ -52,7 +52,7 @@ export async function readObligations(
   }
 }
 
-async function readSlowly(disk: Disk, clock: Clock, path: string): Promise<Buffer> {
+async function readInPieces(disk: Disk, clock: Clock, path: string): Promise<Buffer> {
   const file = disk.readFile(path)
   try {
     const bytes = Buffer.allocUnsafeSlow(file.size)

@@ -207,11 +207,11 @@ export class Memtable {
       ;(this.arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.static] = head
       return
     }
-    const place = this.rows.search(partition, source, clusteringStart(at), clusteringEnd(source, at))
+    const position = this.rows.search(partition, source, clusteringStart(at), clusteringEnd(source, at))
     if (this.rows.found) {
-      this.rows.replace(partition, place, this.#addFragment(this.rows.row(partition, place), source, at))
+      this.rows.replace(partition, position, this.#addFragment(this.rows.row(partition, position), source, at))
     } else {
-      this.rows.insert(partition, place, this.#newRow(source, at, 0, 1))
+      this.rows.insert(partition, position, this.#newRow(source, at, 0, 1))
       this.rowCount++
     }
   }

@@ -106,7 +106,7 @@ export class PartitionIndex {
       const old = shard.slots
       shard.slots = this.#newSlots(slots * 2)
       shard.mask = slots * 2 - 1
-      for (let at = 0; at < old.length; at += SLOT_INTS) if (old[at + 2] !== 0) place(shard, old, at)
+      for (let at = 0; at < old.length; at += SLOT_INTS) if (old[at + 2] !== 0) copySlot(shard, old, at)
       this.#dropSlots(old)
       return
     }
@@ -141,7 +141,7 @@ export class PartitionIndex {
     for (let at = 0; at < old.length; at += SLOT_INTS) {
       if (old[at + 2] === 0) continue
       const half = directoryIndex(old[at] as number) < from + span / 2 ? lower : upper
-      place(half, old, at)
+      copySlot(half, old, at)
       half.count++
     }
     this.#dropSlots(old)
@@ -213,7 +213,7 @@ function slotOf(shard: Shard, tokenHigh: number, tokenLow: number): number {
   }
 }
 
-function place(shard: Shard, from: Int32Array, at: number): void {
+function copySlot(shard: Shard, from: Int32Array, at: number): void {
   const to = slotOf(shard, from[at] as number, from[at + 1] as number)
   shard.slots[to] = from[at] as number
   shard.slots[to + 1] = from[at + 1] as number

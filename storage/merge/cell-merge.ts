@@ -351,7 +351,7 @@ function compareMarkersOf(a: CellCursor, b: CellCursor): number {
   return expiry(a, 12) - expiry(b, 12) || expiry(a, 8) - expiry(b, 8)
 }
 
-/** `compareCellPlaces` for encoded cells: orders them by column, then by path. */
+/** `compareCellPositions` for encoded cells: orders them by column, then by path. */
 function comparePlaces(a: CellCursor, b: CellCursor): number {
   if (a.column !== b.column || a.column === NO_COLUMN || (a.isSimple && b.isSimple)) return a.column - b.column
   if (!a.hasPath || !b.hasPath) return Number(a.hasPath) - Number(b.hasPath)

@@ -127,10 +127,10 @@ export class RangeTombstoneCache {
     let { bytes } = list
     stamps.forEach((stamp, at) => {
       const source = sources[at] as PartitionSource
-      const known = list.stamps.find((older) => isSame(older, stamp))
+      const cachedStamp = list.stamps.find((older) => isSame(older, stamp))
       const newest: RangeTombstone[] = []
-      if (known === undefined) source.addRangeTombstones(newest)
-      else if (known.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - known.count)
+      if (cachedStamp === undefined) source.addRangeTombstones(newest)
+      else if (cachedStamp.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - cachedStamp.count)
       addAllDisjoint(list.tombstones, newest.map(copyTombstone), list.deletion, table.compareClustering)
       // Count double, because each new tombstone may have split an older one in two.
       bytes += 2 * bytesOf(newest)

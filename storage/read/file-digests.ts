@@ -23,7 +23,7 @@ export async function digestFiles(
   { jobs, options }: StoreState,
   files: TableFiles,
   table: TableStore,
-  order: RangeDigestSpec,
+  digestSpec: RangeDigestSpec,
   timeoutMs: number,
 ): ReturnType<FileDigests["digestFiles"]> {
   try {
@@ -32,12 +32,12 @@ export async function digestFiles(
     // them.
     if (
       table.deferred.all.length > 0 ||
-      table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes
+      table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, digestSpec.range), 0) < options.digestJobFromBytes
     )
       return "declined"
     await files.flush(table)
     return await files.withFiles(table, (paths) =>
-      jobs.run("digest", { table: table.schema.descriptor, paths, order, timeoutMs }, files.closing),
+      jobs.run("digest", { table: table.schema.descriptor, paths, order: digestSpec, timeoutMs }, files.closing),
     )
   } catch (error) {
     if (error === files.closing.reason) throw new StoreClosingError("the store is being closed")

@@ -145,7 +145,7 @@ class ObservedTable implements Observation {
   #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[], into: ByteWriter): Buffer | null | undefined {
     const merge = this.#merge
     try {
-      if (this.#table.sstables.length > 0 && this.#readPolicy.shouldWait()) {
+      if (this.#table.sstables.length > 0 && this.#readPolicy.shouldReadAsync()) {
         const missing: MissingBlock[] = []
         this.#table.addMissing(token.high, token.low, key, slices, false, missing)
         if (missing.length > 0) return undefined

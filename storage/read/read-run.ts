@@ -229,19 +229,19 @@ export class ReadRun {
       const isFull = this.#examinedBytes >= this.#maxBytes
       const mustStop = isFull || merge.work >= maxWork
       if (mustStop && live < maxRows && !this.#stopped && command.table.clustering.length > 0) {
-        const place = merge.placeBytes.subarray(
+        const lastClustering = merge.placeBytes.subarray(
           clusteringStart(merge.placeAt),
           clusteringEnd(merge.placeBytes, merge.placeAt),
         )
         if (isFull) {
-          this.#cut({ prefix: place, side: command.reversed ? -1 : 1 })
+          this.#cut({ prefix: lastClustering, side: command.reversed ? -1 : 1 })
           return
         }
         const ownKey = Buffer.from(key)
         this.#output.keep(ownKey)
         this.#isInPartition = true
         this.#live = live
-        this.#pause(token, ownKey, Buffer.from(place))
+        this.#pause(token, ownKey, Buffer.from(lastClustering))
         return
       }
     }
@@ -390,14 +390,14 @@ export function slicesAfter(
   for (const slice of slices) {
     const startSide = slice.start.length === 0 || slice.startInclusive ? -1 : 1
     const endSide = slice.end.length === 0 || slice.endInclusive ? 1 : -1
-    const behindStart = compareToBound(after, 0, after.length, slice.start, startSide, table.compareClustering) > 0
-    const behindEnd = compareToBound(after, 0, after.length, slice.end, endSide, table.compareClustering) > 0
+    const isPastStart = compareToBound(after, 0, after.length, slice.start, startSide, table.compareClustering) > 0
+    const isPastEnd = compareToBound(after, 0, after.length, slice.end, endSide, table.compareClustering) > 0
     if (reversed) {
-      if (behindEnd) left.push(slice)
-      else if (behindStart) left.push({ ...slice, end: after, endInclusive: false })
-    } else if (!behindStart) {
+      if (isPastEnd) left.push(slice)
+      else if (isPastStart) left.push({ ...slice, end: after, endInclusive: false })
+    } else if (!isPastStart) {
       left.push(slice)
-    } else if (!behindEnd) {
+    } else if (!isPastEnd) {
       left.push({ ...slice, start: after, startInclusive: false })
     }
   }

@@ -18,7 +18,7 @@ class Reads {
   blocking(reads: number, isAhead = false): number {
     let blocking = 0
     for (let read = 0; read < reads; read++) {
-      if (this.#policy.shouldWait()) continue
+      if (this.#policy.shouldReadAsync()) continue
       blocking++
       const start = this.#policy.begin()
       this.#nowMs += this.readMs

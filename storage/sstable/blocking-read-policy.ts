@@ -20,19 +20,19 @@ const MAX_ASYNC_READS = 12_800
 
 export class BlockingReadPolicy {
   readonly #clock: Clock
-  readonly #alwaysWait: boolean
+  readonly #alwaysAsync: boolean
   #asyncReadsLeft = 0
   #nextAsyncReads = MIN_ASYNC_READS
   #excessMs = 0
 
-  constructor(clock: Clock, alwaysWait: boolean) {
+  constructor(clock: Clock, alwaysAsync: boolean) {
     this.#clock = clock
-    this.#alwaysWait = alwaysWait
+    this.#alwaysAsync = alwaysAsync
   }
 
   /** Whether the next disk read should be asynchronous. Each call counts as one read. */
-  shouldWait(): boolean {
-    if (this.#alwaysWait) return true
+  shouldReadAsync(): boolean {
+    if (this.#alwaysAsync) return true
     if (this.#asyncReadsLeft === 0) return false
     this.#asyncReadsLeft--
     return true

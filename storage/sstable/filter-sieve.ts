@@ -29,26 +29,26 @@ export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow:
     indexes[count++] = index
   }
   let usable = 0
-  for (let place = 0; place < count; place++) {
-    const filter = filters[place] as FilterBlock
+  for (let probe = 0; probe < count; probe++) {
+    const filter = filters[probe] as FilterBlock
     filter.isUsed = true
-    usable |= Number(filter.hashes >= BITS) << (indexes[place] as number)
+    usable |= Number(filter.hashes >= BITS) << (indexes[probe] as number)
   }
-  for (let place = 0; place < count; place++)
-    (filters[place] as FilterBlock).locate(tokenHigh, tokenLow, bits, BITS * place)
+  for (let probe = 0; probe < count; probe++)
+    (filters[probe] as FilterBlock).locate(tokenHigh, tokenLow, bits, BITS * probe)
   let passed = 0
-  for (let place = 0; place < count; place++) {
-    const { bytes, bitsAt } = filters[place] as FilterBlock
-    const first = bits[BITS * place] as number
-    const second = bits[BITS * place + 1] as number
-    const third = bits[BITS * place + 2] as number
+  for (let probe = 0; probe < count; probe++) {
+    const { bytes, bitsAt } = filters[probe] as FilterBlock
+    const first = bits[BITS * probe] as number
+    const second = bits[BITS * probe + 1] as number
+    const third = bits[BITS * probe + 2] as number
     const all =
       ((bytes[bitsAt + (first >>> 3)] as number) >>> (first & 7)) &
       ((bytes[bitsAt + (second >>> 3)] as number) >>> (second & 7)) &
       ((bytes[bitsAt + (third >>> 3)] as number) >>> (third & 7)) &
       1
-    passed |= all << (indexes[place] as number)
-    filters[place] = null
+    passed |= all << (indexes[probe] as number)
+    filters[probe] = null
   }
   return usable & ~passed
 }

@@ -34,7 +34,7 @@ export function loadMissingPartitionBlocks(
   return loadMissingBlocks((into) => {
     if (table.sstables !== all) lacking = all = table.sstables
     for (const sstable of lacking) find(sstable, into)
-    lacking = lacking.filter((sstable) => into.some((block) => block.table === sstable))
+    lacking = lacking.filter((sstable) => into.some((block) => block.sstable === sstable))
   })
 }
 
@@ -87,7 +87,7 @@ function loadAll(missing: readonly MissingBlock[]): Promise<void> {
   return new Promise((resolve, reject) => {
     let left = missing.length
     for (const block of missing) {
-      block.table.load(block, (error) => {
+      block.sstable.load(block, (error) => {
         if (error !== null) reject(error)
         else if (--left === 0) resolve()
       })

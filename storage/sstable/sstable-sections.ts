@@ -52,9 +52,16 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
   ) as SSTableStatistics
   const summary = yield* readSummary(file, footer.summary, footer.blocks)
   const dictionary = yield* readSection(file, footer.dictionary, "dictionary")
-  const place = footer.filterDirectory
-  const entries = place.length === 0 ? Buffer.alloc(0) : yield* readSection(file, place, "filter directory")
-  return { summary, filterDirectory: new FilterDirectory(entries, place.offset), lastFilter, statistics, dictionary }
+  const directorySection = footer.filterDirectory
+  const entries =
+    directorySection.length === 0 ? Buffer.alloc(0) : yield* readSection(file, directorySection, "filter directory")
+  return {
+    summary,
+    filterDirectory: new FilterDirectory(entries, directorySection.offset),
+    lastFilter,
+    statistics,
+    dictionary,
+  }
 }
 
 function* readSection(file: ReadFile, { offset, length }: Section, what: string): Steps<Buffer> {

@@ -21,8 +21,8 @@ import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
 
-const MAX_SPANS = 64
-const FIRST_SPAN_SECONDS = 60
+const MAX_BUCKETS = 64
+const FIRST_BUCKET_SECONDS = 60
 
 export class StatisticsCollector {
   /** Null if the table has no clustering columns. */
@@ -41,9 +41,9 @@ export class StatisticsCollector {
   #maxDeletionTime = Number.NEGATIVE_INFINITY
   #minTtl = Number.POSITIVE_INFINITY
   #maxTtl = 0
-  #spanSeconds = FIRST_SPAN_SECONDS
+  #bucketSeconds = FIRST_BUCKET_SECONDS
   /** The histogram: counts by bucket number. */
-  #spans = new Map<number, number>()
+  #buckets = new Map<number, number>()
   #onlyRows = true
   #minClustering: Buffer | null = null
   #maxClustering: Buffer | null = null
@@ -132,10 +132,10 @@ export class StatisticsCollector {
       minTtl: this.#maxTtl === 0 ? null : this.#minTtl,
       maxTtl: this.#maxTtl === 0 ? null : this.#maxTtl,
       tombstoneTimes: {
-        spanSeconds: this.#spanSeconds,
-        counts: [...this.#spans]
+        spanSeconds: this.#bucketSeconds,
+        counts: [...this.#buckets]
           .toSorted(([a], [b]) => a - b)
-          .map(([span, count]) => [span * this.#spanSeconds, count]),
+          .map(([bucket, count]) => [bucket * this.#bucketSeconds, count]),
       },
       onlyRows: this.#onlyRows,
       minClustering: this.#minClustering?.toString("hex") ?? null,
@@ -189,18 +189,18 @@ export class StatisticsCollector {
   }
 
   #deletionTime(seconds: number): void {
-    const span = Math.floor(seconds / this.#spanSeconds)
-    this.#spans.set(span, (this.#spans.get(span) ?? 0) + 1)
-    while (this.#spans.size > MAX_SPANS) this.#widenSpans()
+    const bucket = Math.floor(seconds / this.#bucketSeconds)
+    this.#buckets.set(bucket, (this.#buckets.get(bucket) ?? 0) + 1)
+    while (this.#buckets.size > MAX_BUCKETS) this.#widenBuckets()
     if (seconds < this.#minDeletionTime) this.#minDeletionTime = seconds
     if (seconds > this.#maxDeletionTime) this.#maxDeletionTime = seconds
   }
 
-  #widenSpans(): void {
+  #widenBuckets(): void {
     const wider = new Map<number, number>()
-    for (const [span, count] of this.#spans) wider.set(span >> 1, (wider.get(span >> 1) ?? 0) + count)
-    this.#spans = wider
-    this.#spanSeconds *= 2
+    for (const [bucket, count] of this.#buckets) wider.set(bucket >> 1, (wider.get(bucket >> 1) ?? 0) + count)
+    this.#buckets = wider
+    this.#bucketSeconds *= 2
   }
 }
 

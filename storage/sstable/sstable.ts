@@ -31,7 +31,7 @@ type BlockKind = "data" | "index" | "filter"
 
 /** A block of any kind that is not in the cache. */
 export interface MissingBlock {
-  readonly table: SSTable
+  readonly sstable: SSTable
   readonly kind: BlockKind
   readonly index: number
 }
@@ -130,11 +130,11 @@ export class SSTable {
     if (min === null || max === null || !this.statistics.onlyRows) return true
     const compare = table.compareClustering
     for (const { start, startInclusive, end, endInclusive } of slices) {
-      const endsBehindFirst =
+      const endsAfterFirst =
         end.length === 0 || compareToBound(min, 0, min.length, end, endInclusive ? 1 : -1, compare) < 0
       const startsBeforeLast =
         start.length === 0 || compareToBound(max, 0, max.length, start, startInclusive ? -1 : 1, compare) > 0
-      if (endsBehindFirst && startsBeforeLast) return true
+      if (endsAfterFirst && startsBeforeLast) return true
     }
     return false
   }
@@ -216,9 +216,9 @@ export class SSTable {
 
   /** Asynchronously loads a block that `missing` reported into the cache. */
   load({ kind, index }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
-    const places = kind === "data" ? this.index : kind === "index" ? this.index.summary : this.filter.directory
-    const offset = places.blockOffset(index)
-    const stored = Buffer.allocUnsafeSlow(places.storedSize(index))
+    const locator = kind === "data" ? this.index : kind === "index" ? this.index.summary : this.filter.directory
+    const offset = locator.blockOffset(index)
+    const stored = Buffer.allocUnsafeSlow(locator.storedSize(index))
     this.#reading++
     this.#file.read(stored, offset, (error, count) => {
       this.#reading--
@@ -266,8 +266,8 @@ export class SSTable {
     return true
   }
   #add(kind: BlockKind, index: number, into: MissingBlock[]): void {
-    if (!into.some((other) => other.table === this && other.index === index && other.kind === kind))
-      into.push({ table: this, kind, index })
+    if (!into.some((other) => other.sstable === this && other.index === index && other.kind === kind))
+      into.push({ sstable: this, kind, index })
   }
 
   #readNow(index: number, ahead: ReadAhead | null): SSTableBlock {

@@ -80,7 +80,7 @@ export class CompactionRunner {
     const { jobs, events } = this.#state
     const directory = await this.#files.directory(table)
     // Do not await between here and the job's start, or the job could read SSTables that are not pinned.
-    const known = new Set(table.sstables)
+    const sstablesAtStart = new Set(table.sstables)
     const unpin = this.#files.removals.pin(table.sstables.map(({ path }) => path))
     try {
       const spec = this.#mergeSpec(task, directory)
@@ -94,8 +94,8 @@ export class CompactionRunner {
       const { changes } = table
       // A write that arrives after the check for purge conflicts may become visible when the purge is installed.
       // `#install` must then invalidate the cached partial aggregates of an aggregate view (`table.observed`).
-      const mayUncover = (purged: PurgeResult): boolean =>
-        table.changes !== changes && mayHavePurgeConflicts(table, purged, known)
+      const mayRevealOldWrite = (purged: PurgeResult): boolean =>
+        table.changes !== changes && mayHavePurgeConflicts(table, purged, sstablesAtStart)
       let isLive = false
       try {
         // Do everything that can fail before the manifest change. After a later failure, reads would still use the
@@ -105,8 +105,9 @@ export class CompactionRunner {
           if (table.generation !== generation) return
           opened.push(await this.#files.openInTurns(table, number))
         }
-        const isRight = result.purged === null || (await this.#revalidatePurge(table, result.purged, known))
-        isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
+        const isPurgeSafe =
+          result.purged === null || (await this.#revalidatePurge(table, result.purged, sstablesAtStart))
+        isLive = isPurgeSafe && (await this.#install(task, generation, result, opened, mayRevealOldWrite))
       } finally {
         if (!isLive) this.#discard(table, result, opened)
       }
@@ -172,18 +173,23 @@ export class CompactionRunner {
    * A write may still arrive between this check and the manifest change. docs/decisions/0008 explains why that is
    * harmless.
    */
-  async #revalidatePurge(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
+  async #revalidatePurge(
+    table: TableStore,
+    purged: PurgeResult,
+    sstablesAtStart: ReadonlySet<SSTable>,
+  ): Promise<boolean> {
     const { clock, events } = this.#state
     // Raise the highest purged timestamp before the check, so that every write at or below it is either found by the
     // check or recorded as a late write (late-writes.ts).
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
-    let isRight = table.activeStreams === 0 && !(await hasPurgeConflicts(table, purged, known, () => clock.sleep(0)))
-    for (let left = MAX_PENDING_WAITS; isRight && hasPendingViewUpdates(table, purged, events); left--) {
-      if (left === 0 || this.#background.isClosed) isRight = false
+    let isPurgeSafe =
+      table.activeStreams === 0 && !(await hasPurgeConflicts(table, purged, sstablesAtStart, () => clock.sleep(0)))
+    for (let left = MAX_PENDING_WAITS; isPurgeSafe && hasPendingViewUpdates(table, purged, events); left--) {
+      if (left === 0 || this.#background.isClosed) isPurgeSafe = false
       else await clock.sleep(PENDING_WAIT_MS)
     }
-    if (!isRight) this.#noPurgeUntilMs.set(table, clock.monotonicMs() + NO_PURGE_MS)
-    return isRight
+    if (!isPurgeSafe) this.#noPurgeUntilMs.set(table, clock.monotonicMs() + NO_PURGE_MS)
+    return isPurgeSafe
   }
 
   /**
@@ -195,7 +201,7 @@ export class CompactionRunner {
     generation: number,
     { written, purged }: CompactResult,
     opened: readonly SSTable[],
-    mayUncover: (purged: PurgeResult) => boolean,
+    mayRevealOldWrite: (purged: PurgeResult) => boolean,
   ): Promise<boolean> {
     const { table, choice, inputs, arrivedBy } = task
     const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
@@ -211,8 +217,8 @@ export class CompactionRunner {
       purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
     if (!isLive) return false
-    for (const place of added) table.manifestEntries.set(place.number, place)
-    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayUncover(purged)))
+    for (const entry of added) table.manifestEntries.set(entry.number, entry)
+    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayRevealOldWrite(purged)))
       table.observed?.lost()
     else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
@@ -258,10 +264,10 @@ export class CompactionRunner {
   async #move({ table, choice }: CompactionTask): Promise<void> {
     const { generation } = table
     const chosen = new Set(choice.inputs)
-    const moved = (place: ManifestSSTable): ManifestSSTable =>
-      chosen.has(place.number) ? { ...place, level: choice.level } : place
+    const moved = (entry: ManifestSSTable): ManifestSSTable =>
+      chosen.has(entry.number) ? { ...entry, level: choice.level } : entry
     if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved) }))) return
-    for (const [number, place] of table.manifestEntries) table.manifestEntries.set(number, moved(place))
+    for (const [number, entry] of table.manifestEntries) table.manifestEntries.set(number, moved(entry))
   }
 
   #report(task: CompactionTask, bytesOut: number, merged: readonly number[]): void {

@@ -71,11 +71,11 @@ export class DeferredDeletions {
    * its commit log record.
    */
   add(table: TableSchema, bytes: Buffer, mutation: number, update: number, position: LogPosition): void {
-    const own = Buffer.from(bytes.subarray(mutation, mutation + readUint32(bytes, mutation)))
-    const deletion = new DeferredDeletion(own, update - mutation, position)
+    const copy = Buffer.from(bytes.subarray(mutation, mutation + readUint32(bytes, mutation)))
+    const deletion = new DeferredDeletion(copy, update - mutation, position)
     this.#deferred.add(deletion)
     this.memtable ??= new Memtable(table, null)
-    putUpdate(this.memtable, own, 0, deletion.update, PART.deletions)
+    putUpdate(this.memtable, copy, 0, deletion.update, PART.deletions)
   }
 
   /** Ends the deferral of a deletion. REQUIRES: it has been applied to the table's active memtable. */

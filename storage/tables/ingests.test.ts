@@ -140,7 +140,7 @@ test("rows streamed before a TRUNCATE never reappear, whenever it happens", asyn
 
 test("a tombstone is not purged until the streamed rows that it may shadow have arrived", async () => {
   const rig = await prepared()
-  const end = rig.store.operations.beginCopy(TABLE.id)
+  const end = rig.store.operations.suspendPurging(TABLE.id)
   rig.write(itemMutation("a", 9, { kind: "partition", second: rig.nowSeconds }))
   await rig.pass(5)
   await rig.flush()

@@ -86,10 +86,10 @@ export class Ingests {
     while (!table.isTruncationDurable && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
     if (this.#background.isClosed) throw this.#background.signal.reason as Error
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
-    const place: ManifestSSTable = { number: sstable.number, level: 0, arrivedBy, createdAt: arrivedBy }
+    const entry: ManifestSSTable = { number: sstable.number, level: 0, arrivedBy, createdAt: arrivedBy }
     // The point of no return: nothing after it may fail.
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => [place, ...old] }))) return false
-    table.manifestEntries.set(place.number, place)
+    if (!(await this.#files.commit(table, generation, { sstables: (old) => [entry, ...old] }))) return false
+    table.manifestEntries.set(entry.number, entry)
     table.sstables = [sstable, ...table.sstables]
     table.changes++
     table.observed?.lost()

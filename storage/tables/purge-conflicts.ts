@@ -42,13 +42,13 @@ interface NewerSource {
 export async function hasPurgeConflicts(
   table: TableStore,
   purged: PurgeResult,
-  known: ReadonlySet<SSTable>,
+  sstablesAtStart: ReadonlySet<SSTable>,
   pause: () => Promise<void>,
 ): Promise<boolean> {
   const tokens = new TokenSet(purged.tokens)
   for (let index = 0; index < tokens.size;) {
     // List the sources again after each pause, because memtables may have been flushed.
-    const sources = newerSourcesOf(table, purged, known)
+    const sources = newerSourcesOf(table, purged, sstablesAtStart)
     if (sources.length === 0) return false
     let reads = 0
     for (const end = index + LOOKUPS_PER_TURN; index < Math.min(end, tokens.size) && reads < READ_PER_TURN; index++) {
@@ -66,11 +66,15 @@ export async function hasPurgeConflicts(
 }
 
 /** A conservative check for conflicts that compares only the sources' lowest timestamps and reads no data. */
-export function mayHavePurgeConflicts(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): boolean {
-  return newerSourcesOf(table, purged, known).length > 0
+export function mayHavePurgeConflicts(
+  table: TableStore,
+  purged: PurgeResult,
+  sstablesAtStart: ReadonlySet<SSTable>,
+): boolean {
+  return newerSourcesOf(table, purged, sstablesAtStart).length > 0
 }
 
-function newerSourcesOf(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): NewerSource[] {
+function newerSourcesOf(table: TableStore, purged: PurgeResult, sstablesAtStart: ReadonlySet<SSTable>): NewerSource[] {
   const memtables = [table.active, ...table.flushing].map((memtable): NewerSource => ({
     high: memtable.lowest.high,
     low: memtable.lowest.low,
@@ -78,7 +82,7 @@ function newerSourcesOf(table: TableStore, purged: PurgeResult, known: ReadonlyS
     cursor: new MemtableCursor(memtable),
   }))
   const sstables = table.sstables
-    .filter((sstable) => !known.has(sstable))
+    .filter((sstable) => !sstablesAtStart.has(sstable))
     .map((sstable) => sstableSource(sstable, table.schema))
   return [...memtables, ...sstables].filter(
     ({ high, low }) => compareInt64(high, low, purged.maxHigh, purged.maxLow) <= 0,

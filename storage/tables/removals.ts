@@ -68,7 +68,7 @@ export class Removals {
       if (isGone) this.#unwanted.delete(path)
     }
     for (const table of this.#dropped) {
-      if ([...this.#unwanted.values()].some((place) => place.table === table)) continue
+      if ([...this.#unwanted.values()].some((sstable) => sstable.table === table)) continue
       const path = directory.tablePath(table)
       if (this.#try(path, () => disk.removeTree(path))) this.#dropped.delete(table)
     }

@@ -129,13 +129,13 @@ export class SSTableFiles {
 }
 
 function changeTable(
-  now: ManifestTable,
+  current: ManifestTable,
   table: TableStore,
   { sstables, replayFrom, deferred = [], purgedUpTo }: TableChange,
 ): ManifestTable {
   // If the table was truncated in memory but not yet in the manifest, the first change must include the truncation.
   // Otherwise the truncated data would reappear after a restart, alongside the newer data.
-  const old = table.isTruncationDurable ? now : { ...now, sstables: [], purgedUpTo: null }
+  const old = table.isTruncationDurable ? current : { ...current, sstables: [], purgedUpTo: null }
   assert(
     table.isTruncationDurable || replayFrom !== undefined,
     "a truncated table is replayed from after its last record",
@@ -144,7 +144,7 @@ function changeTable(
   const highest =
     purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before
   // A flush during replay covers only the records replayed so far, so keep the deferred deletions at later positions.
-  const left = [
+  const stillDeferred = [
     ...deferred,
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
   ]
@@ -154,6 +154,6 @@ function changeTable(
     sstables: sstables(old.sstables),
     purgedUpTo: highest === null ? null : highest.toString(),
     late: table.late.texts(),
-    ...(left.length === 0 ? {} : { withheld: left }),
+    ...(stillDeferred.length === 0 ? {} : { withheld: stillDeferred }),
   }
 }

@@ -78,7 +78,7 @@ export class TableFiles {
   async cleanUp(table: TableStore, owned: () => readonly TokenRange[] | null): Promise<void> {
     await this.#compactor.cleanUp(table, owned)
   }
-  beginCopy(table: TableStore): () => void {
+  suspendPurging(table: TableStore): () => void {
     return this.#ingests.begin(table)
   }
   async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {

@@ -19,8 +19,8 @@ import {
   type Nearest,
   type Similarity,
   type QueryVector,
-  decodePlace,
-  encodePlace,
+  decodeCandidate,
+  encodeCandidateKey,
 } from "../../data/vector-similarity.ts"
 import { NearestVectors } from "./nearest-vectors.ts"
 
@@ -55,7 +55,7 @@ interface Chunk {
   readonly first: number
   readonly vectors: PackedVectors
   /** The sum of squares of each vector. */
-  readonly lengths: number[]
+  readonly squaredLengths: number[]
 }
 
 export class VectorCache {
@@ -139,7 +139,7 @@ export class VectorCache {
     const places = found
       .finish()
       .map(({ index, similarity }) =>
-        decodePlace(new ByteReader(this.#places.buffer, this.#placeAt[index]), similarity),
+        decodeCandidate(new ByteReader(this.#places.buffer, this.#placeAt[index]), similarity),
       )
     return { places, bound: found.worst }
   }
@@ -168,13 +168,13 @@ export class VectorCache {
     if (this.count % this.#perChunk === 0 && !this.#addChunk()) return this.#refuse()
     this.#space.bytes += bytes
     this.#bytes += bytes
-    const { vectors, lengths } = this.#chunks.at(-1) as Chunk
+    const { vectors, squaredLengths } = this.#chunks.at(-1) as Chunk
     const length = vectors.add(value)
     // Infinity and NaN do not compare normally, so such a table is searched row by row instead.
     if (!Number.isFinite(length)) return this.#refuse()
-    lengths.push(length)
+    squaredLengths.push(length)
     this.#placeAt.push(this.#places.length)
-    encodePlace(token, key, clustering, this.#places)
+    encodeCandidateKey(token, key, clustering, this.#places)
   }
 
   /** Returns false if memory cannot be allocated. That must not fail the write that adds the vector. */
@@ -182,7 +182,7 @@ export class VectorCache {
     try {
       this.#chunks = [
         ...this.#chunks,
-        { first: this.count, vectors: new PackedVectors(this.#dimension, this.#perChunk), lengths: [] },
+        { first: this.count, vectors: new PackedVectors(this.#dimension, this.#perChunk), squaredLengths: [] },
       ]
     } catch (error) {
       if (error instanceof RangeError) return false
@@ -214,8 +214,8 @@ export class VectorCache {
   }
 }
 
-function compareChunk({ first, vectors, lengths }: Chunk, wanted: QueryVector, into: NearestVectors): void {
+function compareChunk({ first, vectors, squaredLengths }: Chunk, wanted: QueryVector, into: NearestVectors): void {
   const sums = vectors.compare(wanted.floats, wanted.isEuclidean ? "distances" : "products")
   for (let index = 0; index < sums.length; index++)
-    into.add(wanted.similarityFromSums(sums[index] as number, lengths[index] as number), first + index)
+    into.add(wanted.similarityFromSums(sums[index] as number, squaredLengths[index] as number), first + index)
 }

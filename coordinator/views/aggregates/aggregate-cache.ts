@@ -69,7 +69,7 @@ export class AggregateCache {
     if (entries === undefined) throw new Refusal(FAILURE.unknown)
     const view = this.#viewOf(command.table)
     const range = entryRangeOf(command)
-    const name = nameOf(view, range.key, range.prefix)
+    const name = groupKeyOf(view, range.key, range.prefix)
     const group = view.groups.get(name) ?? { view, name, spans: new GroupSpans(view.aggregator.view), bytes: 0 }
     // Take the group out of the cache during the walk, so that a walk that throws leaves no half-updated spans behind.
     const wasCached = this.#forget(group)
@@ -105,7 +105,7 @@ export class AggregateCache {
   }
 
   #changing(view: CachedView, key: Buffer, clustering: Buffer): EntryChange | null {
-    const group = view.groups.size === 0 ? undefined : view.groups.get(nameOf(view, key, clustering))
+    const group = view.groups.size === 0 ? undefined : view.groups.get(groupKeyOf(view, key, clustering))
     if (group === undefined) return null
     return {
       changed: (before, after) => {
@@ -137,7 +137,7 @@ export class AggregateCache {
     spans.change(
       clustering,
       (aggregate, level) => {
-        if (level < rank || !aggregate.holdsAt(spans.nowSeconds)) return false
+        if (level < rank || !aggregate.isValidAt(spans.nowSeconds)) return false
         // Add before subtracting. Subtracting an entry that holds the span's maximum forces the span to be dropped,
         // which is unnecessary if the entry's new value is at least as high.
         if (added !== null) aggregate.merge(added, 1)
@@ -199,7 +199,7 @@ export class AggregateCache {
 }
 
 /** Returns the cache key of the group that an entry belongs to. */
-function nameOf({ aggregator, depth }: CachedView, key: Buffer, clustering: Buffer): string {
+function groupKeyOf({ aggregator, depth }: CachedView, key: Buffer, clustering: Buffer): string {
   if (depth === 0) return key.toString("latin1")
   const prefix = prefixOf(clustering, 0, depth)
   return (aggregator.view.keyForms.clustering?.(prefix) ?? prefix).toString("latin1") + key.toString("latin1")

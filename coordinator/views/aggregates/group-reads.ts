@@ -63,7 +63,7 @@ export class GroupRead {
    * The ranges that are still to be requested. INVARIANT: these, the requests in flight and the ranges already added to
    * `#total` cover the whole group and do not overlap.
    */
-  readonly #open: SpanRequest[]
+  readonly #pendingRanges: SpanRequest[]
 
   /**
    * REQUIRES: the command asks for the aggregates of a whole group. Throws InvalidRequestError if the consistency level
@@ -77,7 +77,7 @@ export class GroupRead {
     this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
     this.#trace = parts.deps.router.tracing.trace
     this.#total = this.#aggregator.empty()
-    this.#open = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
+    this.#pendingRanges = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
   }
 
   start(sink: AggregatesSink, completion: Completion): void {
@@ -96,8 +96,8 @@ export class GroupRead {
    */
   async #read(): Promise<PartialAggregate | null> {
     try {
-      while (this.#open.length > 0) {
-        const requests = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
+      while (this.#pendingRanges.length > 0) {
+        const requests = this.#pendingRanges.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
         await Promise.all(
           requests.map((request) => (request.level === ENTRIES ? this.#merge(request) : this.#compare(request))),
         )
@@ -117,11 +117,11 @@ export class GroupRead {
     const { table } = this.#command
     let { start } = request
     for (const { end, aggregate } of align(table, await this.#requestSpans(request))) {
-      if (aggregate === null) this.#open.push({ ...request, start, end, level: request.level - 1 })
+      if (aggregate === null) this.#pendingRanges.push({ ...request, start, end, level: request.level - 1 })
       else this.#total.merge(this.#aggregator.read(aggregate), 1)
       start = end
     }
-    if (compareEnds(table, start, request.end) < 0) this.#open.push({ ...request, start })
+    if (compareEnds(table, start, request.end) < 0) this.#pendingRanges.push({ ...request, start })
   }
 
   /**
@@ -159,7 +159,7 @@ export class GroupRead {
       this.#aggregator.add(this.#total, request.key, bytes, from, this.#command.nowSeconds)
       if (++rows < deps.sizes.groupCommandEntries) return
       const start = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
-      if (compareEnds(this.#command.table, start, request.end) < 0) this.#open.push({ ...request, start })
+      if (compareEnds(this.#command.table, start, request.end) < 0) this.#pendingRanges.push({ ...request, start })
     })
     return new Promise((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }

@@ -47,7 +47,7 @@ export class PartialAggregate implements GroupAggregates {
     this.states = states
   }
 
-  holdsAt(nowSeconds: number): boolean {
+  isValidAt(nowSeconds: number): boolean {
     return this.fromSeconds <= nowSeconds && nowSeconds < this.untilSeconds
   }
 

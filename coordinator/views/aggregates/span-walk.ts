@@ -56,9 +56,9 @@ export class SpanWalk {
 
   #span(level: number, start: Boundary): Span {
     const group = this.#group
-    const kept = group.startingAt(level, start)
-    const fits = kept !== null && compareEnds(this.#aggregator.view, kept.end, this.#range.end) <= 0
-    if (fits && kept.aggregate.holdsAt(group.nowSeconds)) return kept
+    const cached = group.startingAt(level, start)
+    const fits = cached !== null && compareEnds(this.#aggregator.view, cached.end, this.#range.end) <= 0
+    if (fits && cached.aggregate.isValidAt(group.nowSeconds)) return cached
     const span = level === 0 ? this.#scanEntries(start) : this.#addUp(level, start)
     // A span that does not begin and end on boundaries of its level is only used for this request, and is not cached.
     if (this.#isBoundary(start, level) && this.#isBoundary(span.end, level)) group.keep(level, span)
@@ -91,7 +91,7 @@ export class SpanWalk {
   }
 
   /** Whether `position` is a boundary between spans of `level`. */
-  #isBoundary(place: Boundary, level: number): boolean {
-    return place === null || rankOf(place, this.#sizes) > level
+  #isBoundary(position: Boundary, level: number): boolean {
+    return position === null || rankOf(position, this.#sizes) > level
   }
 }

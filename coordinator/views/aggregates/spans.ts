@@ -91,7 +91,7 @@ export class GroupSpans {
    */
   change(
     clustering: Uint8Array,
-    follow: (aggregate: PartialAggregate, level: number) => boolean,
+    update: (aggregate: PartialAggregate, level: number) => boolean,
     mayGrow: boolean,
   ): void {
     for (let level = 0; level <= GROUP_LEVEL; level++) {
@@ -99,7 +99,7 @@ export class GroupSpans {
       const index = this.#firstEnding(spans, clustering, true)
       const span = spans[index]
       if (span === undefined || !this.#startsBefore(span, clustering)) continue
-      const isKept = follow(span.aggregate, level)
+      const isKept = update(span.aggregate, level)
       if (!isKept) spans.splice(index, 1)
       const bytes = !isKept ? 0 : mayGrow ? bytesOf(span) : span.bytes
       this.bytes += bytes - span.bytes
@@ -122,11 +122,11 @@ export class GroupSpans {
    * Returns the index of the first span that ends after `position`, or also at it if `orAt` is set. A null `position`
    * is the start of the group.
    */
-  #firstEnding(spans: readonly Span[], place: Boundary, orAt: boolean): number {
+  #firstEnding(spans: readonly Span[], position: Boundary, orAt: boolean): number {
     let low = 0
-    for (let high = place === null ? 0 : spans.length; low < high;) {
+    for (let high = position === null ? 0 : spans.length; low < high;) {
       const middle = (low + high) >>> 1
-      const order = compareEnds(this.#view, (spans[middle] as Span).end, place)
+      const order = compareEnds(this.#view, (spans[middle] as Span).end, position)
       if (order > 0 || (orAt && order === 0)) high = middle
       else low = middle + 1
     }

@@ -78,7 +78,7 @@ export class BackfillSender {
   readonly #options: BackfillSenderOptions
   readonly #writers = new BatchWriters()
   /** The callbacks of the messages that await an acknowledgement, by replica and batch number. */
-  readonly #awaited = new Map<string, (isTaken: boolean) => void>()
+  readonly #awaited = new Map<string, (isAccepted: boolean) => void>()
   #stopped = false
 
   constructor(options: BackfillSenderOptions) {
@@ -125,10 +125,10 @@ export class BackfillSender {
   #awaitAck(batch: string): Promise<boolean> {
     const { clock } = this.#options
     return new Promise((resolve) => {
-      const end = (isTaken: boolean): void => {
+      const end = (isAccepted: boolean): void => {
         clock.cancel(timer)
         this.#awaited.delete(batch)
-        resolve(isTaken)
+        resolve(isAccepted)
       }
       const timer = clock.after(RESEND_AFTER_MS, () => end(false))
       this.#awaited.set(batch, end)

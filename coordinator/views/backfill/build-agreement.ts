@@ -41,7 +41,10 @@ export class BuildAgreement {
   readonly #options: BuildAgreementOptions
   /** The ranges that this node has built, by view id. Ranges are encoded by `nameOf`. */
   readonly #built = new Map<number, Set<string>>()
-  readonly #asked = new Map<number, { readonly resolve: (answer: DigestResponse) => void; readonly timer: Timer }>()
+  readonly #pendingRequests = new Map<
+    number,
+    { readonly resolve: (answer: DigestResponse) => void; readonly timer: Timer }
+  >()
   /**
    * Cached digests by base table and range. Every other replica asks for the same digest, for each view being built.
    */
@@ -108,10 +111,10 @@ export class BuildAgreement {
     const requestId = ++this.#lastRequest
     return new Promise((resolve) => {
       const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
-        this.#asked.delete(requestId)
+        this.#pendingRequests.delete(requestId)
         resolve({ state: "silent" })
       })
-      this.#asked.set(requestId, { resolve, timer })
+      this.#pendingRequests.set(requestId, { resolve, timer })
       const out = router.begin(VERB.buildDigest, 0, requestId)
       out.uint32(view)
       out.timestamp(range.start.high, range.start.low)
@@ -153,9 +156,9 @@ export class BuildAgreement {
   }
 
   #handleResponse(message: Message): void {
-    const asked = this.#asked.get(message.requestId)
+    const asked = this.#pendingRequests.get(message.requestId)
     if (asked === undefined) return
-    this.#asked.delete(message.requestId)
+    this.#pendingRequests.delete(message.requestId)
     this.#options.clock.cancel(asked.timer)
     const reader = new ByteReader(message.bytes, message.at)
     asked.resolve(

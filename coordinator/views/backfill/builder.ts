@@ -64,7 +64,7 @@ export interface ViewBuilderOptions {
 interface OwnedRange {
   readonly range: TokenRange
   /** The range's primary replica, which builds it first. */
-  readonly first: number
+  readonly primary: number
 }
 
 /**
@@ -144,8 +144,8 @@ export class ViewBuilder {
   async #build(viewId: number, throttle: JobThrottle): Promise<boolean> {
     const { self, metadata, agreement, clock, log } = this.#options
     // Once false, `shouldContinue` stays false, because a range has been left unfinished.
-    let isWhole = true
-    const shouldContinue = (): boolean => (isWhole &&= this.#isWanted(viewId))
+    let isUninterrupted = true
+    const shouldContinue = (): boolean => (isUninterrupted &&= this.#isWanted(viewId))
     // A non-immediate view shows its table as of the last refresh. This one has been refreshed before, so this node
     // joined after it was built. The node's base rows are newer than that refresh, so it does not build from them. It
     // receives the view's rows by streaming instead.
@@ -168,7 +168,7 @@ export class ViewBuilder {
     const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
     const changesBefore = changes()
     let mayDiffer = saved !== undefined
-    for (const [index, { range, first }] of owned.entries()) {
+    for (const [index, { range, primary }] of owned.entries()) {
       const left =
         from === null || index > from.index ? range : index === from.index ? rangeFromToken(range, from.token) : null
       const step = async (work: InFlightUpdates, newRows: number): Promise<boolean> => {
@@ -184,16 +184,16 @@ export class ViewBuilder {
       if (left !== null) {
         throttle.reached(fractionWalked(ranges, index, left.start))
         if (!(await throttle.wait(0, shouldContinue))) return false
-        const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
-        mayDiffer ||= first !== self && !isBuilt
+        const isBuilt = primary !== self && (await agreement.hasBuilt(primary, viewId, base, range, mayWait))
+        mayDiffer ||= primary !== self && !isBuilt
         if (!isBuilt && shouldContinue())
           rows += await this.#buildRange(base, new InFlightUpdates(base, view, this.#options), left, step)
       }
       if (!shouldContinue()) return false
-      if (first === self) agreement.built(viewId, range)
+      if (primary === self) agreement.built(viewId, range)
     }
-    const hasMoved = metadata.current().ringEpoch > view.descriptor.epoch
-    if (hasMoved || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasMoved)
+    const hasRingChanged = metadata.current().ringEpoch > view.descriptor.epoch
+    if (hasRingChanged || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasRingChanged)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
   }
@@ -202,7 +202,7 @@ export class ViewBuilder {
    * Starts the catch-up repair that follows the build of a non-immediate view, unless a suitable job is already
    * running.
    */
-  async #startCatchUp(id: TableId, hasMoved: boolean): Promise<void> {
+  async #startCatchUp(id: TableId, hasRingChanged: boolean): Promise<void> {
     const { metadata, clock } = this.#options
     const { schema, viewJobs } = metadata.current()
     const view = schema.tableById(id)
@@ -213,7 +213,7 @@ export class ViewBuilder {
     // After a range movement the metadata log starts a catch-up that compares each view row on its own. Only a catch-up
     // that works by base row (`isByRow`) supersedes that one (jobs/job-task.ts), so an ordinary repair is not enough in
     // that case.
-    if (whole.some(({ isCatchUp }) => isCatchUp === true || !hasMoved)) return
+    if (whole.some(({ isCatchUp }) => isCatchUp === true || !hasRingChanged)) return
     const startedAtMs = Math.floor(clock.nowMicros() / 1000)
     const order: JobOrder = { kind: "repair", view: id, isDryRun: false, isCatchUp: true, isByRow: true, startedAtMs }
     await metadata.propose({ kind: "viewJob", step: "start", order, control: {} })
@@ -232,21 +232,21 @@ export class ViewBuilder {
     const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
     if (base === null) return false
     // Once false, this stays false, because a range has been left unfinished.
-    let isWhole = true
+    let isUninterrupted = true
     const parts = this.#ownedRanges(base).flatMap(({ range }) => partsWithin(range, buckets))
     const step = async (_: InFlightUpdates, rows: number): Promise<boolean> => {
       await rateLimiter.take(rows)
-      return (isWhole &&= shouldContinue())
+      return (isUninterrupted &&= shouldContinue())
     }
     for (const part of parts)
-      if (isWhole)
+      if (isUninterrupted)
         await this.#buildRange(
           base,
           new InFlightUpdates(base, view, { ...this.#options, batchSender: null }),
           part,
           step,
         )
-    return isWhole
+    return isUninterrupted
   }
 
   /**
@@ -281,9 +281,9 @@ export class ViewBuilder {
       const senders = allReplicasSendUpdates(snapshot, base.keyspace) ? placement.write : placement.read
       if (!senders.includes(this.#options.self)) continue
       const range = { start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }
-      for (const part of unwrap(range)) owned.push({ range: part, first: placement.read[0] ?? this.#options.self })
+      for (const part of unwrap(range)) owned.push({ range: part, primary: placement.read[0] ?? this.#options.self })
     }
-    const isOwn = ({ first }: OwnedRange): boolean => first === this.#options.self
+    const isOwn = ({ primary }: OwnedRange): boolean => primary === this.#options.self
     return [...owned.filter(isOwn), ...owned.filter((each) => !isOwn(each))]
   }
 }

@@ -31,7 +31,7 @@ export class InFlightUpdates implements UpdateSink {
   readonly #base: TableSchema
   readonly #view: TableSchema
   readonly #options: InFlightUpdatesOptions
-  #gathering: BackfillBatch | null = null
+  #openBatch: BackfillBatch | null = null
   /**
    * After one failed batch, all further updates use the outbox. Otherwise a slow replica would get every entry twice.
    */
@@ -53,18 +53,18 @@ export class InFlightUpdates implements UpdateSink {
   takesEntry(): boolean {
     const { metadata, batchSender } = this.#options
     const snapshot = metadata.current()
-    if (this.#gathering?.snapshot === snapshot && !this.#gathering.isFull) return true
+    if (this.#openBatch?.snapshot === snapshot && !this.#openBatch.isFull) return true
     this.#sendBatch()
     const isAltered = [this.#base, this.#view].some((table) => snapshot.schema.tableById(table.id) !== table)
     if (batchSender === null || isAltered || this.#hasBatchFailed) return false
-    this.#gathering = batchSender.begin(this.#view.keyspace)
+    this.#openBatch = batchSender.begin(this.#view.keyspace)
     return true
   }
 
   add(obligation: ByteWriter, entry: ByteWriter | null): void {
     this.#open++
-    if (entry !== null && this.#gathering !== null) {
-      this.#gathering.add(obligation, entry)
+    if (entry !== null && this.#openBatch !== null) {
+      this.#openBatch.add(obligation, entry)
       this.#gatheredBytes += obligation.length + entry.length
     } else this.#toOutbox(copyOf(obligation.buffer, 0, obligation.length))
   }
@@ -83,16 +83,16 @@ export class InFlightUpdates implements UpdateSink {
   }
 
   #sendBatch(): void {
-    const batch = this.#gathering
+    const batch = this.#openBatch
     if (batch === null) return
-    this.#gathering = null
+    this.#openBatch = null
     const bytes = this.#gatheredBytes
     this.#gatheredBytes = 0
     this.#openBytes += bytes
-    void this.#options.batchSender?.send(batch).then((isTaken) => {
-      this.#hasBatchFailed ||= !isTaken
-      if (!isTaken) for (const obligation of batch.obligations()) this.#toOutbox(obligation)
-      this.#completed(isTaken ? batch.entries : 0, bytes)
+    void this.#options.batchSender?.send(batch).then((isAccepted) => {
+      this.#hasBatchFailed ||= !isAccepted
+      if (!isAccepted) for (const obligation of batch.obligations()) this.#toOutbox(obligation)
+      this.#completed(isAccepted ? batch.entries : 0, bytes)
     })
   }
 

@@ -1,6 +1,6 @@
-// Derives view updates from a write on a base replica (docs/internals/views.md, section 2). It runs under the row lock,
-// before the write is appended to the commit log. It finds the view keys that the write affects in each immediate view,
-// that is, each view that is updated by every write and not by refreshes.
+// Derives view updates from a write on a base replica (docs/internals/views.md, section 2). It runs just before the
+// write is appended to the commit log. It finds the view keys that the write affects in each immediate view, that is,
+// each view that is updated by every write and not by refreshes.
 //
 // If this node is a replica of such a key, the entry (the view row to store) goes into the same commit log record as
 // the write. For the key's other replicas the record carries an obligation (a pending view update), which the outbox
@@ -8,7 +8,7 @@
 import { ByteWriter } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
-import type { Derive, DerivedWriter, FlatDerive, ObligationWriter, RowView } from "../../../data/local-store.ts"
+import type { Derive, DerivedWriter, FlatDerive, ObligationWriter, KeyedRow } from "../../../data/local-store.ts"
 import { MutationWriter } from "../../../data/mutation.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
@@ -55,9 +55,9 @@ export function createDerive(
   const plain = new ObjectDerivation(self, current, counter, partials, failedRows)
   const derive = (
     base: TableSchema,
-    existing: RowView | null,
-    incoming: RowView,
-    merged: RowView,
+    existing: KeyedRow | null,
+    incoming: KeyedRow,
+    merged: KeyedRow,
     out: ObligationWriter,
   ): void => plain.derive(base, existing, incoming, merged, out)
   return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
@@ -87,7 +87,13 @@ class ObjectDerivation {
     this.#counter = counter
   }
 
-  derive(base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void {
+  derive(
+    base: TableSchema,
+    existing: KeyedRow | null,
+    incoming: KeyedRow,
+    merged: KeyedRow,
+    out: ObligationWriter,
+  ): void {
     const snapshot = this.#current()
     if (
       !allReplicasSendUpdates(snapshot, base.keyspace) &&
@@ -103,7 +109,7 @@ class ObjectDerivation {
   #notify(
     base: TableSchema,
     view: TableSchema,
-    merged: RowView,
+    merged: KeyedRow,
     viewKey: readonly Buffer[],
     out: ObligationWriter,
   ): void {

@@ -2,7 +2,7 @@
 // view replica or applies locally.
 import { MutationWriter } from "../../../data/mutation.ts"
 import { serializePartitionKey } from "../../../data/partition-key.ts"
-import type { RowView } from "../../../data/local-store.ts"
+import type { KeyedRow } from "../../../data/local-store.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { projectEntry } from "../../../data/view-entry.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -21,7 +21,7 @@ export function writeEntry(
   writer: MutationWriter,
   base: TableSchema,
   view: TableSchema,
-  row: RowView,
+  row: KeyedRow,
   viewKey: readonly Buffer[],
 ): Buffer {
   const key = viewPartitionKey(view, viewKey)

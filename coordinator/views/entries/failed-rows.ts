@@ -1,6 +1,6 @@
 // Counts the base rows that are left out of a view because an expression in its key or WHERE clause failed for them.
 import { failedComputations } from "../../../cql/select/computation.ts"
-import type { RowView } from "../../../data/local-store.ts"
+import type { KeyedRow } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { keysToNotify } from "../../../data/view-entry.ts"
 
@@ -19,9 +19,9 @@ export class FailedRows {
   keysToNotify(
     base: TableSchema,
     view: TableSchema,
-    existing: RowView | null,
-    incoming: RowView,
-    merged: RowView,
+    existing: KeyedRow | null,
+    incoming: KeyedRow,
+    merged: KeyedRow,
   ): ReturnType<typeof keysToNotify> {
     const failuresBefore = failedComputations()
     const keys = keysToNotify(base, view, existing, incoming, merged)
@@ -34,7 +34,7 @@ export class FailedRows {
   }
 }
 
-function failsFor(base: TableSchema, view: TableSchema, state: RowView): boolean {
+function failsFor(base: TableSchema, view: TableSchema, state: KeyedRow): boolean {
   const { marker, cells } = state.row
   const isDeleted = marker === null && cells.every(({ value }) => value === null)
   if (isDeleted) return false

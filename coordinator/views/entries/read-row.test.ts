@@ -1,7 +1,7 @@
 // Tests the read from which a view entry is built: it returns a base row with the strongest deletion that covers it,
 // and without the cells that this deletion shadows.
 import { expect, test } from "vitest"
-import type { RowView } from "../../../data/local-store.ts"
+import type { KeyedRow } from "../../../data/local-store.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
 import { BASE } from "../../../data/testdata/view-tables.ts"
 import { Buffer, isPromise } from "../../../runtime/pure.ts"
@@ -10,7 +10,7 @@ import { FakeStore, baseRow, deletionAt } from "../testing.ts"
 
 const prefix = (q: string): Buffer => encodeClustering([Buffer.from(q)])
 
-function read(store: FakeStore, q: string): RowView | null {
+function read(store: FakeStore, q: string): KeyedRow | null {
   const row = readRowView(store, BASE, Buffer.from("p"), prefix(q))
   if (isPromise(row)) throw new Error("nothing waits")
   return row

@@ -1,8 +1,8 @@
 // Reads one base row together with the partition and range deletions that cover it. The rows of materialized views are
-// built from the result. A `RowView` is a row with its partition key and token; despite the name, it need not belong to
-// a view.
+// built from the result. A `KeyedRow` is a row with its partition key and token; despite the name, it need not belong
+// to a view.
 import { ByteReader } from "../../../data/bytes.ts"
-import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
+import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { copyTombstone } from "../../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../../data/reconcile.ts"
@@ -22,7 +22,7 @@ export function readRowView(
   table: TableSchema,
   key: Uint8Array,
   clustering: Uint8Array,
-): MaybePromise<RowView | null> {
+): MaybePromise<KeyedRow | null> {
   const sink = new OneRowSink(table, key, tokenOf(key), clustering)
   const reading = store.read(readOneRow(table, key, clustering, 0), sink)
   return isPromise(reading) ? reading.then(() => sink.result()) : sink.result()
@@ -81,7 +81,7 @@ export class OneRowSink implements RowSink {
   }
   partitionEnd(): void {}
 
-  result(): RowView | null {
+  result(): KeyedRow | null {
     const covering = coveringDeletion(this.#table, this.#clustering, this.#partitionDeletion, this.#tombstones)
     if (this.#row === null && covering === null) return null
     const empty: Row = {

@@ -100,7 +100,7 @@ export class DirtyRangeRepair {
     this.#timer = clock.after(POLL_MS, () => this.#poll())
     for (const { id: view } of allViews(metadata.current()).filter((each) => this.#hasWork(each))) {
       const pause = this.#pauses.get(view)
-      if (this.#ready(view) === null) this.#pauses.delete(view)
+      if (this.#repairableView(view) === null) this.#pauses.delete(view)
       else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
         void this.repair(view).then((isClean) => {
           const ms = Math.min(MAX_PAUSE_MS, 2 * (pause?.ms ?? POLL_MS / 2))
@@ -122,7 +122,7 @@ export class DirtyRangeRepair {
   }
 
   /** Returns the view if it can be repaired at the moment, and null otherwise. */
-  #ready(id: TableId): TableSchema | null {
+  #repairableView(id: TableId): TableSchema | null {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
@@ -133,9 +133,9 @@ export class DirtyRangeRepair {
 
   async #work(id: TableId): Promise<boolean> {
     const { metadata, clock, views, scrubs, log } = this.#options
-    const known = metadata.current().schema.tableById(id)
-    if (views.dirty.of(id).dirty === 0n && (known === null || views.gaps.of(known) === 0n)) return true
-    const view = this.#ready(id)
+    const currentView = metadata.current().schema.tableById(id)
+    if (views.dirty.of(id).dirty === 0n && (currentView === null || views.gaps.of(currentView) === 0n)) return true
+    const view = this.#repairableView(id)
     const base = view === null ? null : baseTableOf(metadata.current(), view)
     if (view === null || base === null) return false
     const startMs = clock.monotonicMs()
@@ -143,7 +143,7 @@ export class DirtyRangeRepair {
     const since = ownersSince()
     // A whole range movement can happen between two checks, and a node that left with it would never respond. So also
     // stop when the ownership epoch changes.
-    const shouldContinue = (): boolean => this.#ready(id) !== null && ownersSince() === since
+    const shouldContinue = (): boolean => this.#repairableView(id) !== null && ownersSince() === since
     const claim = await views.gaps.claim(base, id)
     if (claim.untold !== 0n) {
       log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)

@@ -44,11 +44,11 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
    * Returns every node's task in the job. `inferTask` supplies a task whose state is known without a progress report.
    * `shares` is the serialized name for tasks.
    */
-  const tasksOf = (id: string, known: (node: number) => TaskReport | null): TaskReport[] =>
+  const tasksOf = (id: string, inferTask: (node: number) => TaskReport | null): TaskReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
-      const silent =
+      const unreported =
         reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not respond` } : NOT_BEGUN
-      return known(node) ?? reports.get(node)?.shares[id] ?? silent
+      return inferTask(node) ?? reports.get(node)?.shares[id] ?? unreported
     })
 
   const build = (view: TableSchema): JobStatus => {
@@ -66,7 +66,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
     )
     return statusOf(snapshot, view, { id, kind: "scrub", state }, tasks)
   }
-  const ordered = (view: TableSchema, job: ViewJob): JobStatus => {
+  const startedJob = (view: TableSchema, job: ViewJob): JobStatus => {
     const isOver = job.state === "done" || job.state === "incomplete"
     const reported = (node: number): TaskReport | null =>
       job.shares[node]?.ringEpoch === snapshot.ringEpoch ? { ...FINISHED, ...job.shares[node] } : null
@@ -86,7 +86,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
   return allViews(snapshot).flatMap((view) => [
     build(view),
     ...(isImmediate(view) ? [scrub(view)] : []),
-    ...snapshot.viewJobs.jobs.filter((job) => job.view === view.id).map((job) => ordered(view, job)),
+    ...snapshot.viewJobs.jobs.filter((job) => job.view === view.id).map((job) => startedJob(view, job)),
   ])
 }
 

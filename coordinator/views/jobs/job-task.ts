@@ -99,7 +99,7 @@ export class JobTask {
   readonly #deps: TaskDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
   readonly #throttle: JobThrottle
-  #place: TaskPosition
+  #position: TaskPosition
   #findingsBytes = 0
   #savedMs: number
   #waitsFor: string | null = null
@@ -112,14 +112,14 @@ export class JobTask {
     this.#deps = deps
     this.#checkpoints = checkpoints
     this.#throttle = new JobThrottle(job.id, deps)
-    this.#place = checkpoints.get(job.id)?.place ?? beginning(-1, [])
+    this.#position = checkpoints.get(job.id)?.place ?? beginning(-1, [])
     this.findings = new Set(checkpoints.get(job.id)?.findings)
     for (const { length } of this.findings) this.#findingsBytes += length
     this.#savedMs = deps.clock.monotonicMs()
   }
 
   get report(): TaskReport {
-    return { ...this.#throttle.progress, counts: this.#place.counts, waitsFor: this.#waitsFor }
+    return { ...this.#throttle.progress, counts: this.#position.counts, waitsFor: this.#waitsFor }
   }
 
   stop(): void {
@@ -137,7 +137,7 @@ export class JobTask {
       const isReported =
         snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
       try {
-        const work = isReported ? null : this.#workOf(snapshot)
+        const work = isReported ? null : this.#planTask(snapshot)
         if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
         await clock.sleep(RETRY_MS)
       } catch (error) {
@@ -150,7 +150,7 @@ export class JobTask {
   }
 
   /** Plans the task for the given metadata. Returns null if the task has to wait or the view is gone. */
-  #workOf(snapshot: Snapshot): TaskPlan | null {
+  #planTask(snapshot: Snapshot): TaskPlan | null {
     const { self, metadata, liveness } = this.#deps
     const { refresh } = this.#job
     const view = snapshot.schema.tableById(this.#job.view)
@@ -165,8 +165,8 @@ export class JobTask {
     if (this.#waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
-    if (this.#place.ringEpoch !== snapshot.ringEpoch) {
-      this.#place = beginning(snapshot.ringEpoch, steps)
+    if (this.#position.ringEpoch !== snapshot.ringEpoch) {
+      this.#position = beginning(snapshot.ringEpoch, steps)
       this.#clearFindings()
     }
     const shouldContinue = (): boolean =>
@@ -179,14 +179,14 @@ export class JobTask {
   /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: TaskPlan): Promise<boolean> {
     for (;;) {
-      for (const number of this.#place.left) {
+      for (const number of this.#position.left) {
         if (!(await this.#step(work, number))) return false
-        this.#place = { ...this.#place, left: this.#place.left.slice(1), token: null }
+        this.#position = { ...this.#position, left: this.#position.left.slice(1), token: null }
       }
       this.#endRound()
-      const { again, counts, leastUnsettled: minUnsettled } = this.#place
+      const { again, counts, leastUnsettled: minUnsettled } = this.#position
       const isBetter = counts.unsettled < (minUnsettled ?? Infinity)
-      const idleRounds = this.#place.idleRounds + (isBetter ? 0 : 1)
+      const idleRounds = this.#position.idleRounds + (isBetter ? 0 : 1)
       if (again.length === 0) return true
       if (idleRounds >= MAX_IDLE_ROUNDS) {
         // A catch-up job never gives up, because its completion declares that the view is complete.
@@ -194,8 +194,8 @@ export class JobTask {
         await this.#deps.clock.sleep(AFTER_ERROR_MS)
       }
       if (!this.#job.isDryRun && !(await this.#untilReplaced(work))) return false
-      this.#place = {
-        ...this.#place,
+      this.#position = {
+        ...this.#position,
         left: again,
         again: [],
         counts: { ...counts, unsettled: 0 },
@@ -215,13 +215,13 @@ export class JobTask {
     const { walk, refresh } = this.#deps.scrubber
     const step = steps[number] as Step
     const { view, base } = step
-    const range = rangeFromToken(step, this.#place.token ?? step.start)
+    const range = rangeFromToken(step, this.#position.token ?? step.start)
     const counts = noCounts()
     const reportAndWait = (token: Token, rows: number): Promise<boolean> => {
-      this.#throttle.reached(this.#place.leastUnsettled === null ? fractionWalked(steps, number, token) : 1)
+      this.#throttle.reached(this.#position.leastUnsettled === null ? fractionWalked(steps, number, token) : 1)
       return this.#throttle.wait(rows, shouldContinue)
     }
-    const page = async (token: Token, rows: number): Promise<boolean> => {
+    const onPageDone = async (token: Token, rows: number): Promise<boolean> => {
       this.#note(number, token, counts)
       Object.assign(counts, noCounts(), { findingsBytes: 0 })
       if (this.#deps.clock.monotonicMs() - this.#savedMs >= CHECKPOINT_MS) await this.#save()
@@ -234,11 +234,11 @@ export class JobTask {
     }
     if (range === null || this.#isSuperseded()) return true
     if (!(await reportAndWait(range.start, 0))) return false
-    const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, page }
+    const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, onPageDone }
     const withKind: WalkParams = kind === "prune" ? { ...params, only: "ghosts" } : params
     if (this.#job.isByRow === true) {
       this.#refresh ??= refresh.round(base, view)
-      return this.#refresh.walk(range, { ...withKind, isScopeOfView: scope?.of === "view" })
+      return this.#refresh.walk(range, { ...withKind, filtersByViewKey: scope?.of === "view" })
     }
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...params, only: "absent" })
     return walk.fromView(view, range, withKind)
@@ -266,10 +266,10 @@ export class JobTask {
         this.#findingsBytes += finding.length
       }
     }
-    const { again, counts } = this.#place
+    const { again, counts } = this.#position
     const unsettled = held + unsure
-    this.#place = {
-      ...this.#place,
+    this.#position = {
+      ...this.#position,
       token,
       counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
       again: unsettled === 0 || again.includes(number) ? again : [...again, number],
@@ -300,7 +300,7 @@ export class JobTask {
     await this.#durable()
     if (!this.#isStopped)
       await this.#checkpoints.set(this.#job.id, {
-        place: this.#place,
+        place: this.#position,
         findings: this.#job.isDryRun ? [...this.findings] : [],
       })
     this.#savedMs = this.#deps.clock.monotonicMs()
@@ -308,7 +308,7 @@ export class JobTask {
 
   async #end(): Promise<void> {
     const { self, metadata, clock } = this.#deps
-    const { counts, ringEpoch } = this.#place
+    const { counts, ringEpoch } = this.#position
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
     else await this.#durable()
     // Clients fetch findings only for dry runs, so the others can be freed.

@@ -122,7 +122,9 @@ export class ViewJobs {
     if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
     const startedAtMs = this.#nowMs()
     const dirty =
-      request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
+      request.kind === "refresh" && refresh !== "immediate"
+        ? await this.#planRefresh(view, isComplete, startedAtMs)
+        : {}
     const isByRow =
       refresh !== "immediate" && !request.isDryRun && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
     const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
@@ -139,7 +141,7 @@ export class ViewJobs {
 
   /** Pauses or resumes a job, or sets its rate. Rejects with InvalidRequestError or MetadataUnavailableError. */
   async control(id: string, control: JobControl): Promise<void> {
-    const job = await this.#known(id)
+    const job = await this.#fetchJobStatus(id)
     // The rate of a deferred build may be set before the build begins.
     if (!isOpen(job) && job.state !== "deferred") throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     await this.#deps.metadata.propose({ kind: "viewJob", step: "control", id, control })
@@ -150,7 +152,7 @@ export class ViewJobs {
    * later REFRESH must fill. Rejects with InvalidRequestError or MetadataUnavailableError.
    */
   async cancel(id: string): Promise<void> {
-    const job = await this.#known(id)
+    const job = await this.#fetchJobStatus(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     if (job.kind === "scrub")
       throw new InvalidRequestError("The background scrub cannot be cancelled: pause it instead")
@@ -255,7 +257,7 @@ export class ViewJobs {
    * Asks all nodes which token buckets of the base table were written since the last refresh began. It also collects
    * new write marks, so that later writes are left to the next refresh.
    */
-  async #dirty(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
+  async #planRefresh(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
     const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
     const last = viewJobs.refreshed[view.id]
     const since = last?.ringEpoch === ringEpoch ? last.marks : {}
@@ -277,12 +279,15 @@ export class ViewJobs {
     if (written === undefined) return null
     // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
     // that the node has lost.
-    const isWhole = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
+    const isMarkUsable = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
     const files = view === undefined ? 0 : (store.scrub?.quarantinedFiles(view) ?? 0)
     if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
       this.#losses.set(view, { files, mark: written.mark })
     }
-    return { mark: [incarnation, written.mark], dirty: bucketsText(isWhole ? bucketsAt(written.buckets) : ALL_BUCKETS) }
+    return {
+      mark: [incarnation, written.mark],
+      dirty: bucketsText(isMarkUsable ? bucketsAt(written.buckets) : ALL_BUCKETS),
+    }
   }
 
   /**
@@ -298,7 +303,7 @@ export class ViewJobs {
     return loss?.files !== files || refreshed?.[0] !== incarnation || refreshed[1] < loss.mark
   }
 
-  async #known(id: string): Promise<JobStatus> {
+  async #fetchJobStatus(id: string): Promise<JobStatus> {
     const { metadata } = this.#deps
     await metadata.catchUpToLatest()
     return findJob(jobStatuses(metadata.current(), new Map()), id)

@@ -70,8 +70,8 @@ export class ViewRebuilds {
     // Wait until all nodes know of the switch, because the client's next read may go to any of them.
     const { epoch, schema } = metadata.current()
     await metadata.waitForAll(epoch, deadlineMs)
-    const now = schema.tableById(view.id)
-    return schema.tableById(now?.view?.partOf ?? view.id) ?? view
+    const oldView = schema.tableById(view.id)
+    return schema.tableById(oldView?.view?.partOf ?? view.id) ?? view
   }
 
   #logUnappliedConditions({ keyspaces }: SchemaDescriptor): void {

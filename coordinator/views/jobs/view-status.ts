@@ -26,7 +26,7 @@ export function viewStatus(
   const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
-  const silent = answers.size - reports.length / stored.length
+  const unreachableNodes = answers.size - reports.length / stored.length
   const oldestMs = Math.ceil(
     maxOf(
       reports.map(({ oldestAgeMs }) => oldestAgeMs),
@@ -37,13 +37,14 @@ export function viewStatus(
   // The age of the oldest pending update bounds the staleness only if the view cannot be wrong for any other reason.
   const isBounded =
     state === "built" &&
-    silent === 0 &&
+    unreachableNodes === 0 &&
     sum("held") + sum("dirtyBuckets") === 0 &&
     reports.every(({ isAgeKnown }) => isAgeKnown) &&
     !isCatchingUp(snapshot, view)
   const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
   const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
-  const scrubbedMs = silent > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
+  const scrubbedMs =
+    unreachableNodes > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
   return {
     keyspace_name: view.keyspace,
     view_name: view.name,
@@ -63,6 +64,6 @@ export function viewStatus(
     mismatches_hiding: hiding,
     held_entries: sum("held"),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
-    unreachable_nodes: silent,
+    unreachable_nodes: unreachableNodes,
   }
 }

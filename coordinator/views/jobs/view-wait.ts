@@ -63,7 +63,7 @@ class ViewWait {
   /** The ids of the view's jobs, other than dry runs, that existed when the wait began. */
   readonly #jobs: readonly string[]
   /** By node, the report whose `lastVersion` defines which obligations are waited for. */
-  readonly #first = new Map<number, NodeReport>()
+  readonly #baselines = new Map<number, NodeReport>()
   /** By node, the first report in which all of those obligations were gone. */
   readonly #drained = new Map<number, NodeReport>()
   readonly #delivered = new Set<number>()
@@ -87,17 +87,17 @@ class ViewWait {
     if (state === "building") return "it is being built"
     const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#awaits(each))
     if (job !== undefined) return `job ${job.id} has not finished`
-    const behind = isImmediate(view)
+    const laggingNodes = isImmediate(view)
       ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node))
       : []
     const isDirty = (node: number): boolean => (reports.get(node)?.views[view.id]?.dirtyBuckets ?? 0) > 0
-    for (const node of behind) if (isDirty(node)) this.#hurry(node)
+    for (const node of laggingNodes) if (isDirty(node)) this.#hurry(node)
     const why = (node: number): string => {
       const cause =
         reports.get(node) === null ? "does not respond" : isDirty(node) ? "has dirty ranges" : "has pending updates"
       return `${snapshot.nodes.get(node)?.listenAddress} ${cause}`
     }
-    return behind.length === 0 ? null : behind.map(why).join(", ")
+    return laggingNodes.length === 0 ? null : laggingNodes.map(why).join(", ")
   }
 
   #awaits({ id, view, isCatchUp }: ViewJob): boolean {
@@ -109,10 +109,10 @@ class ViewWait {
     if (backlog === undefined) return false
     // Take a new baseline if versions are not comparable: they restart with the node, and obligations that exist only
     // in the commit log get their versions when they are read back.
-    if (backlog.inLog > 0 || this.#first.get(node)?.incarnation !== report.incarnation) this.#first.delete(node)
+    if (backlog.inLog > 0 || this.#baselines.get(node)?.incarnation !== report.incarnation) this.#baselines.delete(node)
     if (backlog.inLog > 0) return false
-    const first = this.#first.get(node) ?? report
-    this.#first.set(node, first)
+    const first = this.#baselines.get(node) ?? report
+    this.#baselines.set(node, first)
     const isDrained = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
     if (!isDrained) return false
     // The obligations may have been converted to dirty ranges instead of being delivered. So only a repair that began

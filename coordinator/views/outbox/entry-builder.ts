@@ -10,7 +10,7 @@ import { readInt32 } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, flatViewOf } from "../../../data/flat-entry.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
 import { readFlatRow } from "../../../data/flat-row-format.ts"
-import type { LocalStore, RowView } from "../../../data/local-store.ts"
+import type { LocalStore, KeyedRow } from "../../../data/local-store.ts"
 import { MutationWriter } from "../../../data/mutation.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../../data/murmur3.ts"
 import { itemSize } from "../../../data/row-format.ts"
@@ -64,8 +64,8 @@ export class EntryBuilder {
    * tables.
    */
   build(obligation: Buffer, base: TableSchema, view: TableSchema): MaybePromise<BuiltEntry> {
-    const usual = flatViewOf(base, view)
-    if (usual !== null && this.#readRow(obligation, base)) return this.#project(obligation, usual)
+    const flatView = flatViewOf(base, view)
+    if (flatView !== null && this.#readRow(obligation, base)) return this.#project(obligation, flatView)
     const end = viewAt(obligation)
     const row = readRowView(
       this.#store(),
@@ -83,7 +83,7 @@ export class EntryBuilder {
     return this.#write(obligation, base, view, row)
   }
 
-  #write(obligation: Buffer, base: TableSchema, view: TableSchema, row: RowView | null): BuiltEntry {
+  #write(obligation: Buffer, base: TableSchema, view: TableSchema, row: KeyedRow | null): BuiltEntry {
     if (row === null) return null
     this.#writer.reset()
     return writeEntry(this.#writer, base, view, row, decodeObligation(obligation).viewKey)

@@ -212,15 +212,15 @@ export class Outbox {
    * the obligation stays only in the log. Throws CorruptionError.
    */
   add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): Obligation | null {
-    const own = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    checkObligation(own)
-    const name = nameOf(own)
-    const partial = this.#partials.take(own)
+    const record = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    checkObligation(record)
+    const name = nameOf(record)
+    const partial = this.#partials.take(record)
     // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
     if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.spill(position.segment)
     else {
       // If anything has overflowed, an earlier update of this row may be unsent, and the replicas need the whole entry.
-      const obligation = this.#upsert(name, own, this.#overflow.size === 0 ? partial : null)
+      const obligation = this.#upsert(name, record, this.#overflow.size === 0 ? partial : null)
       this.#holds.keep(obligation, position)
       if (trace !== null) this.#trace(obligation, trace)
       return obligation
@@ -247,10 +247,10 @@ export class Outbox {
    * Adds an obligation from a segment that is being read back, unless the outbox already has one for the same view key.
    */
   #addAgain(bytes: Uint8Array, position: LogPosition): void {
-    const own = bytes as Buffer
-    checkObligation(own)
-    const name = nameOf(own)
-    if (!this.#byName.has(name)) this.#holds.keep(this.#upsert(name, own), position)
+    const record = bytes as Buffer
+    checkObligation(record)
+    const name = nameOf(record)
+    if (!this.#byName.has(name)) this.#holds.keep(this.#upsert(name, record), position)
     this.times.readBack(this.#lastVersion)
   }
 
@@ -280,11 +280,11 @@ export class Outbox {
    * Evicts obligations that wait only for replicas that are down, until the load is at most `maxLoad` or
    * MAX_PARKED_PER_TURN have been examined. They remain in the commit log.
    */
-  #park(kept: number): void {
+  #park(maxLoad: number): void {
     let left = MAX_PARKED_PER_TURN
     for (const queue of this.#queues.values()) {
       if (this.#isUp(queue.target)) continue
-      for (let tries = queue.length; tries > 0 && left > 0 && this.#load > kept; tries--, left--) {
+      for (let tries = queue.length; tries > 0 && left > 0 && this.#load > maxLoad; tries--, left--) {
         const obligation = queue.take()
         if (obligation === null) break
         if (!obligation.isPendingFor(queue.target)) continue

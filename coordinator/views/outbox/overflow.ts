@@ -103,12 +103,12 @@ export class Overflow {
   readNext(
     isAlive: (node: number) => boolean,
     take: (bytes: Uint8Array, position: LogPosition) => void,
-    taken: () => void,
+    onDone: () => void,
   ): void {
     if (this.#isReading) return
     for (const [segment, spilled] of this.#segments) {
       if (!spilled.hasUnsent && !someAlive(spilled.targets, isAlive)) continue
-      this.#read(segment, spilled, () => this.#readBack(segment, spilled, take), taken)
+      this.#read(segment, spilled, () => this.#readBack(segment, spilled, take), onDone)
       return
     }
   }
@@ -161,7 +161,7 @@ export class Overflow {
   }
 
   /** Runs `work` on the segment, and releases the segment only if that succeeds. */
-  #read(segment: number, spilled: SpilledSegment, work: () => Promise<void>, taken: () => void): void {
+  #read(segment: number, spilled: SpilledSegment, work: () => Promise<void>, onDone: () => void): void {
     this.#isReading = true
     // Obligations that overflow into this segment from here on get a new record and hold, because the read may miss
     // them.
@@ -171,7 +171,7 @@ export class Overflow {
         this.#isReading = false
         this.#count -= spilled.count
         spilled.hold.release()
-        taken()
+        onDone()
       },
       () => {
         this.#isReading = false

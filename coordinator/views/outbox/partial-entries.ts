@@ -95,10 +95,13 @@ export class PartialEntries {
   build(obligation: Obligation, owners: readonly TargetQueue[], view: TableSchema, epoch: Epoch): Buffer | null {
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(obligation)
     if (run === undefined || run.epoch !== epoch) return null
-    const known = owners.reduce((least, { target }) => Math.min(least, obligation.versionAt(target)), Infinity)
-    if (known < run.after) return null
+    const acknowledgedVersion = owners.reduce(
+      (least, { target }) => Math.min(least, obligation.versionAt(target)),
+      Infinity,
+    )
+    if (acknowledgedVersion < run.after) return null
     this.#dropBelow(run, obligation.oldestUnacknowledged)
-    const mutations = run.entries.slice(run.entries.findLastIndex(({ version }) => version <= known) + 1)
+    const mutations = run.entries.slice(run.entries.findLastIndex(({ version }) => version <= acknowledgedVersion) + 1)
     const [first] = mutations
     if (first === undefined || mutations.length === 1) return first?.mutation ?? null
     const merged = mergeEntries(

@@ -145,7 +145,7 @@ export class OutboxFixture implements Delivery {
 }
 
 export function start(b = "1", maxOpen?: number): OutboxFixture {
-  const setting = new OutboxFixture(maxOpen)
-  setting.store.put("p", baseRow("q", 5, { a: "x", b }))
-  return setting
+  const fixture = new OutboxFixture(maxOpen)
+  fixture.store.put("p", baseRow("q", 5, { a: "x", b }))
+  return fixture
 }

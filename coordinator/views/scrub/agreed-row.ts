@@ -8,7 +8,7 @@
 // the two reads all replicas sync their commit logs, so that a power loss cannot undo what the view receives.
 import { CONSISTENCY, type Consistency, type RequestError } from "../../../cql/errors.ts"
 import { ByteWriter } from "../../../data/bytes.ts"
-import type { RowSink, RowView } from "../../../data/local-store.ts"
+import type { RowSink, KeyedRow } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { encodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -57,7 +57,7 @@ export class AgreedRows {
    * Reads the row at ALL. Resolves with null if no replica has any trace of it. Rejects with a RequestError if a
    * replica does not respond.
    */
-  async merged(base: TableSchema, key: Buffer, clustering: Buffer): Promise<RowView | null> {
+  async merged(base: TableSchema, key: Buffer, clustering: Buffer): Promise<KeyedRow | null> {
     const sink = new OneRowSink(base, key, tokenOf(key), clustering)
     await this.read(readOneRow(base, key, clustering, this.nowSeconds), sink)
     return sink.result()
@@ -67,7 +67,7 @@ export class AgreedRows {
    * Resolves with the row once every replica is known to have held exactly that row durably. Rejects with
    * NotAgreedError or a RequestError.
    */
-  async agreed(base: TableSchema, key: Buffer, clustering: Buffer): Promise<RowView | null> {
+  async agreed(base: TableSchema, key: Buffer, clustering: Buffer): Promise<KeyedRow | null> {
     const first = await this.merged(base, key, clustering)
     await this.#synced(base, key)
     const second = await this.merged(base, key, clustering)
@@ -107,7 +107,7 @@ export class AgreedRows {
   }
 }
 
-function bytesOf(view: RowView | null): Buffer {
+function bytesOf(view: KeyedRow | null): Buffer {
   if (view === null) return NOTHING
   const out = new ByteWriter(256)
   encodeRow(view.row, out)

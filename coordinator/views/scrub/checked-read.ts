@@ -54,7 +54,8 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
    */
   async #checked(command: ReadCommand, consistency: Consistency): Promise<FoundEntry[]> {
     const rows: FoundEntry[] = []
-    const isFull = ({ key }: FoundEntry): boolean => rows.at(-command.perPartitionLimit)?.key.equals(key) === true
+    const isPartitionFull = ({ key }: FoundEntry): boolean =>
+      rows.at(-command.perPartitionLimit)?.key.equals(key) === true
     for (let { after } = command; rows.length < command.limit;) {
       const limit = Math.min(ROWS_PER_STEP, command.limit - rows.length)
       const page = new EntryPage(command.table, "visible")
@@ -64,11 +65,11 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
       )
       for (const [index, found] of page.entries.entries()) {
         const entry = wanted[index] ?? null
-        if (entry !== null && !isFull(found)) rows.push({ ...found, entry })
+        if (entry !== null && !isPartitionFull(found)) rows.push({ ...found, entry })
       }
       const last = page.entries.at(-1)
       if (last === undefined || page.entries.length < limit) break
-      const isFinished = isFull(last) || command.table.clustering.length === 0
+      const isFinished = isPartitionFull(last) || command.table.clustering.length === 0
       if (isFinished && command.target.kind === "partition") break
       after = { token: tokenOf(last.key), key: last.key, clustering: isFinished ? null : last.clustering }
     }

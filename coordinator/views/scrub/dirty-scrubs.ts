@@ -175,10 +175,10 @@ export class DirtyScrubs {
       return isSame && !isStopped() && tickets.some(({ askedMs }) => clock.monotonicMs() - askedMs <= FORGET_MS)
     }
     const counts = noCounts()
-    let paid = 0
-    const page = async (): Promise<boolean> => {
-      await rateLimiter.take(ROWS_PER_CHECK * (counts.checked - paid))
-      paid = counts.checked
+    let entriesCharged = 0
+    const onPageDone = async (): Promise<boolean> => {
+      await rateLimiter.take(ROWS_PER_CHECK * (counts.checked - entriesCharged))
+      entriesCharged = counts.checked
       return shouldContinue()
     }
     const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
@@ -187,7 +187,7 @@ export class DirtyScrubs {
         shouldRepair: true,
         counts,
         from: null,
-        page,
+        onPageDone,
         within,
       }))
     )

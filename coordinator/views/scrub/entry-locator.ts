@@ -72,7 +72,7 @@ export interface LocateParams {
   readonly skipsRetractions: boolean
   /** Returns the token range of the wanted base rows. It may shrink as entries are found. */
   readonly range: () => TokenRange
-  readonly found: (place: EntryKey) => void
+  readonly found: (entryKey: EntryKey) => void
   /** Called after each step. Resolving with false stops the scan. */
   readonly pause: () => Promise<boolean>
 }
@@ -132,8 +132,8 @@ export class EntryLocator {
     const scan = this.#scanOf(request, snapshot, view)
     if (scan === null) return Buffer.from([STATE.unknown])
     const buckets = BigInt(request.buckets)
-    const sink = new EntryKeySink(view, request.skipsMasks, (place) => {
-      const { high, low } = tokenOf(baseKeyOf(base, place).key)
+    const sink = new EntryKeySink(view, request.skipsMasks, (entryKey) => {
+      const { high, low } = tokenOf(baseKeyOf(base, entryKey).key)
       return (
         rangeContains(request.range, high, low) &&
         (buckets & bucketOf(high)) !== 0n &&
@@ -172,7 +172,7 @@ export class EntryLocator {
   }
 }
 
-function readEntryKeys(view: TableSchema, answer: Buffer, found: (place: EntryKey) => void): void {
+function readEntryKeys(view: TableSchema, answer: Buffer, found: (entryKey: EntryKey) => void): void {
   const reader = new ByteReader(answer, 1)
   const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
   while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
@@ -183,11 +183,11 @@ class EntryKeySink implements RowSink {
   seen = 0
   readonly #view: TableSchema
   readonly #skipsRetractions: boolean
-  readonly #wants: (place: EntryKey) => boolean
+  readonly #wants: (entryKey: EntryKey) => boolean
   readonly #out = new ByteWriter()
   #key: Buffer = Buffer.alloc(0)
 
-  constructor(view: TableSchema, skipsRetractions: boolean, wants: (place: EntryKey) => boolean) {
+  constructor(view: TableSchema, skipsRetractions: boolean, wants: (entryKey: EntryKey) => boolean) {
     this.#skipsRetractions = skipsRetractions
     this.#view = view
     this.#wants = wants

@@ -71,7 +71,7 @@ export interface EntryScrubOptions {
   readonly truncationBarrier: TruncationBarrier
   readonly clock: Clock
   /** Called when merging cannot repair an entry of an immediate view, which is a view that every base write updates. */
-  readonly foundAhead: (place: EntryKey) => void
+  readonly foundAhead: (entryKey: EntryKey) => void
 }
 
 interface Held {
@@ -99,7 +99,7 @@ export class EntryScrub {
   /** Returns the number of the view's entries that are waiting to be replaced. */
   heldOf(view: TableId): number {
     let count = 0
-    for (const { place } of this.#held.values()) if (place.view.id === view) count++
+    for (const { place: entryKey } of this.#held.values()) if (entryKey.view.id === view) count++
     return count
   }
 
@@ -120,14 +120,14 @@ export class EntryScrub {
    * Checks one entry, and repairs it if `shouldRepair` is set. A refresh (row-refresh.ts) passes the expected entry as
    * `expectedEntry`; otherwise it is derived from the current base row. Rejects with a RequestError if a read fails.
    */
-  async check(place: EntryKey, shouldRepair: boolean, given: Row | null = null): Promise<CheckResult> {
-    const { view, key, clustering } = place
+  async check(entryKey: EntryKey, shouldRepair: boolean, expectedEntry: Row | null = null): Promise<CheckResult> {
+    const { view, key, clustering } = entryKey
     const watch = this.#scrub.watch(view.id, key, clustering)
     let isHeld = false
     try {
-      const checked = await this.#checkWatched(place, watch, shouldRepair, given)
-      isHeld = checked.outcome === "held" && this.#hold(place, watch)
-      if (checked.outcome === "held" && isImmediate(view)) this.#options.foundAhead(place)
+      const checked = await this.#checkWatched(entryKey, watch, shouldRepair, expectedEntry)
+      isHeld = checked.outcome === "held" && this.#hold(entryKey, watch)
+      if (checked.outcome === "held" && isImmediate(view)) this.#options.foundAhead(entryKey)
       return checked
     } catch (error) {
       if (error instanceof NotAgreedError) return UNSURE
@@ -138,27 +138,28 @@ export class EntryScrub {
   }
 
   async #checkWatched(
-    place: EntryKey,
+    entryKey: EntryKey,
     watch: RowWatch,
     shouldRepair: boolean,
-    given: Row | null,
+    expectedEntry: Row | null,
   ): Promise<CheckResult> {
-    const { view } = place
+    const { view } = entryKey
     const { epoch } = this.#options.metadata.current()
     const base = this.baseOf(view)
-    const entry = await this.readEntry(place)
-    const wanted = given ?? (await this.#wanted(place, base))
+    const entry = await this.readEntry(entryKey)
+    const wanted = expectedEntry ?? (await this.#wanted(entryKey, base))
     const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
     const verdict = judge(wanted)
     if (verdict === "right") return { outcome: "right", entry, wanted }
     // The expected entry was derived before the local one was read, so the local one may simply be newer.
-    if (verdict === "ahead" && given !== null && judge(await this.#wanted(place, base)) !== "ahead") return UNSURE
+    if (verdict === "ahead" && expectedEntry !== null && judge(await this.#wanted(entryKey, base)) !== "ahead")
+      return UNSURE
     if (!this.#isUnchangedSince(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!shouldRepair) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }
     assert(wanted !== null, "an entry that is behind has an expected value")
     // There must be no `await` between the checks above and this call.
-    const applied = this.#scrub.applyUntouched(watch, mutationOf(place, wanted))
+    const applied = this.#scrub.applyUntouched(watch, mutationOf(entryKey, wanted))
     if (applied === null) return UNSURE
     await applied
     return { outcome: "mended", entry, wanted }
@@ -169,18 +170,18 @@ export class EntryScrub {
    * returned function reads the entry and the base row again. It resolves with true if the entry has everything that
    * the row had at the first call, and nothing that the row lacks now. It rejects with a RequestError if a read fails.
    */
-  follow(place: EntryKey): () => Promise<boolean> {
+  follow(entryKey: EntryKey): () => Promise<boolean> {
     const { rows, metadata } = this.#options
-    const { view } = place
+    const { view } = entryKey
     const { epoch } = metadata.current()
     let first: Row | null | undefined
     return async () => {
       if (!this.#isUnchangedSince(view.id, epoch)) return false
       const base = this.baseOf(view)
-      const { key, clustering } = baseKeyOf(base, place)
-      const entry = await this.readEntry(place)
+      const { key, clustering } = baseKeyOf(base, entryKey)
+      const entry = await this.readEntry(entryKey)
       const row = await rows.merged(base, key, clustering)
-      const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(place))
+      const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(entryKey))
       if (first === undefined) first = wanted
       const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
       const completed = entry === null || first === null ? (entry ?? first) : mergeEntries(view, [entry, first])
@@ -235,14 +236,14 @@ export class EntryScrub {
     for (const held of all.slice(0, count)) this.#release(nameOf(held.place), held)
   }
 
-  async #replacementOf({ place, watch }: Held): Promise<RowReplacement | null> {
-    const { view, key, clustering } = place
+  async #replacementOf({ place: entryKey, watch }: Held): Promise<RowReplacement | null> {
+    const { view, key, clustering } = entryKey
     const base = this.baseOf(view)
     try {
-      const entry = await this.readEntry(place)
-      const wanted = await this.#wanted(place, base)
+      const entry = await this.readEntry(entryKey)
+      const wanted = await this.#wanted(entryKey, base)
       if (judgeEntry(view, entry, wanted, this.purgeableBefore(base)) !== "ahead") return null
-      return { watch, key, clustering, mutation: wanted === null ? null : mutationOf(place, wanted) }
+      return { watch, key, clustering, mutation: wanted === null ? null : mutationOf(entryKey, wanted) }
     } catch (error) {
       if (error instanceof NotAgreedError) return null
       throw error
@@ -250,16 +251,16 @@ export class EntryScrub {
   }
 
   /** Returns the entry that the base row produces at this view key, or null if no replica has any trace of the row. */
-  async #wanted(place: EntryKey, base: TableSchema): Promise<Row | null> {
-    const { key, clustering } = baseKeyOf(base, place)
+  async #wanted(entryKey: EntryKey, base: TableSchema): Promise<Row | null> {
+    const { key, clustering } = baseKeyOf(base, entryKey)
     // A non-immediate view does not need a row that all base replicas agree on. Its outdated entries are removed by the
     // next refresh, so it does not matter whether any base replica ever held this exact row. Using the merged row also
     // lets constantly changing rows be refreshed.
     const { rows } = this.#options
-    const row = await (isImmediate(place.view)
+    const row = await (isImmediate(entryKey.view)
       ? rows.agreed(base, key, clustering)
       : rows.merged(base, key, clustering))
-    return row === null ? null : projectEntry(base, place.view, row, viewKeyOf(place))
+    return row === null ? null : projectEntry(base, entryKey.view, row, viewKeyOf(entryKey))
   }
 
   async readEntry({ view, key, clustering }: EntryKey): Promise<Row | null> {

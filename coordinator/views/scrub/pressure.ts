@@ -65,12 +65,12 @@ export class ViewPressure {
 
   #updateLevel(): void {
     const { clock, pending, maxPending } = this.#options
-    const own = pending() / maxPending
-    if (own > THROTTLE_FROM) this.#broadcast(own)
+    const localLevel = pending() / maxPending
+    if (localLevel > THROTTLE_FROM) this.#broadcast(localLevel)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < LEVEL_TTL_MS)
     this.#level = maxOf(
       this.#heard.map(({ level }) => level),
-      own,
+      localLevel,
     )
     this.isOn = this.#level > THROTTLE_FROM
   }

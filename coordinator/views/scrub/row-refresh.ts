@@ -17,7 +17,7 @@
 //
 // INVARIANT: a window contains every view key at which its remaining rows have an entry that the job needs to know of.
 // Concurrent jobs on one view alternate page by page, and each adds the keys that it writes to the other jobs' windows.
-import type { RowView } from "../../../data/local-store.ts"
+import type { KeyedRow } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
@@ -50,7 +50,7 @@ export interface RowRefreshOptions {
 
 export interface RefreshParams extends WalkParams {
   /** Whether `wants` filters by the view's key, in which case it may accept only some of a row's entries. */
-  readonly isScopeOfView: boolean
+  readonly filtersByViewKey: boolean
 }
 
 /** The state that all jobs on one view share on this node. */
@@ -128,11 +128,11 @@ export class RefreshRound {
     this.#window = window
     // Wait for another job's current page, so that the entries it is writing have arrived before the scan starts.
     await this.#exclusively(async () => void windows.add(window))
-    const found = (place: EntryKey): void => {
-      if (!params.isScopeOfView && params.wants?.(place) === false) return
-      window.add(baseKeyOf(this.#base, place), viewKeyOf(place))
+    const found = (entryKey: EntryKey): void => {
+      if (!params.filtersByViewKey && params.wants?.(entryKey) === false) return
+      window.add(baseKeyOf(this.#base, entryKey), viewKeyOf(entryKey))
     }
-    const pause = (): Promise<boolean> => params.page(start, 0)
+    const pause = (): Promise<boolean> => params.onPageDone(start, 0)
     const range = (): TokenRange => window.range
     const skipsRetractions = params.only === "ghosts"
     if (!(await locator.locate(this.#view, { within: params.within, skipsRetractions, range, found, pause })))
@@ -158,7 +158,7 @@ export class RefreshRound {
       const isPassed = (token: Token): boolean =>
         end === null ? compareTokens(token, range.end) <= 0 : compareTokens(token, end.token) < 0
       if (!(await this.#refreshUnscanned(window, range, isPassed, params))) return false
-      if (!(await params.page(end?.token ?? range.end, page.rows.length))) return false
+      if (!(await params.onPageDone(end?.token ?? range.end, page.rows.length))) return false
       if (end === null) return true
       from = end
     }
@@ -189,7 +189,7 @@ export class RefreshRound {
         })
         await this.#refreshRows(window, rows, params)
       })
-      if (!(await params.page(last.token, keys.length))) return false
+      if (!(await params.onPageDone(last.token, keys.length))) return false
     }
   }
 
@@ -201,15 +201,16 @@ export class RefreshRound {
       const located = window.take(row)
       const entries = this.#entriesOf(row, located)
       const reasons = params.only === "ghosts" ? this.#ghostsOf(row, located) : entries
-      return reasons.some((place) => params.wants?.(place) !== false) ? entries : []
+      return reasons.some((entryKey) => params.wants?.(entryKey) !== false) ? entries : []
     })
-    const shown = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
+    const currentEntries = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
     for (const other of this.#shared.windows) {
-      if (other !== window) for (const place of shown) other.add(baseKeyOf(this.#base, place), viewKeyOf(place))
+      if (other !== window)
+        for (const entryKey of currentEntries) other.add(baseKeyOf(this.#base, entryKey), viewKeyOf(entryKey))
     }
     const { walk } = this.#options
     const unsureBefore = counts.unsure
-    await walk.forceEntries(shown, counts)
+    await walk.forceEntries(currentEntries, counts)
     // `unsure` counts the entries that a view replica did not confirm. Do not retract a row's old keys until its new
     // entry is in place. The job's next round repeats the whole token range (jobs/job-task.ts).
     if (counts.unsure > unsureBefore) return
@@ -247,7 +248,7 @@ export class RefreshRound {
 
 interface ReadRow extends BaseKey {
   /** Null if no replica has any trace of the row. */
-  readonly row: RowView | null
+  readonly row: KeyedRow | null
 }
 
 /**

@@ -19,13 +19,13 @@ import { type CheckResult, type EntryKey, viewKeyOf } from "./entry-scrub.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 
 export function findingText(
-  place: EntryKey,
+  entryKey: EntryKey,
   { entry, wanted }: CheckResult,
   mismatch: Mismatch,
   replica: string,
 ): string {
-  const { view } = place
-  const values = viewKeyOf(place)
+  const { view } = entryKey
+  const values = viewKeyOf(entryKey)
   const key = [...view.partitionKey, ...view.clustering]
     .map(({ name, type }, index) => `${jsonName(name)}: ${jsonText(type, values[index] ?? null)}`)
     .join(", ")

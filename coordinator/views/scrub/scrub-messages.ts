@@ -66,7 +66,7 @@ export class ScrubMessages {
   readonly #epoch: () => number
   readonly #failed: (error: unknown) => void
   readonly #handlers = new Map<number, RequestHandler>()
-  readonly #asked = new Map<number, PendingRequest>()
+  readonly #pendingRequests = new Map<number, PendingRequest>()
   #lastRequest: number
 
   /**
@@ -103,10 +103,10 @@ export class ScrubMessages {
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0 || 1)
     return new Promise((resolve) => {
       const end = (answer: ScrubResponse | null): void => {
-        this.#asked.delete(requestId)
+        this.#pendingRequests.delete(requestId)
         resolve(answer)
       }
-      this.#asked.set(requestId, { resolve: end, timer: this.#clock.after(timeoutMs, () => end(null)) })
+      this.#pendingRequests.set(requestId, { resolve: end, timer: this.#clock.after(timeoutMs, () => end(null)) })
       const out = this.#router.begin(VERB.scrub, 0, requestId, timeoutMs)
       out.uint8(kind)
       out.bytes(payload)
@@ -131,7 +131,7 @@ export class ScrubMessages {
   }
 
   #handleResponse({ requestId, epoch, bytes, at }: Message): void {
-    const asked = this.#asked.get(requestId)
+    const asked = this.#pendingRequests.get(requestId)
     if (asked === undefined) return
     this.#clock.cancel(asked.timer)
     asked.resolve({ epoch, payload: Buffer.from(bytes.subarray(at)) })

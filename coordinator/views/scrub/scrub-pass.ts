@@ -27,7 +27,7 @@ export interface PassParams extends Pick<WalkParams, "yieldToClients"> {
   /** Restricts the pass to base rows in these token buckets (equal slices of the ring). The default is all buckets. */
   readonly within?: Buckets
   /** Called after each page. It may wait, and resolves with whether to continue. */
-  page(place: PassPosition, rows: number): Promise<boolean>
+  onPageDone(place: PassPosition, rows: number): Promise<boolean>
 }
 
 /** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
@@ -76,7 +76,7 @@ export async function runScrubPass(
           counts,
           within,
           yieldToClients,
-          page: (token, rows) => params.page({ walk: number, token }, rows),
+          onPageDone: (token, rows) => params.onPageDone({ walk: number, token }, rows),
         }))
       )
         return false

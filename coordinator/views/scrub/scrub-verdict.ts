@@ -13,7 +13,7 @@
 // right. One that is newer than the base row would hide later writes, so it is right only if a purge in the base table
 // explains the difference.
 import { ByteWriter } from "../../../data/bytes.ts"
-import { compareCells, removes } from "../../../data/reconcile.ts"
+import { compareCells, shadows } from "../../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row.ts"
 import { encodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -28,25 +28,36 @@ export type Verdict = "right" | "behind" | "ahead"
  * Compares the stored entry with the wanted one. Either is null if it does not exist. Data that died before
  * `purgeableBeforeSeconds` may have been purged anywhere. REQUIRES: both are merged entries for the same view key.
  */
-export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
-  const seen = comparablePart(view, entry, purgeable)
-  const wantedPart = comparablePart(view, wanted, purgeable)
+export function judgeEntry(
+  view: TableSchema,
+  entry: Row | null,
+  wanted: Row | null,
+  purgeableBeforeSeconds: number,
+): Verdict {
+  const seen = comparablePart(view, entry, purgeableBeforeSeconds)
+  const wantedPart = comparablePart(view, wanted, purgeableBeforeSeconds)
   if (seen === null && wantedPart === null)
-    return entry !== null && hides(view, entry, wanted, purgeable) ? "ahead" : "right"
+    return entry !== null && hides(view, entry, wanted, purgeableBeforeSeconds) ? "ahead" : "right"
   if (seen !== null && wantedPart !== null && isSame(seen, wantedPart)) return "right"
   if (wanted === null) return "ahead"
   const merged = entry === null ? wanted : mergeEntries(view, [entry, wanted])
-  const mergedPart = comparablePart(view, merged, purgeable)
+  const mergedPart = comparablePart(view, merged, purgeableBeforeSeconds)
   // The merge may leave a retraction that is itself newer than the base row.
-  if (mergedPart === null) return wantedPart === null && !hides(view, merged, wanted, purgeable) ? "behind" : "ahead"
+  if (mergedPart === null)
+    return wantedPart === null && !hides(view, merged, wanted, purgeableBeforeSeconds) ? "behind" : "ahead"
   return wantedPart !== null && isSame(mergedPart, wantedPart) ? "behind" : "ahead"
 }
 
 /** Classifies an entry whose verdict is not "right". */
-export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Mismatch {
+export function mismatchOf(
+  view: TableSchema,
+  entry: Row | null,
+  wanted: Row | null,
+  purgeableBeforeSeconds: number,
+): Mismatch {
   const [has, wants] = [
-    comparablePart(view, entry, purgeable) !== null,
-    comparablePart(view, wanted, purgeable) !== null,
+    comparablePart(view, entry, purgeableBeforeSeconds) !== null,
+    comparablePart(view, wanted, purgeableBeforeSeconds) !== null,
   ]
   return has ? (wants ? "stale" : "ghost") : wants ? "missing" : "hiding"
 }
@@ -55,15 +66,17 @@ export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | n
  * Returns the entry without its purgeable data. Returns null for a retraction, which is an entry without a witness (the
  * cell stating that a base replica had the row at this key), or if the entry can never be visible again.
  */
-function comparablePart(view: TableSchema, entry: Row | null, purgeable: number): Row | null {
+function comparablePart(view: TableSchema, entry: Row | null, purgeableBeforeSeconds: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
   const { contextColumns, witness, newKeys } = viewShape(view)
-  const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeable
+  const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeableBeforeSeconds
   if (entry.cells.some((cell) => cell.path === null && contextColumns.includes(cell.column) && isGone(cell)))
     return null
   const marker =
-    entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeable ? null : entry.marker
-  const deletion = isOld(entry.deletion, purgeable) ? null : entry.deletion
+    entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeableBeforeSeconds
+      ? null
+      : entry.marker
+  const deletion = isOld(entry.deletion, purgeableBeforeSeconds) ? null : entry.deletion
   // Leave out the witness cell. Its timestamp is the newest of all cells that the entry had, including purged ones.
   const cells = entry.cells.filter((cell) => cell.column !== witness && !isGone(cell))
   const mayLive = newKeys.length > 0 || marker !== null || cells.some(({ kind }) => kind !== CELL_KIND.tombstone)
@@ -72,14 +85,14 @@ function comparablePart(view: TableSchema, entry: Row | null, purgeable: number)
         ...entry,
         marker,
         deletion,
-        complexDeletions: entry.complexDeletions.filter((item) => !isOld(item.deletion, purgeable)),
+        complexDeletions: entry.complexDeletions.filter((item) => !isOld(item.deletion, purgeableBeforeSeconds)),
         cells,
       }
     : null
 }
 
-function isOld(deletion: Deletion | null, purgeable: number): boolean {
-  return deletion === null || deletion.localDeletionTime < purgeable
+function isOld(deletion: Deletion | null, purgeableBeforeSeconds: number): boolean {
+  return deletion === null || deletion.localDeletionTime < purgeableBeforeSeconds
 }
 
 /**
@@ -100,19 +113,23 @@ function bytesOf(row: Row): Buffer {
  * Whether the retraction has a deletion or context cell (a copy of a base cell that determines the view's key or
  * filter) that is newer than the base row's, and that a purge in the base table cannot explain.
  */
-function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeable: number): boolean {
+function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeableBeforeSeconds: number): boolean {
   const { contextColumns } = viewShape(view)
-  const known = wanted?.deletion ?? null
+  const baseDeletion = wanted?.deletion ?? null
   if (
-    !isOld(retraction.deletion, purgeable) &&
-    !removes(known, retraction.deletion?.timestampHigh ?? 0, retraction.deletion?.timestampLow ?? 0)
+    !isOld(retraction.deletion, purgeableBeforeSeconds) &&
+    !shadows(baseDeletion, retraction.deletion?.timestampHigh ?? 0, retraction.deletion?.timestampLow ?? 0)
   )
     return true
   return retraction.cells.some((cell) => {
-    if (!contextColumns.includes(cell.column) || removes(known, cell.timestampHigh, cell.timestampLow)) return false
+    if (!contextColumns.includes(cell.column) || shadows(baseDeletion, cell.timestampHigh, cell.timestampLow))
+      return false
     const wantedCell = wanted?.cells.find(({ column }) => column === cell.column)
     if (wantedCell !== undefined)
-      return compareCells(cell, wantedCell) > 0 && !(cell.kind !== CELL_KIND.plain && cell.expiresAt < purgeable)
-    return cell.kind !== CELL_KIND.plain && cell.expiresAt >= purgeable
+      return (
+        compareCells(cell, wantedCell) > 0 &&
+        !(cell.kind !== CELL_KIND.plain && cell.expiresAt < purgeableBeforeSeconds)
+      )
+    return cell.kind !== CELL_KIND.plain && cell.expiresAt >= purgeableBeforeSeconds
   })
 }

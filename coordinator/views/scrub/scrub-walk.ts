@@ -10,7 +10,7 @@
 // more. Only an entry that differs gets the full check (entry-scrub.ts), on the node that stores it.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
-import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
+import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import { decodeRow } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
@@ -115,7 +115,7 @@ export interface WalkParams {
   /** Entries whose base rows are outside these token buckets are skipped. */
   readonly within: Buckets
   /** A filter. Entries for which it returns false are skipped. */
-  readonly wants?: (place: EntryKey) => boolean
+  readonly wants?: (entryKey: EntryKey) => boolean
   /**
    * With `ghosts`, the walk looks only for ghost rows. With `absent`, view replicas skip the entries that they have,
    * because their own walk from the view covers those.
@@ -126,7 +126,7 @@ export interface WalkParams {
   /** Awaited before each entry of the view is compared, so that the caller can yield to the event loop. */
   readonly yieldToClients?: (() => Promise<void>) | undefined
   /** Called after each page with the token reached. It may wait, and resolves with whether to continue. */
-  page(reached: Token, rows: number): Promise<boolean>
+  onPageDone(reached: Token, rows: number): Promise<boolean>
 }
 
 export interface FoundEntry extends EntryKey {
@@ -134,7 +134,7 @@ export interface FoundEntry extends EntryKey {
 }
 
 export interface BasePage {
-  readonly rows: readonly RowView[]
+  readonly rows: readonly KeyedRow[]
   /** The position at which the next page starts, or null if the range has no more rows. */
   readonly end: ReadPosition | null
 }
@@ -173,7 +173,7 @@ export class ScrubWalk {
           await filterConcurrently(found.entries, params.concurrency, (entry) => this.#isSuspect(entry, params)),
           params,
         )
-        if (!(await params.page(found.token ?? range.end, found.entries.length))) return false
+        if (!(await params.onPageDone(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
       }
     } finally {
@@ -207,45 +207,45 @@ export class ScrubWalk {
     const { entries, sleep } = this.#options
     const earlier = new Map<EntryKey, string>()
     const followed = new Map<EntryKey, () => Promise<boolean>>()
-    const keepsUp = (place: EntryKey): Promise<boolean> => {
-      const attempt = followed.get(place) ?? entries.follow(place)
-      followed.set(place, attempt)
+    const keepsUp = (entryKey: EntryKey): Promise<boolean> => {
+      const attempt = followed.get(entryKey) ?? entries.follow(entryKey)
+      followed.set(entryKey, attempt)
       return attempt()
     }
     let isDelivered = false
-    for (let [look, open] = [0, suspects]; open.length > 0; look++) {
-      const pauseMs = RECHECK_DELAYS_MS[look]
-      open = await filterConcurrently(open, params.concurrency, async (place) => {
-        const checked = await entries.check(place, params.shouldRepair, isGiven ? place.entry : null)
+    for (let [recheck, open] = [0, suspects]; open.length > 0; recheck++) {
+      const pauseMs = RECHECK_DELAYS_MS[recheck]
+      open = await filterConcurrently(open, params.concurrency, async (entryKey) => {
+        const checked = await entries.check(entryKey, params.shouldRepair, isGiven ? entryKey.entry : null)
         const { outcome } = checked
         if (outcome === "right") return false
-        if (outcome === "unsure" && isImmediate(place.view) && (await keepsUp(place))) return false
-        const finding = outcome === "unsure" ? "" : this.#findingOf(place, checked)
-        const isAsBefore = earlier.get(place) === finding
-        earlier.set(place, finding)
+        if (outcome === "unsure" && isImmediate(entryKey.view) && (await keepsUp(entryKey))) return false
+        const finding = outcome === "unsure" ? "" : this.#findingOf(entryKey, checked)
+        const isAsBefore = earlier.get(entryKey) === finding
+        earlier.set(entryKey, finding)
         // If a difference is the same before and after a moment when no node had pending view updates, no message in
         // flight will resolve it.
         const isCertain =
           outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
-        if (isCertain) this.#count(place, outcome, finding, params.counts)
+        if (isCertain) this.#count(entryKey, outcome, finding, params.counts)
         else if (pauseMs === undefined) params.counts.unsure++
         return !isCertain
       })
       if (open.length === 0 || pauseMs === undefined) return
       isDelivered = !params.shouldRepair && (await this.#isAllDelivered())
-      if (!isDelivered || look > 0) await sleep(pauseMs)
+      if (!isDelivered || recheck > 0) await sleep(pauseMs)
     }
   }
 
-  #findingOf(place: EntryKey, checked: CheckResult): string {
+  #findingOf(entryKey: EntryKey, checked: CheckResult): string {
     const { entries, self, current } = this.#options
     const mismatch = mismatchOf(
-      place.view,
+      entryKey.view,
       checked.entry,
       checked.wanted,
-      entries.purgeableBefore(entries.baseOf(place.view)),
+      entries.purgeableBefore(entries.baseOf(entryKey.view)),
     )
-    return findingText(place, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
+    return findingText(entryKey, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
   }
 
   #count({ view }: EntryKey, outcome: CheckResult["outcome"], finding: string, counts: ScrubCounts): void {
@@ -283,7 +283,7 @@ export class ScrubWalk {
       const page: BasePage = await this.readPage(base, range, from)
       from = page.end
       await this.#askOwners(base, views, page.rows, params)
-      if (!(await params.page(from?.token ?? range.end, page.rows.length))) return false
+      if (!(await params.onPageDone(from?.token ?? range.end, page.rows.length))) return false
       if (from === null) return true
     }
   }
@@ -294,7 +294,7 @@ export class ScrubWalk {
       rows,
       sizes: { scrubPageRows: limit, scrubPageBytes: pageBytes },
     } = this.#options
-    const found: RowView[] = []
+    const found: KeyedRow[] = []
     const options = { table: base, nowSeconds: rows.nowSeconds, range, limit, pageBytes }
     const page = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
     await rows.read(page.command, page)
@@ -304,7 +304,7 @@ export class ScrubWalk {
   async #askOwners(
     base: TableSchema,
     views: readonly TableSchema[],
-    rows: readonly RowView[],
+    rows: readonly KeyedRow[],
     params: WalkParams,
   ): Promise<void> {
     const { shouldRepair, counts, wants, only } = params
@@ -397,7 +397,7 @@ export class ScrubWalk {
 export function projectedAt(
   base: TableSchema,
   view: TableSchema,
-  row: RowView,
+  row: KeyedRow,
   viewKey: readonly Buffer[],
 ): FoundEntry {
   const entry = projectEntry(base, view, row, viewKey)

@@ -106,7 +106,7 @@ export class Scrubber {
    * By base table, the value of `#changes` at the start of the last pass that ran uninterrupted and compared every
    * entry.
    */
-  readonly #seen = new Map<TableId, number>()
+  readonly #changesAtLastPass = new Map<TableId, number>()
   /** The throttles of the passes in progress, by base table. */
   readonly #throttles = new Map<TableId, JobThrottle>()
   #nodeUpCount = 0
@@ -227,14 +227,14 @@ export class Scrubber {
     const changes = this.#changes(base)
     const throttle =
       this.#throttles.get(id) ?? new JobThrottle(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
-    if (this.#seen.get(id) === changes || throttle.isPaused) return
+    if (this.#changesAtLastPass.get(id) === changes || throttle.isPaused) return
     this.#throttles.set(id, throttle)
     const counts = noCounts()
     const { place: from } = this.#record(base)
     // A paused pass returns instead of waiting, so that it does not block the scrubs of other tables.
     const shouldContinue = (): boolean =>
       !this.#isStopped && !throttle.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
-    const page = async (place: PassPosition, rows: number): Promise<boolean> => {
+    const onPageDone = async (place: PassPosition, rows: number): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
       throttle.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
       await throttle.wait(Math.max(rows, MIN_ROWS_PER_PAGE), shouldContinue)
@@ -251,12 +251,12 @@ export class Scrubber {
         counts,
         from,
         yieldToClients,
-        page,
+        onPageDone,
       }))
     )
       return
     // A pass that was resumed, or could not compare every entry, is followed by another one.
-    if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
+    if (from === null && counts.unsure === 0) this.#changesAtLastPass.set(id, changes)
     this.#throttles.delete(id)
     this.#logRepairs(base, counts)
     await this.#note(

@@ -19,7 +19,7 @@ interface Progress {
 
 const POLL_MS = 200
 
-export function addRepairVerb(tool: Command, ask: PrintingRequester): void {
+export function addRepairCommand(tool: Command, ask: PrintingRequester): void {
   tool
     .command("repair [keyspace] [tables...]")
     .description("synchronize the replicas of tables; views are repaired through their base tables")

@@ -6,7 +6,7 @@ import { type Requester, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
-export function addNodeVerbs(tool: Command, ask: Requester): void {
+export function addNodeCommands(tool: Command, ask: Requester): void {
   addReport<Info, { tokens?: boolean }>(
     tool,
     ask,
@@ -160,7 +160,7 @@ function infoText(info: Info, { tokens }: { readonly tokens?: boolean }): string
     cache.name === "chunks" ? "Chunk Cache" : "Index Cache",
     `entries ${cache.entry_count}, size ${sizeText(cache.size_bytes)}, capacity ${sizeText(cache.capacity_bytes)}, ${cache.request_count - cache.hit_count} misses, ${cache.request_count} requests`,
   ])
-  const shown: readonly (readonly [string, string])[] =
+  const tokenLines: readonly (readonly [string, string])[] =
     tokens === true
       ? info.tokens.map((token) => ["Token", token] as const)
       : [["Token", `(invoke with -T/--tokens to see all ${info.tokens.length} tokens)`]]
@@ -178,7 +178,7 @@ function infoText(info: Info, { tokens }: { readonly tokens?: boolean }): string
     ["Rack", info.rack],
     ["Exceptions", String(info.unexpectedExceptions)],
     ...caches,
-    ...shown,
+    ...tokenLines,
     ["Bootstrap state", info.state === "joining" ? "IN_PROGRESS" : "COMPLETED"],
     ["Decommissioning", String(info.state === "leaving")],
   ]

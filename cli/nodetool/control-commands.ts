@@ -6,7 +6,7 @@ import { type Requester, type Parameters, UsageError } from "../../node/admin/ad
 import { type ReportCommand, addReport } from "./report.ts"
 import { columns } from "./text.ts"
 
-interface Verb extends Pick<ReportCommand<unknown>, "name" | "alias" | "description" | "options"> {
+interface ControlCommand extends Pick<ReportCommand<unknown>, "name" | "alias" | "description" | "options"> {
   /** Formats the node's response. A command without it prints nothing. */
   readonly text?: (answer: never, options: Options, args: readonly string[]) => string
 }
@@ -15,7 +15,7 @@ type Rows = readonly Readonly<Record<string, unknown>>[]
 
 const TABLES = "[keyspace] [table...]"
 
-const REPLICATION: readonly Verb[] = [
+const REPLICATION: readonly ControlCommand[] = [
   { name: "disablegossip", description: "stop sending heartbeats, so that peers mark this node as down" },
   { name: "enablegossip", description: "resume sending heartbeats" },
   { name: "statusgossip", description: "print whether heartbeats are sent", text: runningText },
@@ -48,7 +48,7 @@ const REPLICATION: readonly Verb[] = [
   { name: "reloadlocalschema", alias: "resetlocalschema", description: "catch up with the cluster's schema" },
 ]
 
-const COMPACTION: readonly Verb[] = [
+const COMPACTION: readonly ControlCommand[] = [
   { name: `disableautocompaction ${TABLES}`, description: "disable automatic compaction" },
   { name: `enableautocompaction ${TABLES}`, description: "enable automatic compaction" },
   {
@@ -106,7 +106,7 @@ const COMPACTION: readonly Verb[] = [
   { name: "rebuild_index <keyspace> <table> <index...>", description: "rebuild secondary indexes on this node" },
 ]
 
-const SECURITY_AND_DIAGNOSIS: readonly Verb[] = [
+const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
   {
     name: "enableauditlog",
     description: "enable the audit log",
@@ -175,7 +175,7 @@ const SECURITY_AND_DIAGNOSIS: readonly Verb[] = [
   },
 ]
 
-export function addControlVerbs(tool: Command, ask: Requester): void {
+export function addControlCommands(tool: Command, ask: Requester): void {
   for (const { text, ...verb } of [...REPLICATION, ...COMPACTION, ...SECURITY_AND_DIAGNOSIS]) {
     const names = verb.name
       .split(" ")

@@ -46,7 +46,7 @@ interface StatsOptions {
   readonly i?: boolean
 }
 
-export function addStatisticsVerbs(tool: Command, ask: Requester): void {
+export function addStatisticsCommands(tool: Command, ask: Requester): void {
   addReport<AllStats, StatsOptions>(
     tool,
     ask,

@@ -1,6 +1,6 @@
 // The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
 import type { Command } from "commander"
-import { abortedText, addAbortVerbs } from "./abort-verbs.ts"
+import { abortedText, addAbortCommands } from "./abort-commands.ts"
 import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
@@ -41,7 +41,7 @@ interface MoveProgress {
 
 const POLL_MS = 500
 
-export function addMemberVerbs(tool: Command, ask: PrintingRequester): void {
+export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
     ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
   addReport<{ members: readonly ListedMember[] }>(
@@ -109,7 +109,7 @@ export function addMemberVerbs(tool: Command, ask: PrintingRequester): void {
         await followOwn(ask, ({ tokens }) => tokens.length > 0)
       }),
     )
-  addAbortVerbs(tool, ask)
+  addAbortCommands(tool, ask)
 }
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {

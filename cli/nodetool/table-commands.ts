@@ -14,7 +14,7 @@ interface ListedCompaction {
   readonly totalBytes: number
 }
 
-export function addTableVerbs(tool: Command, ask: PrintingRequester): void {
+export function addTableCommands(tool: Command, ask: PrintingRequester): void {
   for (const [verb, description] of [
     ["flush", "write memtables to SSTables"],
     ["compact", "merge each table's SSTables"],

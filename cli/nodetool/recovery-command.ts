@@ -8,7 +8,7 @@ import type { KeyspaceLoss } from "../../node/admin/possible-losses.ts"
 import type { Requester } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 
-export function addRecoveryVerb(tool: Command, ask: Requester): void {
+export function addRecoveryCommand(tool: Command, ask: Requester): void {
   addReport<RecoveryReport, { readonly dryRun?: boolean }>(
     tool,
     ask,

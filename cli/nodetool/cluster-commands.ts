@@ -4,7 +4,7 @@
 import type { Command } from "commander"
 import { type Requester, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
-import { type ListedMember, loadText, ownsText } from "./member-verbs.ts"
+import { type ListedMember, loadText, ownsText } from "./member-commands.ts"
 
 interface Endpoint {
   readonly address: string
@@ -44,7 +44,7 @@ interface Gossip {
   readonly hostId: string
 }
 
-export function addClusterVerbs(tool: Command, ask: Requester): void {
+export function addClusterCommands(tool: Command, ask: Requester): void {
   addReport<{ members: readonly ListedMember[]; tokens: readonly { hostId: string; token: string }[] }>(
     tool,
     ask,
@@ -123,8 +123,8 @@ function ringText(members: readonly ListedMember[], tokens: readonly { hostId: s
     const byId = new Map(
       members.filter(({ dataCenter }) => dataCenter === center).map((member) => [member.hostId, member]),
     )
-    const own = tokens.filter(({ hostId }) => byId.has(hostId))
-    const rows = own.map(({ hostId, token }) => {
+    const centerTokens = tokens.filter(({ hostId }) => byId.has(hostId))
+    const rows = centerTokens.map(({ hostId, token }) => {
       const member = byId.get(hostId) as ListedMember
       return line([
         member.address,
@@ -137,7 +137,7 @@ function ringText(members: readonly ListedMember[], tokens: readonly { hostId: s
       ])
     })
     // The ring wraps around, so the first line shows the last token, where the first token's range begins.
-    const first = line(["", "", "", "", "", "", own.at(-1)?.token ?? ""])
+    const first = line(["", "", "", "", "", "", centerTokens.at(-1)?.token ?? ""])
     return `\nDatacenter: ${center}\n==========\n${line(["Address", "Rack", "Status", "State", "Load", "Owns", "Token"])}${first}${rows.join("")}`
   })
   return `${texts.join("")}\n  Warning: "nodetool ring" is used to output all the tokens of a node.\n  To view status related info of a node use "nodetool status" instead.\n\n\n  `

@@ -29,7 +29,7 @@ function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }):
   return `Snapshot Details: \n${columns([header, ...rows])}\n\nTotal TrueDiskSpaceUsed: ${sizeText(total)}\n\n`
 }
 
-export function addSnapshotVerbs(tool: Command, ask: PrintingRequester): void {
+export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void {
   tool
     .command("snapshot [keyspaces...]")
     .description("take a snapshot of keyspaces or tables")

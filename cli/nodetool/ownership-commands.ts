@@ -5,7 +5,7 @@ import type { CopyStats } from "../../coordinator/moves/table-copy.ts"
 import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
 import { sizeText } from "./text.ts"
 
-export function addOwnershipVerbs(tool: Command, ask: PrintingRequester): void {
+export function addOwnershipCommands(tool: Command, ask: PrintingRequester): void {
   tool
     .command("assassinate <address>")
     .description("remove a dead node without streaming its data; a last resort if removenode cannot be used")

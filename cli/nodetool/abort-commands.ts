@@ -15,7 +15,7 @@ const NODE_OPTIONS: Pick<ReportCommand<Options>, "options" | "parameters"> = {
     (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
 }
 
-const VERBS: readonly ReportCommand<Options, unknown>[] = [
+const COMMANDS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortmovement", description: "abort whichever range movement is in progress" },
   { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...NODE_OPTIONS },
   { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...NODE_OPTIONS },
@@ -24,8 +24,8 @@ const VERBS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortrebuild", description: "stop this node's rebuild" },
 ]
 
-export function addAbortVerbs(tool: Command, ask: Requester): void {
-  for (const verb of VERBS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
+export function addAbortCommands(tool: Command, ask: Requester): void {
+  for (const verb of COMMANDS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
 }
 
 /** Formats the response to an abort. Returns "" for older releases, which do not report what they aborted. */
