@@ -12,9 +12,9 @@
 // 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
-// Views, tables with gc_grace_seconds = 0, and the keyspaces `system` and `system_*` are skipped.
+// Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped.
 import { maxOf } from "../../data/arrays.ts"
-import type { TableId, TableSchema } from "../../data/schema.ts"
+import { type TableId, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -214,7 +214,7 @@ export class RepairSchedule {
 }
 
 export function isScheduled({ keyspace, kind, options }: TableSchema): boolean {
-  return kind === "table" && options.gcGraceSeconds > 0 && keyspace !== "system" && !keyspace.startsWith("system_")
+  return kind === "table" && options.gcGraceSeconds > 0 && !isBuiltInKeyspace(keyspace)
 }
 
 export function scheduledTables({ schema }: Snapshot): TableSchema[] {

@@ -11,6 +11,7 @@ import { factorOf } from "../../coordinator/cluster/replication.ts"
 import { strandedKeyspace } from "../../coordinator/cluster/stranded-data.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
 import { isSnapshotDue, ownedRanges } from "../../coordinator/moves/move-ranges.ts"
+import { isBuiltInKeyspace } from "../../data/schema.ts"
 import { MIN_TOKEN, equalTokens, formatToken, parseToken } from "../../data/token.ts"
 import type { NodeDescriptor, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -88,9 +89,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
   const snapshot = metadata.current()
   if (keyspace !== null && !snapshot.schema.keyspaces.has(keyspace))
     throw new UsageError(`The keyspace ${keyspace}, does not exist`)
-  const users = [...snapshot.schema.keyspaces.values()].filter(
-    ({ name }) => name !== "system" && !name.startsWith("system_"),
-  )
+  const users = [...snapshot.schema.keyspaces.values()].filter(({ name }) => !isBuiltInKeyspace(name))
   const isAlike = new Set(users.map(({ replication }) => JSON.stringify(replication))).size === 1
   const ownershipKeyspace = keyspace ?? (isAlike ? (users[0]?.name ?? null) : null)
   return [...snapshot.nodes.values()].map((node) => ({
@@ -332,8 +331,7 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
     const replication = snapshot.replication(name)
     const factor = factorOf(replication, dataCenter)
     const { length } = others.filter((other) => replication.kind === "simple" || other.dataCenter === dataCenter)
-    const isOfUser = name !== "system" && !name.startsWith("system_")
-    if (!isOfUser || replication.kind === "local" || factor <= length) continue
+    if (isBuiltInKeyspace(name) || replication.kind === "local" || factor <= length) continue
     throw new OperationError(
       `Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + 1}). Perform a forceful decommission to ignore.`,
     )

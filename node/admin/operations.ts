@@ -1,7 +1,7 @@
 // The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
 // verbs are named after nodetool's commands, and `belvedere nodetool` is the client. Verbs that are not listed here are
 // looked up in controls.ts.
-import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import { type KeyspaceSchema, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
@@ -114,7 +114,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")
   if (keyspace === null)
-    return [...schema().keyspaces.values()].filter(({ name }) => !isSystem(name)).flatMap(storedTablesOf)
+    return [...schema().keyspaces.values()].filter(({ name }) => !isBuiltInKeyspace(name)).flatMap(storedTablesOf)
   const found = schema().keyspaces.get(keyspace)
   if (found === undefined || found.virtual) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
   const names = parameters.getAll("table")
@@ -160,10 +160,6 @@ function describe({ storage }: OperationParts, info: SnapshotInfo): OperationRes
 
 function storedTablesOf(keyspace: KeyspaceSchema): TableSchema[] {
   return [...keyspace.tables.values()].filter(({ kind }) => kind !== "virtual")
-}
-
-function isSystem(keyspace: string): boolean {
-  return keyspace === "system" || keyspace.startsWith("system_")
 }
 
 function nameOf(table: TableSchema): string {

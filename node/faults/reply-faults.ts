@@ -26,8 +26,8 @@ import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isCounterTable } from "../../data/counters.ts"
-import type { TableSchema } from "../../data/schema.ts"
 import { copyOptions } from "../../coordinator/statements/prior-reads.ts"
+import { type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 /** The errors that a rule can return, under the names that drivers use. */
@@ -220,7 +220,7 @@ function ruleMatches(
 ): boolean {
   // System tables match only if the rule names them, so that drivers can still connect.
   const isMeant = ({ keyspace, name }: TableSchema): boolean =>
-    table === null ? !/^system(_|$)/.test(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`)
+    table === null ? !isBuiltInKeyspace(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`)
   // A statement that touches no rows, such as CREATE, matches only a rule that has a statement text and no table.
   if (tables.length === 0 ? table !== null || statement === null : !tables.some(isMeant)) return false
   if (statement !== null && !texts.some((text) => text.includes(statement.toLowerCase()))) return false
