@@ -2,8 +2,9 @@ import { readFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/bytes.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { type AppendFile, DiskError } from "../../runtime/disk.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type SimulatedProcess, type Simulation, createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -106,6 +107,20 @@ class Setting {
     this.open(part)
   }
 
+  /** Cuts the power as soon as `stored` reports success, and returns the hints that are delivered after a restart. */
+  async deliveredAfterPowerLoss(stored: MaybePromise<boolean>, seed: number): Promise<string[]> {
+    let isStored = false
+    void Promise.resolve(stored).then((areKept) => {
+      isStored = areKept
+    })
+    await this.simulation.run(() => isStored, { maxMs: 5000 })
+    this.process.disk.powerLoss(new SimulatedRandom(seed))
+    this.restart()
+    this.isUp = true
+    await this.pass(2000)
+    return this.delivered
+  }
+
   async pass(ms: number): Promise<void> {
     await this.simulation.run(this.simulation.scheduler.nowMicros / 1000 + ms)
   }
@@ -177,6 +192,39 @@ describe("hints", () => {
       setting.isUp = true
       await setting.pass(2000)
       expect(setting.delivered.length).toBe(6)
+    }
+  })
+
+  test("are not reported as stored while an overlapping call's sync is still running", async () => {
+    for (let seed = 0; seed < 10; seed++) {
+      const setting = new Setting({ syncsBeforeAck: true })
+      setting.process.disk.syncLatencyMs = [10, 10]
+      setting.add(insert("k", 1, "v", 1))
+      void setting.hints.store()
+      // The first call is still syncing the parent directory, so its sync of the file will cover the second hint too.
+      await setting.pass(1)
+      setting.add(insert("k", 2, "v", 1))
+      expect(await setting.deliveredAfterPowerLoss(setting.hints.store(), seed)).toContain(text(insert("k", 2, "v", 1)))
+    }
+  })
+
+  test("are not reported as stored while their file, sealed during the sync, is still syncing", async () => {
+    const large = insert("k", 0, "v".repeat(1000), 1)
+    for (let seed = 0; seed < 10; seed++) {
+      const setting = new Setting({ syncsBeforeAck: true, sizes: { ...DEFAULT_SIZES, hintFileBytes: 1000 } })
+      void setting.hints.store()
+      await setting.pass(100)
+      setting.process.disk.syncLatencyMs = [10, 10]
+      setting.add(large)
+      setting.hints.writeOut()
+      setting.add(insert("k", 1, "v", 1))
+      const stored = setting.hints.store()
+      await setting.pass(1)
+      setting.process.disk.syncLatencyMs = [1000, 1000]
+      setting.add(large)
+      setting.hints.writeOut()
+      setting.process.disk.syncLatencyMs = [10, 10]
+      expect(await setting.deliveredAfterPowerLoss(stored, seed)).toContain(text(insert("k", 1, "v", 1)))
     }
   })
 

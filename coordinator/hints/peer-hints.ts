@@ -46,7 +46,9 @@ export class PeerHints {
   readonly #fileBytes: number
   #sequence = 1
   /** Whether everything written is durable or covered by a sync that `synced` has already started. */
-  #isSynced = true
+  #isCovered = true
+  /** The latest sync that `synced` started. It resolves only after the earlier ones. */
+  #syncing: Promise<unknown> = Promise.resolve()
   /** The syncs of the files sealed since the last call of `synced`. */
   #sealing: Promise<void> = Promise.resolve()
   #open: OpenHints | null = null
@@ -96,7 +98,7 @@ export class PeerHints {
     try {
       const open = this.#open ?? this.#create(nowMicros)
       open.file.write(this.#buffer.view())
-      this.#isSynced = false
+      this.#isCovered = false
       open.hintFile.size = open.file.size
       this.lastErrorCode = null
       if (open.file.size >= this.#fileBytes) this.seal()
@@ -143,25 +145,28 @@ export class PeerHints {
     this.sealed.push(open.hintFile)
   }
 
-  /**
-   * Syncs the hints written so far, and their files' directory entries. Rejects with DiskError. If nothing was written
-   * since the last call, it resolves at once, even while that call's sync is still running.
-   */
+  /** Resolves when the hints written so far and their files' directory entries are durable. Rejects with DiskError. */
   async synced(): Promise<void> {
-    if (this.#isSynced) return
-    this.#isSynced = true
+    if (!this.#isCovered) {
+      this.#isCovered = true
+      // An earlier sync that is still running may be the one that covers the caller's hints.
+      this.#syncing = Promise.all([this.#syncing, this.#sync()]).catch((error: unknown) => {
+        this.#isCovered = false
+        this.#syncing = Promise.resolve()
+        throw error
+      })
+    }
+    await this.#syncing
+  }
+
+  async #sync(): Promise<void> {
     const sealing = this.#sealing
     this.#sealing = Promise.resolve()
-    try {
-      await sealing
-      if (this.#open !== null) await syncOf(this.#open.file)
-      await new Promise<void>((resolve, reject) => {
-        this.#disk.syncDirectory(this.#directory, (error) => (error === null ? resolve() : reject(error)))
-      })
-    } catch (error) {
-      this.#isSynced = false
-      throw error
-    }
+    // Start the open file's sync before any await, during which the file could be sealed.
+    await Promise.all([sealing, this.#open === null ? null : syncOf(this.#open.file)])
+    await new Promise<void>((resolve, reject) => {
+      this.#disk.syncDirectory(this.#directory, (error) => (error === null ? resolve() : reject(error)))
+    })
   }
 
   /** Deletes a sealed file. Throws DiskError; the file is then delivered again after a restart, which is harmless. */
