@@ -133,14 +133,19 @@ export class HintDelivery {
     const hints: HintRecord[] = []
     const waiting: Promise<HintOutcome>[] = []
     let at = file.deliveredTo
-    while (waiting.length < this.#options.batch) {
-      const hint = decodeHint(content, at)
-      if (hint === null) break
-      at = hint.end
-      const answer = this.#deliver(peer.node, hint)
-      if (answer === null) continue
-      hints.push(hint)
-      waiting.push(answer)
+    try {
+      while (waiting.length < this.#options.batch) {
+        const hint = decodeHint(content, at)
+        if (hint === null) break
+        const answer = this.#deliver(peer.node, hint)
+        at = hint.end
+        if (answer === null) continue
+        hints.push(hint)
+        waiting.push(answer)
+      }
+    } catch (error) {
+      // The hints already sent may need a retry, so finish this batch. The next one starts at the damage, and throws.
+      if (!(error instanceof CorruptionError) || waiting.length === 0) throw error
     }
     const answers = await Promise.all(waiting)
     if (answers.length === 0) return at

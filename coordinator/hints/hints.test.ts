@@ -458,6 +458,24 @@ describe("hints", () => {
     expect(setting.files()).toEqual(["2-00000001.hints.damaged"])
     expect(setting.lines[0]).toContain(path)
   })
+
+  test.each(["times out", "is rejected"])("before the damage in a file are retried if delivery %s", async (failure) => {
+    const setting = new Setting()
+    setting.add(insert("k", 1, "intact", 1))
+    setting.add(insert("k", 2, "damaged", 1))
+    await setting.pass(10)
+    const path = `${DIRECTORY}/2-00000001.hints`
+    setting.process.disk.corrupt(path, contents(setting, path).length - 1)
+    if (failure === "times out") setting.takes = false
+    else setting.refused.set("intact", new WriteFailureError(CONSISTENCY.one, 0, 1, [], "SIMPLE"))
+    setting.isUp = true
+    await setting.pass(2000)
+    setting.takes = true
+    setting.refused.clear()
+    await setting.pass(10_000)
+    expect(setting.delivered).toEqual([text(insert("k", 1, "intact", 1))])
+    expect(setting.files()).toEqual(["2-00000001.hints.damaged"])
+  })
 })
 
 function contents(setting: Setting, path: string): Buffer {
