@@ -195,7 +195,7 @@ function keyOf(
 
 /**
  * Returns the size of the view key's partition key or clustering if it exceeds the limit, and null otherwise. A client
- * write that produces such a key is rejected. A row that existed before the view was created is left out of the view.
+ * write whose own values produce such a key is rejected. Any other row with such a key is left out of the view.
  */
 export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): number | null {
   const { partitionColumns, clusteringOverheadBytes } = shape

@@ -16,8 +16,13 @@ interface Session {
   view(): Promise<string[]>
 }
 
-async function session(seed: number): Promise<Session> {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
+async function session(seed: number, hasViewExtensions = false): Promise<Session> {
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes: 3,
+    schema: testSchema(3),
+    configure: () => ({ hasViewExtensions }),
+  })
   const run = (text: string, values: readonly Buffer[] = []) =>
     cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all, values }))
   const view = async (): Promise<string[]> => {
@@ -81,4 +86,18 @@ test("an existing row whose value is too long for a key stays out of a new view 
   await run("UPDATE app.base SET a = 'short' WHERE k = 'k' AND c = '1'")
   await cluster.sleep(2000)
   expect(await view()).toEqual(["k/1/b 5", "k/2/b 7"])
+})
+
+test("a row whose key is too long only together with stored values leaves the view until it fits again", async () => {
+  const { cluster, run, view } = await session(3, true)
+  await run("CREATE MATERIALIZED VIEW app.by_a AS SELECT * FROM app.base PRIMARY KEY ((a, b), k, c)")
+  await run(INSERT, [Buffer.from("k"), Buffer.from("1"), of(40_000), Buffer.from("b")])
+  await cluster.sleep(2000)
+  expect(await view()).toEqual(["k/1/b 40000"])
+  await run("UPDATE app.base SET b = ? WHERE k = 'k' AND c = '1'", [of(40_000)])
+  await cluster.sleep(2000)
+  expect(await view()).toEqual([])
+  await run("UPDATE app.base SET b = 'short' WHERE k = 'k' AND c = '1'")
+  await cluster.sleep(2000)
+  expect(await view()).toEqual(["k/1/short 40000"])
 })

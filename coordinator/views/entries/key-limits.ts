@@ -1,6 +1,7 @@
 // Size checks on the coordinator. They reject a row whose key in one of the table's views would exceed the maximum key
 // size, and a value that Cassandra's legacy secondary indexes would not accept. Only the values in the write itself are
-// measured, because the stored row is not read.
+// measured, because the stored row is not read. If stored values make the key too long, replicas leave the row out of
+// the view.
 //
 // The checks run on the coordinator because only the client can act on the error. A replica must accept any write that
 // another replica has accepted.
