@@ -61,6 +61,21 @@ test("the output of DESCRIBE recreates the same views, in dependency order", () 
   expect(described(schemaOf(described(first)))).toEqual(described(first))
 })
 
+test.each([`u = {"Foo": 1, "select": 2, "a b": 3}`, `u = {"Foo": - -1}`, "u = {k: 1}"])(
+  "the filter %s survives a column rename and DESCRIBE",
+  (condition) => {
+    const first = schemaOf([
+      "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+      `CREATE TYPE parts ("Foo" int, foo int, "select" int, "a b" int, k int)`,
+      "CREATE TABLE t (k int PRIMARY KEY, u frozen<parts>)",
+      `CREATE MATERIALIZED VIEW v AS SELECT k, u, k + 1 AS n FROM t WHERE ${condition} AND k > 0 PRIMARY KEY (k)`,
+      "ALTER TABLE t RENAME k TO id",
+    ])
+    expect(first.table("v").view!.whereClause).toBe(`${condition} AND id > 0`)
+    expect(schemaOf(described(first)).table("v").view!.filters).toEqual(first.table("v").view!.filters)
+  },
+)
+
 test.each([
   "a - -1",
   "- -a",
@@ -73,6 +88,7 @@ test.each([
   "{a, b}",
   "floor(t, 1h30m)",
   "system.token(a, 0xff)",
+  '"Ks"."Fn"(a)',
   "CAST(a / 1e3 AS text)",
   "(a, NULL, -Infinity)",
 ])("%s survives printing and parsing", (text) => {

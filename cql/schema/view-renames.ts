@@ -8,7 +8,7 @@
 import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { renameInWhereClause, renameQualified } from "./where-text.ts"
+import { renameInHaving, renameInWhereClause, renameQualified } from "./where-text.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
 
 interface Rename {
@@ -76,7 +76,7 @@ function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
       column.name === from && column.kind !== "regular" ? { ...column, name: to } : column,
     ),
     selectors: groups.selectors.map((text) => renamedIn(text, { from, to })),
-    ...(groups.having === undefined ? {} : { having: renameInWhereClause(groups.having, from, to) }),
+    ...(groups.having === undefined ? {} : { having: renameInHaving(groups.having, from, to) }),
   }
 }
 

@@ -32,16 +32,27 @@ export function whereConditions(whereClause: string): WhereCondition[] {
   })
 }
 
-/** Renames a column in a clause. String literals and function names are left unchanged. */
+/**
+ * Renames a column in a normalized clause. Only the first token of a condition is a column: a later one with the same
+ * text is part of a constant, such as a UDT field.
+ */
 export function renameInWhereClause(whereClause: string, from: string, to: string): string {
   const old = quoteIdentifier(from)
   return whereClause.replace(TOKEN, (token: string, at: number) =>
-    token === old && whereClause[at + token.length] !== "(" ? quoteIdentifier(to) : token,
+    token === old && (at === 0 || whereClause.endsWith(" AND ", at)) ? quoteIdentifier(to) : token,
+  )
+}
+
+/** Renames a column in a HAVING clause. String literals and function names are left unchanged. */
+export function renameInHaving(having: string, from: string, to: string): string {
+  const old = quoteIdentifier(from)
+  return having.replace(TOKEN, (token: string, at: number) =>
+    token === old && having[at + token.length] !== "(" ? quoteIdentifier(to) : token,
   )
 }
 
 /**
- * Like `renameInWhereClause`, for a text in which all columns are written as `table.column`. `tables` lists the names
+ * Like `renameInHaving`, for a text in which all columns are written as `table.column`. `tables` lists the names
  * or aliases of the column's table.
  */
 export function renameQualified(text: string, tables: readonly string[], from: string, to: string): string {

@@ -5,7 +5,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
 import { TokenStream } from "../language/token-stream.ts"
 import { typeNodeText } from "../values/types.ts"
-import { termCql } from "../terms/term-text.ts"
+import { functionNameCql, negatedCql, termCql } from "../terms/term-text.ts"
 
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
@@ -99,7 +99,7 @@ export function expressionCql(node: Selectable): string {
     case "udt":
       return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${expressionCql(value)}`).join(", ")}}`
     case "function":
-      return `${node.name.keyspace === null ? "" : `${node.name.keyspace}.`}${node.name.name}(${list(node.arguments)})`
+      return `${functionNameCql(node.name)}(${list(node.arguments)})`
     case "typeHint":
       return `(${typeNodeText(node.type)}) ${expressionCql(node.operand)}`
     case "cast":
@@ -107,8 +107,7 @@ export function expressionCql(node: Selectable): string {
     case "arithmetic":
       return `${expressionCql(node.left)} ${node.operator} ${expressionCql(node.right)}`
     case "negation":
-      // Two minus signs in a row would begin a comment.
-      return `-${expressionCql(node.operand).replace(/^-/, " -")}`
+      return negatedCql(expressionCql(node.operand))
   }
 }
 

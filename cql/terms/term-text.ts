@@ -1,42 +1,52 @@
 // Formats terms as text, either for display or as CQL that can be parsed again.
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { Term } from "../language/ast-terms.ts"
+import type { FunctionName, Term } from "../language/ast-terms.ts"
 import { typeNodeText } from "../values/types.ts"
 import { inHashOrder } from "./hash-order.ts"
 
 /** Formats a term for error messages and result column names. Quotes inside strings are not escaped. */
 export function termText(term: Term): string {
-  return textOf(term, { quote: plainQuotes, fields: hashedFields })
+  return textOf(term, { isCql: false, fields: hashedFields })
 }
 
 /** Like `termText`, for a term that is itself a selector. UDT fields keep their written order. */
 export function selectedText(term: Term): string {
-  return textOf(term, { quote: plainQuotes, fields: asGiven })
+  return textOf(term, { isCql: false, fields: asGiven })
 }
 
-/**
- * Formats a term as CQL, escaping the quotes in strings so that it can be parsed again. Field and function names are
- * not quoted.
- */
+/** Formats a term as CQL that parses back to the same term. */
 export function termCql(term: Term): string {
-  return textOf(term, { quote: quoteString, fields: asGiven })
+  return textOf(term, { isCql: true, fields: asGiven })
+}
+
+/** Formats a function's name as CQL. `token` is a reserved word, but needs no quotes here. */
+export function functionNameCql({ keyspace, name }: FunctionName): string {
+  return (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + (name === "token" ? name : quoteIdentifier(name))
+}
+
+/** Negates the CQL text of an operand. Two minus signs in a row would begin a comment. */
+export function negatedCql(operand: string): string {
+  return operand.startsWith("-") ? `- ${operand}` : `-${operand}`
 }
 
 type Fields = Extract<Term, { readonly kind: "udt" }>["fields"]
 
 interface TextStyle {
-  readonly quote: (string: string) => string
+  /** Whether to quote and escape the text so that it can be parsed again. */
+  readonly isCql: boolean
   readonly fields: (fields: Fields) => Fields
 }
 
-const plainQuotes = (string: string): string => `'${string}'`
+const plainName = ({ keyspace, name }: FunctionName): string => (keyspace === null ? name : `${keyspace}.${name}`)
 const asGiven = (fields: Fields): Fields => fields
 
 function textOf(term: Term, style: TextStyle): string {
   const text = (part: Term): string => textOf(part, style)
   switch (term.kind) {
     case "constant":
-      return term.type === "string" ? style.quote(term.text) : term.text
+      if (term.type !== "string") return term.text
+      return style.isCql ? quoteString(term.text) : `'${term.text}'`
     case "null":
       return "NULL"
     case "marker":
@@ -50,12 +60,12 @@ function textOf(term: Term, style: TextStyle): string {
     case "udt":
       return `{${style
         .fields(term.fields)
-        .map(({ name, value }) => `${name}: ${text(value)}`)
+        .map(({ name, value }) => `${style.isCql ? quoteIdentifier(name) : name}: ${text(value)}`)
         .join(", ")}}`
     case "tuple":
       return `(${term.elements.map(text).join(", ")})`
     case "function":
-      return `${term.name.keyspace === null ? "" : term.name.keyspace + "."}${term.name.name}(${term.arguments.map(text).join(", ")})`
+      return `${style.isCql ? functionNameCql(term.name) : plainName(term.name)}(${term.arguments.map(text).join(", ")})`
     case "typeHint":
       return `(${typeNodeText(term.type)})${text(term.operand)}`
     case "cast":
@@ -63,7 +73,7 @@ function textOf(term: Term, style: TextStyle): string {
     case "arithmetic":
       return `${text(term.left)} ${term.operator} ${text(term.right)}`
     case "negation":
-      return `-${text(term.operand)}`
+      return style.isCql ? negatedCql(text(term.operand)) : `-${text(term.operand)}`
   }
 }
 
