@@ -1,4 +1,5 @@
 // Parses sizes and durations in the notation of cassandra.yaml, such as `32MiB` or `10s`.
+import { ownValue } from "./own-value.ts"
 
 /** The number of bytes in each size unit. */
 export const SIZE_UNITS: Readonly<Record<string, number>> = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 }
@@ -16,7 +17,7 @@ export function inUnit(
   example: string,
 ): number {
   const [, digits = "", unit = ""] = /^(\d+)\s*([A-Za-z]+)$/.exec(String(value)) ?? []
-  const factor = units[unit]
+  const factor = ownValue(units, unit)
   if (factor === undefined)
     throw new Error(`${setting}: ${String(value)} is not a number with a unit, as in ${example}`)
   return Number(digits) * factor

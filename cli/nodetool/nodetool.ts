@@ -1,6 +1,7 @@
 // `belvedere nodetool`: the subset of Cassandra's nodetool that Belvedere supports, sent over a node's admin HTTP port.
 // The exit codes match nodetool's: 1 for a usage error and 2 for an error on the node.
 import { Command, Option } from "commander"
+import { ownValue } from "../../data/own-value.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { type PrintingRequester, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
 import { addClusterCommands } from "./cluster-commands.ts"
@@ -36,7 +37,7 @@ const LONG_NAMES: Readonly<Record<string, string>> = {
 /** Runs nodetool with the arguments that follow `nodetool` on the command line, and sets the exit code. */
 export async function runNodetool(args: readonly string[]): Promise<void> {
   await nodetoolCommand().parseAsync(
-    args.map((arg) => LONG_NAMES[arg] ?? arg),
+    args.map((arg) => ownValue(LONG_NAMES, arg) ?? arg),
     { from: "user" },
   )
 }

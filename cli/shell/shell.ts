@@ -9,6 +9,7 @@ import { createInterface } from "node:readline"
 import { gunzipSync } from "node:zlib"
 import { Client, auth, policies, types } from "cassandra-driver"
 import { Command } from "commander"
+import { ownValue } from "../../data/own-value.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { resultText } from "./result-text.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
@@ -179,9 +180,10 @@ async function runOne(session: Session, statement: string): Promise<void> {
   const print = (line: string): void => void process.stdout.write(`${line}\n`)
   const [first = "", second = ""] = statement.toLowerCase().split(/\s+/)
   if (first === "consistency") {
-    const level = (types.consistencies as unknown as Record<string, number>)[
-      second.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())
-    ]
+    const level = ownValue(
+      types.consistencies as unknown as Record<string, number>,
+      second.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
+    )
     if (level === undefined)
       throw new Error(second === "" ? "CONSISTENCY needs a level" : `unknown consistency level ${second.toUpperCase()}`)
     session.consistency = level

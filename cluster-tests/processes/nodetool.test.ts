@@ -107,6 +107,10 @@ test("the names and types in --format json match the golden file (update it with
   expect(forms).toEqual(JSON.parse(readFileSync(FORMS, "utf8")))
 })
 
+test("an argument may be named like an inherited property", async () => {
+  expect((await nodetool("describering", "constructor")).out).toMatch(/keyspace:? constructor/i)
+})
+
 test("the ring, and the replicas of a key", async () => {
   const hostIds = (await client.execute("SELECT host_id FROM system.local")).rows.map((row) => String(row["host_id"]))
   const { out: status } = await nodetool("status", "ks")

@@ -54,6 +54,10 @@ test("settings in the file take effect, and command-line options override them",
   expect((await shell("-e", "SELECT rack FROM system.local")).out).toBe("\n rack\n------\n yaml\n\n(1 rows)\n")
 })
 
+test("an inherited property is not a consistency level", async () => {
+  expect((await shell("-e", "CONSISTENCY constructor")).error).toContain("unknown consistency level CONSTRUCTOR")
+})
+
 test("runs a gzipped script with a batch; an error does not stop a script, but sets the exit code", async () => {
   const script = join(folder, "script.cql.gz")
   writeFileSync(

@@ -1,6 +1,7 @@
 // Validates the `compaction` table option, that is, the strategy class and its sub-options, with Cassandra's error
 // messages. Several checks differ only in their message. The strategies themselves are implemented in
 // storage/compaction/.
+import { ownValue } from "../../data/own-value.ts"
 import { ConfigurationError } from "../errors.ts"
 import { type Options, type StoredOptions, classNameIn, sorted } from "./map-options.ts"
 import { formatDouble, parseJavaInteger } from "./properties.ts"
@@ -182,7 +183,7 @@ export function compactionOption(given: Options): StoredOptions {
   if (written === undefined) throw new ConfigurationError("Missing sub-option 'class' for the 'compaction' option")
   const className = classNameIn(COMPACTION_PACKAGE, written)
   const strategy = className.startsWith(COMPACTION_PACKAGE) ? className.slice(COMPACTION_PACKAGE.length) : ""
-  const strategyChecks = STRATEGIES[strategy]
+  const strategyChecks = ownValue(STRATEGIES, strategy)
   if (strategyChecks === undefined)
     throw new ConfigurationError(`Unable to find compaction strategy class '${className}'`)
   options.set("class", className)
@@ -197,7 +198,7 @@ function checkOptions(
 ): void {
   const unknown: string[] = []
   for (const [name, value] of options) {
-    const check = COMMON[name] ?? strategyChecks[name]
+    const check = ownValue(COMMON, name) ?? ownValue(strategyChecks, name)
     if (check !== undefined) check(value, name)
     else if (name !== "class") unknown.push(name)
   }

@@ -1,6 +1,7 @@
 // Validates the map-valued table options `caching` and `compression` (`compaction` is in compaction.ts) as Cassandra
 // does. It also normalizes them to the form that Cassandra stores and prints: full class names, defaults filled in, and
 // sorted keys.
+import { ownValue } from "../../data/own-value.ts"
 import { ConfigurationError } from "../errors.ts"
 import { parseJavaInteger } from "./properties.ts"
 
@@ -66,7 +67,7 @@ export function compressionOption(given: Options): StoredOptions {
     throw new ConfigurationError("The 'class' option must not be empty. To disable compression use 'enabled' : false")
   const className = classNameIn(COMPRESSION_PACKAGE, written)
   const compressorOptions = className.startsWith(COMPRESSION_PACKAGE)
-    ? COMPRESSOR_OPTIONS[className.slice(COMPRESSION_PACKAGE.length)]
+    ? ownValue(COMPRESSOR_OPTIONS, className.slice(COMPRESSION_PACKAGE.length))
     : undefined
   if (compressorOptions === undefined)
     throw new ConfigurationError(`Could not create Compression for type ${className}`)

@@ -155,11 +155,12 @@ const ENCODE = {
     return (value) => { if (!Array.isArray(value) || value.length > of.length) throw wrong("an array of up to " + of.length, value); return of.map((encode, index) => encode(value[index])) }
   },
   udt: ([, ...fields]) => {
-    const of = fields.map(([name, shape]) => [name, encoder(shape)])
+    // An omitted field named like a property of every object (constructor, valueOf) is null, not the inherited value.
+    const of = fields.map(([name, shape]) => [name, encoder(shape), name in Object.prototype])
     return (value) => {
       if (typeof value !== "object" || Array.isArray(value)) throw wrong("an object", value)
       for (const name of Object.keys(value)) if (!of.some(([known]) => known === name)) throw new TypeError("the type has no field " + name)
-      return of.map(([name, encode]) => encode(value[name]))
+      return of.map(([name, encode, isInherited]) => encode(isInherited && !Object.hasOwn(value, name) ? null : value[name]))
     }
   },
 }

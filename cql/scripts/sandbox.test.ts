@@ -360,3 +360,14 @@ test("the calls of one request share one timeout, which a new request or event l
   endTurn()
   expect(calls()).toBeGreaterThan(0)
 })
+
+test("an omitted UDT field is null even if every object inherits a property of its name", () => {
+  const fields = [{ name: "constructor", type: type("int") }]
+  const returnType = parseType("frozen<u>", (name) => ({ keyspace: "ks", name, fields }))
+  const returned = (body: string): unknown => {
+    const bytes = sandbox.compile({ ...SCRIPT, argumentNames: [], argumentTypes: [], returnType, body })([])
+    return Object.values(decodeValue(returnType, bytes!) as object)
+  }
+  expect(returned("return {}")).toEqual([null])
+  expect(returned("return { constructor: 1 }")).toEqual([1])
+})

@@ -157,6 +157,7 @@ test.each([
   [`{"links":{"x":{}}}`, "address:port"],
   [`{"links":{"x:1":{"delayMs":"1"}}}`, "delayMs: expected a number"],
   [`{"link":{}}`, "unknown fault: link"],
+  [`{"constructor":{}}`, "unknown fault: constructor"],
   [`{"disk":[{"kind":"erase"}]}`, "kind of a disk fault"],
   [`{"replies":[{"error":"x"}]}`, "known errors"],
   [`{"clock":{"advancedMs":-1}}`, "advancedMs: expected a number"],

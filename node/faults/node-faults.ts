@@ -24,7 +24,7 @@ export const NO_FAULTS: NodeFaults = { links: {}, disk: [], clock: { wallMs: 0, 
  */
 export function readNodeFaults(text: string): NodeFaults {
   const given = recordOf(JSON.parse(text), "faults")
-  for (const name of Object.keys(given)) if (!(name in NO_FAULTS)) throw new Error(`unknown fault: ${name}`)
+  for (const name of Object.keys(given)) if (!Object.hasOwn(NO_FAULTS, name)) throw new Error(`unknown fault: ${name}`)
   const clock = recordOf(given["clock"] ?? {}, "clock")
   return {
     links: Object.fromEntries(

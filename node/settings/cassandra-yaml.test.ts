@@ -136,3 +136,11 @@ test("data centre and rack are read from cassandra-rackdc.properties", () => {
   writeFileSync(join(directory, "cassandra-rackdc.properties"), "# place\ndc=dc2\nrack = r7\n")
   expect(read("num_tokens: 1").args).toEqual(["--tokens", "1", "--data-center", "dc2", "--rack", "r7"])
 })
+
+test.each(["constructor", "toString", "__proto__", "valueOf_in_ms"])("%s is an unknown setting", (name) => {
+  expect(read(`${name}: 1`).ignored).toEqual([name])
+})
+
+test("an inherited property is not a unit", () => {
+  expect(() => read("read_request_timeout: 5constructor")).toThrow("is not a number with a unit")
+})

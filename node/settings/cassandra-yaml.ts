@@ -9,6 +9,7 @@ import { dirname, join } from "node:path"
 import { chosenCategories } from "../../coordinator/statements/audit.ts"
 import { GUARDRAIL_SETTINGS } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { pushAll } from "../../data/arrays.ts"
+import { ownValue } from "../../data/own-value.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
 import { parseYaml } from "./parse-yaml.ts"
 
@@ -164,10 +165,10 @@ export function readCassandraYaml(path: string): YamlArgs {
     // A setting without a value means Cassandra's default.
     if (value === null) continue
     const [setting, withUnit] = toCurrentSetting(nameInFile, value)
-    const convert = SETTINGS[setting]
+    const convert = ownValue(SETTINGS, setting)
     try {
       if (convert !== undefined) pushAll(args, convert(withUnit, setting, settings as Section) ?? [])
-      else if (FIXED_SETTINGS[setting]?.includes(value) !== true) ignored.push(nameInFile)
+      else if (ownValue(FIXED_SETTINGS, setting)?.includes(value) !== true) ignored.push(nameInFile)
     } catch (error) {
       throw new Error(`${path}: ${(error as Error).message}`)
     }
@@ -177,9 +178,9 @@ export function readCassandraYaml(path: string): YamlArgs {
 
 /** Converts a setting from its name before Cassandra 4.1 to the current name, moving the unit into the value. */
 function toCurrentSetting(nameInFile: string, value: unknown): readonly [string, unknown] {
-  if (SETTINGS[nameInFile] !== undefined) return [nameInFile, value]
+  if (Object.hasOwn(SETTINGS, nameInFile)) return [nameInFile, value]
   const suffix = Object.keys(OLD_UNITS).find(
-    (each) => nameInFile.endsWith(each) && SETTINGS[nameInFile.slice(0, -each.length)] !== undefined,
+    (each) => nameInFile.endsWith(each) && Object.hasOwn(SETTINGS, nameInFile.slice(0, -each.length)),
   )
   return suffix === undefined
     ? [nameInFile, value]
