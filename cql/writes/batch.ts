@@ -15,8 +15,9 @@ import { compileTerm } from "../terms/compile-term.ts"
 import { compileDelete } from "./delete.ts"
 import { compileInsert } from "./insert.ts"
 import { compileInsertJson } from "./insert-json.ts"
-import { type CompileContext, type CompiledTerm, UNSET } from "../terms/term.ts"
+import type { CompileContext, CompiledTerm } from "../terms/term.ts"
 import { compileUpdate } from "./update.ts"
+import { boundTimestamp } from "./write-attributes.ts"
 import type { ModificationPlan } from "./write-plan.ts"
 
 export function compileModification(statement: ModificationStatement, context: CompileContext): ModificationPlan {
@@ -141,9 +142,8 @@ class Batch implements BatchPlan {
   }
 
   #withTimestamp(values: BoundValues, context: EncodeContext): EncodeContext {
-    const bytes = this.#timestamp === null ? UNSET : this.#timestamp.value(values)
-    if (bytes === UNSET) return context
-    if (bytes === null || bytes.length === 0) throw new InvalidRequestError("Invalid null value of timestamp")
+    const bytes = boundTimestamp(this.#timestamp, values)
+    if (bytes === null) return context
     return {
       writer: context.writer,
       timestampHigh: bytes.readInt32BE(0),

@@ -64,7 +64,7 @@ export class WriteAttributes {
 
   /** Resolves the timestamp and TTL from the bound values. Throws InvalidRequestError. */
   resolve(values: BoundValues, context: EncodeContext): WriteTime {
-    const timestamp = this.#boundTimestamp(values)
+    const timestamp = boundTimestamp(this.#timestamp, values)
     return {
       timestampHigh: timestamp === null ? context.timestampHigh : timestamp.readInt32BE(0),
       timestampLow: timestamp === null ? context.timestampLow : timestamp.readUInt32BE(4),
@@ -72,19 +72,6 @@ export class WriteAttributes {
       nowSeconds: context.nowSeconds,
       listPaths: context.listPaths ?? null,
     }
-  }
-
-  /** Returns the value of USING TIMESTAMP, or null if the request's timestamp applies. */
-  #boundTimestamp(values: BoundValues): Buffer | null {
-    if (this.#timestamp === null) return null
-    const bytes = this.#timestamp.value(values)
-    if (bytes === UNSET) return null
-    if (bytes === null || bytes.length === 0) throw new InvalidRequestError("Invalid null value of timestamp")
-    assert(bytes.length === 8, "a validated bigint")
-    if (bytes.readInt32BE(0) === MIN_HIGH && bytes.readUInt32BE(4) === MIN_LOW) {
-      throw new InvalidRequestError("Out of bound timestamp, must be in [-9223372036854775807, 9223372036854775807]")
-    }
-    return bytes
   }
 
   #boundTtl(values: BoundValues): number {
@@ -98,4 +85,17 @@ export class WriteAttributes {
       throw new InvalidRequestError(`ttl is too large. requested (${seconds}) maximum (${MAX_TTL_SECONDS})`)
     return seconds
   }
+}
+
+/** Returns the value of USING TIMESTAMP, or null if the request's timestamp applies. Throws InvalidRequestError. */
+export function boundTimestamp(term: CompiledTerm | null, values: BoundValues): Buffer | null {
+  if (term === null) return null
+  const bytes = term.value(values)
+  if (bytes === UNSET) return null
+  if (bytes === null || bytes.length === 0) throw new InvalidRequestError("Invalid null value of timestamp")
+  assert(bytes.length === 8, "a validated bigint")
+  if (bytes.readInt32BE(0) === MIN_HIGH && bytes.readUInt32BE(4) === MIN_LOW) {
+    throw new InvalidRequestError("Out of bound timestamp, must be in [-9223372036854775807, 9223372036854775807]")
+  }
+  return bytes
 }
