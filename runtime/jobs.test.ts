@@ -168,6 +168,20 @@ describe("worker thread jobs", () => {
     await expect(dying).rejects.toThrow("worker thread ended with code 3")
     expect((await next).text).toBe("next")
   })
+
+  it("fail when their result cannot be deserialized, and free the thread for the next", async () => {
+    const { jobs } = real(1)
+    process.once("worker", (worker) => {
+      const emit = worker.emit.bind(worker) as (event: string | symbol, value: unknown) => boolean
+      let responses = 0
+      worker.emit = (event: string | symbol, value?: unknown) =>
+        event === "message" && responses++ === 0 ? emit("messageerror", new Error("unreadable")) : emit(event, value)
+    })
+    const unreadable = start(jobs, { text: "first" })
+    const next = start(jobs, { text: "next" })
+    await expect(unreadable).rejects.toThrow("unreadable")
+    expect((await next).text).toBe("next")
+  })
 })
 
 describe("simulated jobs", () => {

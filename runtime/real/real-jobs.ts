@@ -189,7 +189,10 @@ class JobThread {
     this.#worker = worker
     let failure: Error | null = null
     worker.on("message", (answer: JobResponse) => this.#finish(answer))
-    worker.on("messageerror", (error: Error) => this.#settle((job) => job.reject(error)))
+    worker.on("messageerror", (error: Error) => {
+      this.#settle((job) => job.reject(error))
+      onDone()
+    })
     worker.on("error", (error: Error) => {
       failure = error
     })
