@@ -155,9 +155,15 @@ interface Info {
   readonly state: string
 }
 
+const CACHE_LABELS: Readonly<Record<string, string>> = {
+  chunks: "Chunk Cache",
+  filter_blocks: "Filter Cache",
+  index_blocks: "Index Cache",
+}
+
 function infoText(info: Info, { tokens }: { readonly tokens?: boolean }): string {
   const caches = info.caches.map((cache): [string, string] => [
-    cache.name === "chunks" ? "Chunk Cache" : "Index Cache",
+    CACHE_LABELS[cache.name] ?? cache.name,
     `entries ${cache.entry_count}, size ${sizeText(cache.size_bytes)}, capacity ${sizeText(cache.capacity_bytes)}, ${cache.request_count - cache.hit_count} misses, ${cache.request_count} requests`,
   ])
   const tokenLines: readonly (readonly [string, string])[] =

@@ -107,6 +107,10 @@ test("the names and types in --format json match the golden file (update it with
   expect(forms).toEqual(JSON.parse(readFileSync(FORMS, "utf8")))
 })
 
+test("info gives each cache its own label", async () => {
+  expect((await nodetool("info")).out.match(/^\w+ Cache/gm)).toEqual(["Chunk Cache", "Filter Cache", "Index Cache"])
+})
+
 test("an argument may be named like an inherited property", async () => {
   expect((await nodetool("describering", "constructor")).out).toMatch(/keyspace:? constructor/i)
 })
