@@ -200,7 +200,7 @@ describe("paging", () => {
     "SELECT JSON k, a FROM t",
     "SELECT token(k), c1 + 0 FROM t",
     "SELECT sum(b) FROM t",
-  ].filter((text) => !text.includes("+"))
+  ]
 
   test.each(statements)("%s: any page size gives the same rows as no paging", (statement) => {
     box.put("t", { k: 1, s: 111 })
