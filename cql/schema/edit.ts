@@ -97,7 +97,7 @@ export function isReplicatedSystem(schema: Schema, descriptor: SchemaDescriptor,
   return REPLICATED_SYSTEM.has(name) && isBuiltIn
 }
 
-function isSystemKeyspace(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
+export function isSystemKeyspace(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
   return (
     isReplicatedSystem(schema, descriptor, name) ||
     (schema.keyspaces.has(name) && !descriptor.keyspaces.some((keyspace) => keyspace.name === name))

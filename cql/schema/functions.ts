@@ -16,7 +16,7 @@ import type { TypeNode } from "../language/ast-terms.ts"
 import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { ScriptError, type ScriptHost, type ScriptLanguage } from "../scripts/script-host.ts"
 import { checkNameSize } from "./columns.ts"
-import { findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "./edit.ts"
+import { findKeyspace, isSystemKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "./edit.ts"
 import { tablesMaskedBy } from "../terms/masks.ts"
 import { resolveType, typeNodeText } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
@@ -246,12 +246,9 @@ function findOverload<T extends UserFunction>(
   )
 }
 
-/**
- * Rejects a built-in system keyspace. It is recognized by its absence from `descriptor`, so one that ALTER KEYSPACE has
- * stored there passes.
- */
+/** Rejects a built-in system keyspace. */
 export function refuseSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
-  if (schema.keyspaces.has(name) && findKeyspace(descriptor, name) === null)
+  if (isSystemKeyspace(schema, descriptor, name))
     throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
 }
 

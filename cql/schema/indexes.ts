@@ -13,6 +13,7 @@ import {
   changed,
   checkModifiable,
   findKeyspace,
+  isSystemKeyspace,
   findTable,
   keyspaceOf,
   unchanged,
@@ -207,7 +208,7 @@ export function dropIndex(statement: DropIndexStatement, sessionKeyspace: string
   const keyspaceName = keyspaceOf(statement.index, sessionKeyspace)
   const { name } = statement.index
   return (schema, descriptor) => {
-    if (schema.keyspaces.has(keyspaceName) && findKeyspace(descriptor, keyspaceName) === null) {
+    if (isSystemKeyspace(schema, descriptor, keyspaceName)) {
       throw new InvalidRequestError(`System keyspace '${keyspaceName}' is not user-modifiable`)
     }
     const keyspace = findKeyspace(descriptor, keyspaceName)

@@ -16,6 +16,7 @@ import {
   tableResource,
 } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
+import { findKeyspace, isReplicatedSystem } from "./edit.ts"
 
 interface NeedsContext {
   readonly schema: Schema
@@ -25,13 +26,16 @@ interface NeedsContext {
 }
 
 /**
- * Returns the required permissions. Except for CREATE KEYSPACE, the list is empty if the keyspace is not in
- * `descriptor`, that is, if it does not exist or is a built-in keyspace that has never been altered.
+ * Returns the required permissions. The list is empty if the statement cannot change anything, because its keyspace
+ * does not exist or is built in. ALTER KEYSPACE can change a replicated built-in keyspace, so it needs a permission.
  */
 export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): readonly SchemaNeed[] {
   if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]
   const keyspace = keyspaceOf(statement) ?? context.keyspace
-  if (keyspace === null || !context.descriptor.keyspaces.some(({ name }) => name === keyspace)) return []
+  if (keyspace === null) return []
+  const { schema, descriptor } = context
+  const altersBuiltIn = statement.kind === "alterKeyspace" && isReplicatedSystem(schema, descriptor, keyspace)
+  if (!altersBuiltIn && findKeyspace(descriptor, keyspace) === null) return []
   const table = (permission: Permission, name: string): SchemaNeed[] => [
     { permission, resource: tableResource(keyspace, name) },
   ]
