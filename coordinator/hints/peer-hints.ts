@@ -48,7 +48,7 @@ export class PeerHints {
   /** Whether everything written is durable or covered by a sync that `synced` has already started. */
   #isCovered = true
   /** The latest sync that `synced` started. It resolves only after the earlier ones. */
-  #syncing: Promise<unknown> = Promise.resolve()
+  #syncing: Promise<void> = Promise.resolve()
   /** The syncs of the files sealed since the last call of `synced`. */
   #sealing: Promise<void> = Promise.resolve()
   #open: OpenHints | null = null
@@ -150,11 +150,14 @@ export class PeerHints {
     if (!this.#isCovered) {
       this.#isCovered = true
       // An earlier sync that is still running may be the one that covers the caller's hints.
-      this.#syncing = Promise.all([this.#syncing, this.#sync()]).catch((error: unknown) => {
-        this.#isCovered = false
-        this.#syncing = Promise.resolve()
-        throw error
-      })
+      this.#syncing = Promise.all([this.#syncing, this.#sync()]).then(
+        () => undefined,
+        (error: unknown) => {
+          this.#isCovered = false
+          this.#syncing = Promise.resolve()
+          throw error
+        },
+      )
     }
     await this.#syncing
   }
