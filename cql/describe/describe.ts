@@ -3,7 +3,7 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import type { KeyspaceSchema, Schema } from "../../data/schema.ts"
+import { type KeyspaceSchema, type Schema, isBuiltInKeyspace } from "../../data/schema.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { nativeType, quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -41,17 +41,6 @@ const OWNERSHIP_TYPE: CqlType = {
 }
 const CLUSTER_METADATA = resultMetadata(CLUSTER_COLUMNS)
 const OWNERSHIP_METADATA = resultMetadata([...CLUSTER_COLUMNS, column("range_ownership", OWNERSHIP_TYPE)])
-
-/** The keyspaces that DESCRIBE SCHEMA omits and DESCRIBE FULL SCHEMA includes. */
-const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
-  "system",
-  "system_auth",
-  "system_distributed",
-  "system_schema",
-  "system_traces",
-  "system_views",
-  "system_virtual_schema",
-])
 
 function column(name: string, type: CqlType): ColumnSpecification {
   return { keyspace: "system", table: "describe", name, type }
@@ -121,7 +110,7 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
       )
     case "schema": {
       const keyspaces = byName(schema.keyspaces.values()).filter(
-        (keyspace) => target.full || !SYSTEM_KEYSPACES.has(keyspace.name),
+        (keyspace) => target.full || !isBuiltInKeyspace(keyspace.name),
       )
       return elements(keyspaces.flatMap(keyspaceElements), withInternals)
     }
@@ -238,7 +227,7 @@ function cluster(context: DescribeContext): Rows {
     partitioner.replace(/^org\.apache\.cassandra\.dht\./, ""),
     snitch.replace(/^org\.apache\.cassandra\.locator\./, ""),
   ].map((text) => Buffer.from(text))
-  if (keyspace === null || SYSTEM_KEYSPACES.has(keyspace)) return { metadata: CLUSTER_METADATA, rows: [row] }
+  if (keyspace === null || isBuiltInKeyspace(keyspace)) return { metadata: CLUSTER_METADATA, rows: [row] }
   return {
     metadata: OWNERSHIP_METADATA,
     rows: [[...row, encodeValue(OWNERSHIP_TYPE, context.rangeOwnership(keyspace))]],
