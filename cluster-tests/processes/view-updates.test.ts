@@ -106,7 +106,7 @@ test.runIf(UPDATES > 0)(
     for (const node of [1, 2, 3])
       expect(await checkViews(await cluster.client(node), "ks.t", VIEWS, types.consistencies.one)).toEqual([])
     console.log(
-      `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub mended ${repaired} entries`,
+      `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub repaired ${repaired} entries`,
     )
   },
   1_800_000,
