@@ -82,9 +82,9 @@ describe("frame", () => {
   it.each([
     ["another version", (bytes: Buffer) => bytes.writeUInt8(2, 0), "frame version 2, 1 expected"],
     ["an unknown lane", (bytes: Buffer) => bytes.writeUInt8(3, 1), "lane 3"],
-    ["too great a count", (bytes: Buffer) => bytes.writeUInt16BE(4, 2), "1 messages more than the frame holds"],
+    ["too large a count", (bytes: Buffer) => bytes.writeUInt16BE(4, 2), "1 messages more than the frame holds"],
     ["too small a count", (bytes: Buffer) => bytes.writeUInt16BE(2, 2), "7 bytes after the last message"],
-    ["a count of none", (bytes: Buffer) => bytes.writeUInt16BE(0, 2), "20 bytes after the last message"],
+    ["a count of zero", (bytes: Buffer) => bytes.writeUInt16BE(0, 2), "20 bytes after the last message"],
     [
       "too long a message",
       (bytes: Buffer) => bytes.writeUInt32BE(0xffffffff, 4),

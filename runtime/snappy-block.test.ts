@@ -19,8 +19,8 @@ test("a copy may have a four-byte offset", () => {
 })
 
 test.each([
-  ["less than it promises", "050061"],
-  ["more than it promises", "01046162"],
+  ["less than its declared length", "050061"],
+  ["more than its declared length", "01046162"],
   ["a copy that is cut off", "05006101"],
   ["a distance with its highest bit set", "02006103ffffffff"],
   ["a literal that leads back to itself", "01fcfaffffff00"],

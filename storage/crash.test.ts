@@ -226,10 +226,10 @@ async function crashAt(
   const found = contents(store)
   const prefix = prefixOf(found)
   expect(prefix, `${where}: a prefix of the history, found\n${found}`).toBeGreaterThanOrEqual(0)
-  expect(prefix, `${where}: what was promised`).toBeGreaterThanOrEqual(
+  expect(prefix, `${where}: all durable writes`).toBeGreaterThanOrEqual(
     kind === "kill" ? outcome.writtenOut : outcome.synced,
   )
-  expect(MODELS.indexOf(found), `${where}: nothing that was never asked for`).toBeLessThanOrEqual(outcome.begun)
+  expect(MODELS.indexOf(found), `${where}: only writes that were started`).toBeLessThanOrEqual(outcome.begun)
   // The recovered store must work normally: it accepts a write, and a second crash does not lose it.
   const acknowledged = Promise.resolve(store.apply(mutation(1000), "client", null))
   store.writeOut()

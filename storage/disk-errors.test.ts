@@ -107,7 +107,7 @@ class History {
     for (const text of this.#pending.keys())
       expect(
         this.#found.map((each) => each.text),
-        "owed still",
+        "still pending",
       ).toContain(text)
     for (const { text, position } of this.#found)
       if (this.#pending.has(text)) this.#pending.set(text, store.hold(position))
@@ -162,7 +162,7 @@ class History {
     const { operations } = this.store
     const attempt = async (work: () => Promise<unknown>): Promise<boolean> => {
       for (let tries = 0; tries < 3; tries++) if ((await this.within(work().then(() => true))) === true) return true
-      expect(this.logHasFailed, "what was refused once succeeds").toBe(true)
+      expect(this.logHasFailed, "a failed operation succeeds on retry").toBe(true)
       return false
     }
     if (

@@ -323,13 +323,13 @@ test("events: a client learns of another client's schema changes, and of nodes g
     const { address } = cluster.local.node(3)
     await cluster.kill(3)
     await cluster.until(
-      "told that node 3 is down",
+      "notified that node 3 is down",
       () => Promise.resolve(heard),
       (texts) => texts.includes(`down ${address}:9042`),
     )
     await cluster.restart(3)
     await cluster.until(
-      "told that node 3 is up",
+      "notified that node 3 is up",
       () => Promise.resolve(heard),
       (texts) => texts.includes(`up ${address}:9042`),
     )

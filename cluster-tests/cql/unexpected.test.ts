@@ -121,7 +121,7 @@ const LAYERS: readonly (readonly [string, () => unknown, string])[] = [
 
 for (const nodes of [1, 3]) {
   test.each(LAYERS)(
-    `%s breaks on ${nodes === 1 ? "one node" : "three nodes"}: its client is told, the log has the statement, all are served`,
+    `%s breaks on ${nodes === 1 ? "one node" : "three nodes"}: error returned, statement logged, all served`,
     async (layer, breakIt, statement) => {
       const setting = await Setting.start(nodes)
       breakIt()

@@ -12,7 +12,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
     wrong: "Promise.resolve(null).then((error) => {",
   },
   {
-    name: "answer-before-quorum",
+    name: "ack-before-quorum",
     scenario: "quorum-overlap",
     symptom: /is lost/,
     file: "coordinator/writes/write-record.ts",

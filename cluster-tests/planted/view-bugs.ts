@@ -49,7 +49,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   },
   // 6. A row stays in the view after it stops matching a filter on a regular column.
   {
-    name: "filter-left-untold",
+    name: "filter-exit-unsent",
     file: "data/view-entry.ts",
     right: "[merged.row, incoming.row, existing?.row ?? null]",
     wrong: "[merged.row]",
@@ -57,7 +57,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   },
   // 7. With several non-key base columns in the view key, ghost rows remain at keys that mix old and new values.
   {
-    name: "mixed-keys-untold",
+    name: "mixed-keys-unsent",
     file: "data/view-entry.ts",
     right: "shape.newKeys.length > 1 && existing !== null",
     wrong: "false",
@@ -97,7 +97,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   },
   // 12. New replicas miss updates when the replication factor changes.
   {
-    name: "new-replicas-untold",
+    name: "new-replicas-skipped",
     file: "coordinator/views/outbox/outbox.ts",
     right: "if (obligation.owners.includes(owner)) continue",
     wrong: "continue",
@@ -117,7 +117,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
     file: "coordinator/reads/read-merge.ts",
     right: 'table.kind === "view" || table.options',
     wrong: "table.options",
-    test: ["cluster-tests/simulated/views.test.ts", "repairs nobody"],
+    test: ["cluster-tests/simulated/views.test.ts", "without read repair"],
   },
   // 15. Deferred view updates are lost in a restart.
   {
@@ -177,7 +177,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   },
   // 22. A view row remains for a losing value that only a now dead replica had sent to the view.
   {
-    name: "loser-untold",
+    name: "losing-value-unsent",
     file: "data/view-entry.ts",
     right: "keyValue(incoming.row, null, column)",
     wrong: "keyValue(merged.row, null, column)",

@@ -75,7 +75,7 @@ async function importAll(how: string): Promise<void> {
  */
 async function untilEqual(expected: readonly [Rows, Rows]): Promise<void> {
   await cluster.until(
-    "views told",
+    "view updates delivered",
     async () =>
       (await Promise.all(NODES.map((node) => cluster.health(node)))).map((health) => health["pendingViewUpdates"]),
     (pending) => pending.every((count) => count === 0),

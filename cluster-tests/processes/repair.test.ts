@@ -67,7 +67,7 @@ test("repair restores the writes that a replica missed, in the view too, and fai
   expect(code).toBe(0)
   expect([await countOf("t", 1), await countOf("t", 2)]).toEqual([200, 50])
   await cluster.until(
-    "the view told",
+    "view updates delivered",
     () => countOf("by_v", 2),
     (count) => count === 50,
   )

@@ -203,7 +203,7 @@ test("messages to and from every other node", async () => {
 test("pending hints and view updates for a node that is down", async () => {
   const pendingUpdates = async (): Promise<Row> => (await rows("view_updates"))[0] ?? {}
   await cluster.until(
-    "told",
+    "view updates delivered",
     pendingUpdates,
     (row) => row["pending_updates"] === 0 && row["build_status"] === "SUCCESS",
   )
@@ -235,5 +235,5 @@ test("pending hints and view updates for a node that is down", async () => {
     () => rows("pending_hints"),
     (found) => found.length === 0,
   )
-  await cluster.until("told", pendingUpdates, (row) => row["pending_updates"] === 0)
+  await cluster.until("view updates delivered", pendingUpdates, (row) => row["pending_updates"] === 0)
 })

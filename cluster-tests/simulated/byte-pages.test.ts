@@ -151,7 +151,7 @@ async function expectEverything({ cluster, oracle }: Clusters, node: number): Pr
   }
 }
 
-forSeeds("reads in small pages return what one node with all writes does", FILE, SEEDS, async (seed) => {
+forSeeds("reads in small pages match a single node that has all writes", FILE, SEEDS, async (seed) => {
   await compareQueries(await startDiverged(seed), false)
 })
 
@@ -169,7 +169,7 @@ forSeeds("a repair in small pages gives every replica everything", FILE, SEEDS, 
   await compareQueries(clusters, true)
 })
 
-forSeeds("a rebuild in small pages brings everything", FILE, SEEDS, async (seed) => {
+forSeeds("a rebuild in small pages streams all data", FILE, SEEDS, async (seed) => {
   const clusters = await startDiverged(seed)
   await operate(clusters.cluster, 1, "rebuild")
   await expectEverything(clusters, 1)

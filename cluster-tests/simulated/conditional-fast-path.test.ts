@@ -230,7 +230,7 @@ test("the proposer does not wait long for a silent replica once the other one ha
 
 test.each([
   ["of five replicas", 5, 5],
-  ["by a node that is no replica", 3, 2],
+  ["by a non-replica coordinator", 3, 2],
 ])("the fast path is not used for an update %s", async (_name, nodes, factor) => {
   const cluster = await start(nodes, factor)
   const kinds = listen()

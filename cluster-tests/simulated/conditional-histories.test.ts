@@ -276,11 +276,11 @@ async function check(environment: Environment): Promise<void> {
   if (process.env["SIMULATION_VERBOSE"] !== undefined) console.log(JSON.stringify(run.counts), environment.toString())
 }
 
-forSeeds("conditional updates happen one after the other", FILE, 4, (_seed, environment) => check(environment))
+forSeeds("concurrent conditional updates are linearizable", FILE, 4, (_seed, environment) => check(environment))
 // With a single replica, that node decides its own clients' updates locally, interleaved with the Paxos rounds of other
 // coordinators.
 forSeeds(
-  "conditional updates of one replica happen one after the other",
+  "concurrent conditional updates on a single replica are linearizable",
   FILE,
   5,
   (_seed, environment) => check(environment),

@@ -159,7 +159,7 @@ class Run {
   }
 }
 
-forSeeds("additions under faults", "cluster-tests/simulated/counters.test.ts", 3, async (_seed, environment) => {
+forSeeds("counters under faults", "cluster-tests/simulated/counters.test.ts", 3, async (_seed, environment) => {
   const cluster = await environment.start({ schema: { keyspaces: [], nextTableId: 1000 } })
   await makeTable(cluster, environment.replicationText)
   environment.startBackgroundFaults(cluster)

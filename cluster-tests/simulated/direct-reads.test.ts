@@ -38,7 +38,7 @@ const STATEMENTS = [
 ]
 
 forSeeds(
-  "the short way of a read gives what the long way gives",
+  "direct reads return the same rows as the general read path",
   "cluster-tests/simulated/direct-reads.test.ts",
   3,
   async (seed) => {

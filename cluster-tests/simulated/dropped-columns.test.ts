@@ -111,7 +111,7 @@ async function rows(cluster: SimulatedCluster, node: number, table: string): Pro
 }
 
 forSeeds(
-  "columns that come and go under views",
+  "adding and dropping columns of tables with views",
   "cluster-tests/simulated/dropped-columns.test.ts",
   6,
   async (_seed, environment) => {

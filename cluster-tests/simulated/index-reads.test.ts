@@ -37,7 +37,7 @@ const QUERIES = [
 ]
 const FILE = "cluster-tests/simulated/index-reads.test.ts"
 
-forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (seed) => {
+forSeeds("index reads at QUORUM match the merged rows", FILE, 3, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 3,
@@ -75,7 +75,7 @@ forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (se
   await compareAll(query, QUERIES, [CONSISTENCY.quorum, CONSISTENCY.all])
 })
 
-forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, async (seed) => {
+forSeeds("index reads work when each node owns part of the ring", FILE, 1, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 5,

@@ -197,7 +197,7 @@ test("if no node logs the batch in time, the timeout has write type BATCH_LOG", 
 })
 
 forSeeds(
-  "coordinators killed in the middle",
+  "coordinators killed during a logged batch",
   "cluster-tests/simulated/logged-batches.test.ts",
   6,
   async (_seed, environment) => {

@@ -198,7 +198,7 @@ class Worker {
 }
 
 forSeeds(
-  "what is said about schema changes stays true",
+  "reported outcomes of schema changes stay true",
   "cluster-tests/simulated/metadata.test.ts",
   6,
   async (seed, environment: Environment) => {

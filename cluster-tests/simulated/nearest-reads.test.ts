@@ -54,7 +54,7 @@ function vectorOf(hex: string): Vector {
   return Array.from({ length: DIMENSION }, (_, place) => bytes.readFloatBE(4 * place))
 }
 
-forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, async (seed) => {
+forSeeds("nearest-neighbor reads match a sort of all rows", FILE, 3, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 1,
@@ -126,7 +126,7 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
 })
 
 forSeeds(
-  "several nodes name the nearest rows, also when their replicas differ, and nobody reads the table",
+  "nearest-neighbor reads across nodes need no table scan, even when the replicas have diverged",
   FILE,
   2,
   async (seed) => {

@@ -95,7 +95,7 @@ test("partial aggregates follow writes, flushes and purges; a deleted maximum or
   await cluster.sleep(300_000)
   expect(await cost()).toSatisfy((counted: number) => counted > 0 && counted < 20)
   await cluster.wait(store(1).compact(view.id))
-  expect(entries(), "the mask is purged").toHaveLength(ROWS)
+  expect(entries(), "the retraction is purged").toHaveLength(ROWS)
   expect(await cost()).toBe(0)
 })
 

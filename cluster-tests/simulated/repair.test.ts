@@ -318,7 +318,7 @@ forSeeds(
 
     const [loser] = environment.nodes as [number]
     await town.loseTable(loser)
-    expect(await town.repair(), "what one replica has lost comes from others").toBeGreaterThan(mutations === 0 ? 0 : 1)
+    expect(await town.repair(), "other replicas restore the lost data").toBeGreaterThan(mutations === 0 ? 0 : 1)
     for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
     await expectViewRight(town)
 

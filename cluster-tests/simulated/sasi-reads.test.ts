@@ -109,7 +109,7 @@ function rowOf(line: string): Row {
   return { c: text(c) ?? "", s: text(s), a: text(a), b: text(b), d: text(d), n: n?.readInt32BE(0) ?? null }
 }
 
-forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, async (seed) => {
+forSeeds("SASI index reads at QUORUM match a plain filter", FILE, 2, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 3,

@@ -20,7 +20,7 @@ const STATEMENTS = [
 ]
 
 forSeeds(
-  "pages of any size give what no paging gives",
+  "paged reads of any page size match unpaged reads",
   "cluster-tests/simulated/select.test.ts",
   3,
   async (_seed, environment) => {

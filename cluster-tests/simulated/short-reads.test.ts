@@ -100,7 +100,7 @@ async function read(store: MemoryStore, command: ReadCommand): Promise<string[]>
   return sink.rows
 }
 
-forSeeds("limits over replicas that differ", "cluster-tests/simulated/short-reads.test.ts", 4, async (seed) => {
+forSeeds("limits over divergent replicas", "cluster-tests/simulated/short-reads.test.ts", 4, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 3,

@@ -185,14 +185,14 @@ class History {
   }
 }
 
-forSeeds("nodes that start for the first time are one cluster", FILE, 8, async (seed) => {
+forSeeds("nodes that start for the first time form one cluster", FILE, 8, async (seed) => {
   const history = new History(seed)
   await history.startAll(oneOf(history.random, [1, 500, 20_000]))
   await history.trouble(history.random.below(13))
   await history.settled(history.nodes)
 })
 
-forSeeds("a cluster that comes back is the same, wherever its nodes are", FILE, 8, async (seed) => {
+forSeeds("a restarted cluster keeps its identity at any addresses", FILE, 8, async (seed) => {
   const history = new History(seed)
   await history.settled(history.nodes)
   const id = history.cluster.state.clusterId
@@ -222,7 +222,7 @@ forSeeds("a member serves clients without the first node, also at a new address"
   await history.settled(history.nodes)
 })
 
-forSeeds("a node that has lost its disk is refused, and the others go on", FILE, 8, async (seed) => {
+forSeeds("a node that lost its disk is rejected, and the others continue", FILE, 8, async (seed) => {
   const history = new History(seed)
   await history.settled(history.nodes)
   if (history.nodes.length === 1) return

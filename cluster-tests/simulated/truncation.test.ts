@@ -354,7 +354,7 @@ class Run {
   }
 }
 
-forSeeds("writes beside TRUNCATE and DROP", "cluster-tests/simulated/truncation.test.ts", 8, async (seed) => {
+forSeeds("writes during TRUNCATE and DROP", "cluster-tests/simulated/truncation.test.ts", 8, async (seed) => {
   const nodes = 3 + (seed % 3)
   const cluster = await SimulatedCluster.start({
     seed,

@@ -131,7 +131,7 @@ function randomWrite(random: SimulatedRandom): string {
   return choices[random.below(choices.length)] as string
 }
 
-forSeeds("views follow appends that are told as partial entries", FILE, 3, async (seed) => {
+forSeeds("views follow appends that are sent as partial entries", FILE, 3, async (seed) => {
   const random = new SimulatedRandom(`appends ${seed}`)
   const sizes = { ...DEFAULT_SIZES, largeRowBytes: 1 }
   const session = await ViewSession.start(3, { seed, sizes }, 1 + random.below(3))

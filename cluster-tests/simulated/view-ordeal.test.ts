@@ -91,10 +91,12 @@ async function healed(changes: MembershipChanges): Promise<void> {
   const isHealed = (): boolean =>
     changes.isWhole && isDelivered(cluster) && cluster.running.every(({ views }) => views.dirty.views.length === 0)
   for (let passedMs = 0; !isHealed(); passedMs += 500) {
-    if (passedMs > HEALING_MS)
-      expect.fail(
-        `law 1: ${cluster.running.map(({ node, views }) => `${node} owes ${views.pending}, dirty [${views.dirty.views}]`).join("; ")}`,
+    if (passedMs > HEALING_MS) {
+      const backlogs = cluster.running.map(
+        ({ node, views }) => `${node} has ${views.pending} pending, dirty [${views.dirty.views}]`,
       )
+      expect.fail(`law 1: ${backlogs.join("; ")}`)
+    }
     await cluster.sleep(500)
   }
 }
@@ -134,7 +136,7 @@ async function check(
 }
 
 forSeeds(
-  "views under everything at once",
+  "views under all faults and operations at once",
   "cluster-tests/simulated/view-ordeal.test.ts",
   3,
   async (seed, environment) => {

@@ -53,7 +53,7 @@ async function expectEachRowOnce(session: ViewSession, view: string): Promise<vo
   }
 }
 
-forSeeds("a refresh beside writers leaves each row in the view once", FILE, 3, async (seed) => {
+forSeeds("a refresh during writes leaves each row in the view once", FILE, 3, async (seed) => {
   const random = new SimulatedRandom(`refresh writers ${seed}`)
   const sizes = drawSizes(seed, (["production", "small", "mixed"] as const)[seed % 3])
   const session = await ViewSession.start(ROWS, { seed, sizes }, 1 + random.below(3))

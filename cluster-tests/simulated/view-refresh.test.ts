@@ -111,7 +111,7 @@ test("a schedule continues under a new leader, and waits for a replica that is d
 })
 
 forSeeds(
-  "refreshes beside writes and crashes miss nothing",
+  "refreshes during writes and crashes miss no rows",
   "cluster-tests/simulated/view-refresh.test.ts",
   2,
   async (seed) => {

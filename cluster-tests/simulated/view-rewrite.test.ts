@@ -29,7 +29,7 @@ function groupsOf(rows: readonly ModelRow[], groupBy: readonly string[]): ModelR
 }
 
 forSeeds(
-  "rewritten queries answer as the table would",
+  "rewritten queries return the same rows as the base table",
   "cluster-tests/simulated/view-rewrite.test.ts",
   1,
   async (seed) => {

@@ -225,7 +225,7 @@ async function expectRight(cluster: SimulatedCluster, but: ReadonlySet<string>):
 }
 
 forSeeds(
-  "a scrub beside everything else changes nothing that is right",
+  "a scrub during other operations leaves correct entries unchanged",
   "cluster-tests/simulated/view-scrub-races.test.ts",
   2,
   async (seed) => {

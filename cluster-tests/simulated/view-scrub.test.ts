@@ -192,7 +192,7 @@ async function corrupt(cluster: SimulatedCluster, random: Random, base: TableSch
 }
 
 forSeeds(
-  "any wrong view becomes right on every node",
+  "a scrub repairs any incorrect view on every node",
   "cluster-tests/simulated/view-scrub.test.ts",
   6,
   async (seed) => {

@@ -120,7 +120,7 @@ describe("a view's table gets neither read repair nor hints", () => {
     return Buffer.from(writer.end())
   }
 
-  test("a read at ALL that finds entries different merges them and repairs nobody", async () => {
+  test("a read at ALL that finds entries different merges them without read repair", async () => {
     const cluster = await start(3, false)
     await cluster.wait(
       cluster
@@ -223,7 +223,7 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
   // Read repair gives every base replica every write. The views must then catch up without further help.
   await rows(cluster, 1, "SELECT * FROM app.base")
   await cluster.sleep(10_000)
-  for (const node of nodes) expect(cluster.node(node).views.pending, `node ${node} owes nobody a view entry`).toBe(0)
+  for (const node of nodes) expect(cluster.node(node).views.pending, `node ${node} has no pending updates`).toBe(0)
   await expectViewsToBeRight(cluster, nodes)
   expect(acknowledged).toBeGreaterThan(5)
 })

@@ -96,13 +96,13 @@ describe("an acceptor", () => {
     const same = commit(NO_STATE, last)
     const taken = prepareAndPropose(same, request, request.digest).state
     expect(taken.accepted).toBe(request.proposal)
-    expect(answerOf(taken, null), "asked again").toMatchObject({ accepted: true })
+    expect(answerOf(taken, null), "repeated request").toMatchObject({ accepted: true })
     expect(answerOf(commit(taken, proposal(6, 2, "later")))).toMatchObject({ accepted: false, superseded: true })
     for (const digest of [null, value("other rows")]) expect(answerOf(same, digest)).toMatchObject(never)
     expect(answerOf(NO_STATE), "it lacks the commit").toMatchObject(never)
     expect(
       answerOf(commit(prepareAndPropose(NO_STATE, request, request.digest).state, last)),
-      "and gets it before it is asked again",
+      "it receives the commit before the request is repeated",
     ).toMatchObject(never)
     expect(answerOf(commit(same, proposal(4, 2, "of another row")))).toMatchObject(never)
     expect(answerOf(propose(same, proposal(4, 2, "unfinished")).state)).toMatchObject(never)
@@ -157,7 +157,7 @@ describe("a proposer", () => {
       nodes: [2],
       holders: [1],
     })
-    expect(at.waiting, "who was told promises again: now the commit is on its disk").toEqual([2, 3])
+    expect(at.waiting, "a replica that was sent the commit must promise again").toEqual([2, 3])
     expect(at.prepared(2, { ...free, committed: proposal(6, 2, "new") })).toEqual({ kind: "ready" })
     const empty = round()
     empty.prepared(1, { ...free, accepted: proposal(7, 2, "") })
@@ -187,7 +187,7 @@ describe("a proposer", () => {
     before.proposed(1, refused)
     expect(
       before.proposed(2, { ...refused, superseded: true }),
-      "an answer was lost, and the proposal may be on its way",
+      "a response was lost, and the proposal may still be in flight",
     ).toMatchObject({ kind: "uncertain", accepted: 0 })
     const empty = ready()
     empty.propose(value(""), 1)

@@ -20,5 +20,5 @@ test("a ballot is unused if it was promised recently and nothing was accepted un
   expect(recent.isUnused(one)).toBe(false)
   recent.promised(never)
   await simulation.run(60_000)
-  expect(recent.isUnused(never), "forgotten: nothing is known").toBe(false)
+  expect(recent.isUnused(never), "evicted: no ballot is known").toBe(false)
 })

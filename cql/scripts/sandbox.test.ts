@@ -128,17 +128,17 @@ test("null survives a round trip; undefined is null; an empty int is null", () =
 describe("a body cannot", () => {
   test.each([
     [
-      "learn the time",
+      "read the clock",
       "return Date.now()",
       "Error: Date.now is not available: a function must give the same for the same arguments",
     ],
     [
-      "learn it otherwise",
+      "read the clock through new Date",
       "return new Date().getTime()",
       "Error: the time is not available: a function must give the same for the same arguments",
     ],
     [
-      "draw lots",
+      "generate random numbers",
       "return Math.random()",
       "Error: Math.random is not available: a function must give the same for the same arguments",
     ],
@@ -154,14 +154,14 @@ describe("a body cannot", () => {
     ["run for ever in one built-in call", "const a = []; a[4e9] = 1; return [a].flat().length", "ran longer than 20ms"],
     ["make many slow built-in calls", "const s = 'a'.repeat(1e6); for (;;) s.includes('aaab')", "ran longer than 20ms"],
     ["copy memory for ever", "const a = new Uint8Array(2e6); for (;;) a.copyWithin(1, 0)", "ran longer than 20ms"],
-    ["work out a million bits", "return (3n ** 600000n).toString().length", "ran longer than 20ms"],
+    ["compute a million-bit number", "return (3n ** 600000n).toString().length", "ran longer than 20ms"],
     ["run for ever in what it throws", "throw { toJSON() { for (;;); } }", "ran longer than 20ms"],
     ["keep a value on a method", "({}).toString.n = 1", "TypeError: object is not extensible"],
     ["keep one on a prototype", "[].values().drop(1).__proto__.n = 1", "TypeError: object is not extensible"],
     ["measure the free memory", "try { new Uint8Array(1e8) } catch { return 1 }", "InternalError: out of memory"],
     ["catch that it was stopped", "for (;;) try { for (;;); } catch { }", "ran longer than 20ms"],
     [
-      "loop where nobody looks",
+      "loop inside an uninterruptible built-in",
       "return [].indexOf.call({ length: 1e12 }, 1)",
       "RangeError: arrays of more than 1000000 elements cannot be worked on",
     ],

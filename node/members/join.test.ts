@@ -35,12 +35,12 @@ function networkOf(answers: Readonly<Record<string, Buffer>>): { network: JoinNe
 
 test.each([
   [
-    "a member that takes it in",
+    "a member that admits it",
     { "10.0.0.2": ["welcome", 3, "{}"] },
     { kind: "welcome", membership: { self: 3, state: {} } },
   ],
   [
-    "one that sends it on",
+    "one that redirects it",
     { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["refused", "no"] },
     { kind: "refused", reason: "no" },
   ],
@@ -49,7 +49,7 @@ test.each([
     { "10.0.0.2": ["redirect", "10.0.0.3:7000"] },
     { kind: "later", reason: "request to 10.0.0.3: ECONNREFUSED" },
   ],
-  ["one that names itself for ever", { "10.0.0.2": ["redirect", "10.0.0.2:7000"] }, { kind: "later" }],
+  ["one that always redirects to itself", { "10.0.0.2": ["redirect", "10.0.0.2:7000"] }, { kind: "later" }],
   ["an empty node", { "10.0.0.2": ["empty", true, "host"] }, { kind: "empty", isFirst: true, hostId: "host" }],
   // A member has responded, so the cluster exists, and the joining node must not conclude that it is empty.
   [
@@ -57,10 +57,10 @@ test.each([
     { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["empty", true, "host"] },
     { kind: "later" },
   ],
-  ["nobody", {}, { kind: "silent" }],
-  ["a welcome that is no JSON", { "10.0.0.2": ["welcome", 3, "{"] }, { kind: "later" }],
-  ["an address that is none", { "10.0.0.2": ["redirect", ":"] }, { kind: "later" }],
-  ["words nobody knows", { "10.0.0.2": ["hm"] }, { kind: "later" }],
+  ["an unreachable address", {}, { kind: "silent" }],
+  ["one whose welcome is invalid JSON", { "10.0.0.2": ["welcome", 3, "{"] }, { kind: "later" }],
+  ["one that redirects to an invalid address", { "10.0.0.2": ["redirect", ":"] }, { kind: "later" }],
+  ["one that sends an unknown message", { "10.0.0.2": ["hm"] }, { kind: "later" }],
 ] as const)("a join request to %s", async (_whom, answers, expected) => {
   const { network } = networkOf(
     Object.fromEntries(

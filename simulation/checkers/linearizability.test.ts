@@ -22,7 +22,7 @@ test("a register", () => {
   expect(whyNotLinearizable([write(0, 1, 1), read(2, 3, 0)], 0), "a lost write").not.toBeNull()
   expect(
     whyNotLinearizable([write(0, Infinity, 1), read(1, 2, 0), read(50, 60, 1)], 0),
-    "without an answer it may come late",
+    "without a response it may apply late",
   ).toBeNull()
   expect(whyNotLinearizable([write(0, Infinity, 1), read(1, 2, 0)], 0), "or never").toBeNull()
   expect(

@@ -8,7 +8,7 @@ import { htmlTimeLine, textTimeLine } from "./time-line.ts"
 const run = (text: string, seed = 1): Promise<SimulationResult> => simulate(parseScenario(text), seed)
 const ONE_ROW = "cluster nodes=1\nCREATE TABLE ks.t (k text PRIMARY KEY)\nINSERT INTO ks.t (k)\n  VALUES ('<b> => c')\n"
 
-forSeeds("a drawn scenario holds", "simulation/scenario/simulate.test.ts", 1, async (seed) => {
+forSeeds("a random scenario passes", "simulation/scenario/simulate.test.ts", 1, async (seed) => {
   expect((await run(drawScenario(seed), seed)).failure).toBeNull()
 })
 

@@ -75,8 +75,8 @@ test("entries are sent once their rows are durable, complete with the last repli
 })
 
 test.each<[string, (build: Build) => Promise<void>]>([
-  ["a refusal", (build) => build.answer([3], [1])],
-  ["silence", (build) => build.pass(RESEND_AFTER_MS)],
+  ["a rejection", (build) => build.answer([3], [1])],
+  ["a timeout", (build) => build.pass(RESEND_AFTER_MS)],
   [
     "a change of owners",
     (build) => {
