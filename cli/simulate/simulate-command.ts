@@ -14,7 +14,7 @@ import { type SeedOptions, runCommand, runSeeds, seedCommand } from "./run-seeds
 const GENERATION_OPTIONS = ["nodes", "workload", "faults", "knobs"] as const
 /**
  * The operator workload (simulation/operator/) performs cluster operations such as adding and removing nodes. It
- * chooses its own faults as it runs, so it is not one of the workloads that a scenario can load.
+ * chooses its own faults as it runs, so a scenario's `load` step cannot name it.
  */
 const OPERATOR = "operator"
 

@@ -1,8 +1,9 @@
 // Streams token ranges of one table from their current owners to this node. The receiver pulls rows; no SSTables are
 // sent.
 //
-// 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). That bounds the queue at
-//    each source, which throttles these reads in favour of its clients (reads/streaming-read-throttle.ts).
+// 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). Each source queues
+//    these reads and throttles them in favour of its clients (reads/streaming-read-throttle.ts), so this limit also
+//    bounds its queue.
 // 2. Pages are collected into a chunk of about `streamChunkBytes`, which a worker thread writes as an SSTable while the
 //    next chunk is read. If the table has views or indexes, its rows go through the commit log one by one instead. That
 //    is slower, but it updates the views and indexes like any other write.
@@ -33,7 +34,7 @@ import { PageSize } from "./page-size.ts"
 
 export const RANGES_AT_ONCE = 8
 const RETRY_MS = 1000
-/** Choosing the sources takes this long only if one of them was down. */
+/** If choosing the sources takes this long, one of them was down, so the page's earlier failures no longer count. */
 const SOURCE_WAIT_MS = 100
 
 /** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
@@ -157,10 +158,11 @@ export class TableCopy {
   async run(): Promise<void> {
     const end = this.#deps.files?.suspendPurging(this.#plan.table.id)
     try {
-      // Wait for all workers before throwing, so that none of them overlaps with a retry.
+      // Wait for all #work loops before throwing, so that none of them overlaps with a retry.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
       await this.#saving
-      // After a stall the other ranges keep their progress. After a disk failure an earlier chunk may be missing.
+      // Save the progress after a stalled page, so that the other ranges keep theirs. Do not save it after a disk
+      // failure, because it would cover an earlier chunk that may be missing.
       if (this.#failure !== null) throw this.#failure
       await this.#save()
       if (this.#stall !== null) throw this.#stall

@@ -18,6 +18,7 @@ export type Relation =
     }
   /** `c IN (...)`, `c IN ?`. */
   | { readonly kind: "in"; readonly column: string; readonly values: InValues }
+  /** `c CONTAINS t`, or `c CONTAINS KEY t` if `key` is true. */
   | { readonly kind: "contains"; readonly column: string; readonly key: boolean; readonly value: Term }
   | { readonly kind: "like"; readonly column: string; readonly value: Term }
   | { readonly kind: "isNotNull"; readonly column: string }
@@ -72,6 +73,7 @@ export type Condition =
       readonly kind: "contains"
       readonly column: string
       readonly target: ConditionTarget
+      /** True for CONTAINS KEY. */
       readonly key: boolean
       readonly value: Term
     }

@@ -59,6 +59,7 @@ export type Resource =
       readonly argumentTypes: readonly TypeNode[]
     }
   | { readonly kind: "allMbeans" }
+  /** `MBEAN 'name'`, or `MBEANS 'name'` if `pattern` is true. */
   | { readonly kind: "mbean"; readonly name: string; readonly pattern: boolean }
 
 export interface GrantPermissionsStatement {

@@ -75,6 +75,7 @@ export class Handshake {
       const answer = clientErrorOf(error)
       if (answer instanceof UnexpectedError)
         this.#owner.reportBug(error, `a ${opcodeName(opcode)} of ${this.#connection.remote}`)
+      // Discard any partly written response.
       this.#output.writer.length = start
       this.#owner.sendError(version, stream, answer)
     }

@@ -42,7 +42,7 @@ export class Page {
   constructor(definition: SelectDefinition) {
     const { table, selection, grouping, sortColumns } = definition
     this.#definition = definition
-    // Without GROUP BY there is only one group, so there is nothing to sort.
+    // An aggregate query without GROUP BY has only one group, so there is nothing to sort.
     this.#sortsGroups = grouping !== null && sortColumns > 0
     this.#output = rowOutput(table, selection)
     const grouped = grouping !== null || selection.aggregates.length > 0
@@ -78,7 +78,7 @@ export class Page {
     return this.#groups === null && this.#filterReader === null
   }
 
-  /** The number of rows that the next command should read. */
+  /** The number of rows that the next ReadCommand should ask for. */
   get wanted(): number {
     if (this.#groups !== null) return NO_LIMIT
     if (this.#nearest !== null) return NO_LIMIT
@@ -128,7 +128,10 @@ export class Page {
     else this.#groups.staticRow(bytes, from, to)
   }
 
-  /** Adds a row. Returns false if it belongs to the next page. For `aggregates`, see Groups.row. */
+  /**
+   * Adds a row, unless a filter or PER PARTITION LIMIT excludes it. Returns false only if the row belongs to the next
+   * page. For `aggregates`, see Groups.row.
+   */
   row(bytes: Buffer, from: number, aggregates: GroupAggregates | null = null): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)

@@ -1,11 +1,11 @@
-// Serves the web page that shows a local cluster. Each of the cluster's nodes serves it on its admin port:
+// Serves the web page that shows a local cluster. A node that runs with --testing serves it on its admin port:
 //
-//   GET  /            the page (page.html)
-//   any  /cluster/…   forwarded to the process that runs the cluster (local-control.ts), with the token from its data
-//                     directory
+//   GET       /            the page (page.html)
+//   GET, POST /cluster/…   forwarded to the process that runs the cluster (cli/local/local-control.ts), with the token
+//                          from the cluster's data directory
 //
-// Unless the node has an admin token, the caller needs no token for these routes. So only the requests in ALLOWED are
-// forwarded, and none of them deletes data.
+// On a node without an admin token, callers of these routes are not authenticated. Therefore only the requests in
+// ALLOWED are forwarded, and none of them deletes data.
 //
 // The page fails over to another node when its own node is killed, so nodes accept cross-origin requests from each
 // other's pages. The cluster's process rejects every other origin.
@@ -46,8 +46,8 @@ export function servePage(
 async function forward(request: IncomingMessage, response: ServerResponse, dataDirectory: string): Promise<void> {
   const controlServer = readControlEndpoint(dirname(dataDirectory))
   if (controlServer === null) throw new Error("this node is not part of a local cluster that `belvedere start` runs")
-  // Without an Origin header, check the Host header instead: a host name that resolves here by accident or through DNS
-  // rebinding must be rejected like a foreign page.
+  // The control server checks the origin, which it receives as x-page. Without an Origin header, send the Host header
+  // instead: a host name that resolves here by accident or through DNS rebinding must be rejected like a foreign page.
   const origin = request.headers.origin ?? `http://${request.headers.host}`
   const method = request.method === "POST" ? "POST" : "GET"
   const answer = await fetch(controlServer.url + (request.url as string).slice("/cluster".length), {

@@ -2,7 +2,8 @@
 // source has one or more versions of a row, called fragments. A row that exists as a single fragment in a single
 // source, and that no deletion covers, is returned in place without a copy.
 //
-// In this file, "hidden" cells are those of dropped columns.
+// "Hidden" cells are those of dropped columns (data/dropped-cells.ts). A "simple" row has a single timestamp and no
+// deletion, TTL or cell path (data/row-format.ts).
 import { Buffer } from "../../runtime/pure.ts"
 import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -54,7 +55,7 @@ export class PartitionMerge {
   #forValues = false
   /**
    * `#all[0, #allCount)` holds all sources and `#sources[0, #count)` those that still have rows, both newest first. The
-   * arrays never shrink, because emptying one costs more than a read.
+   * arrays never shrink, because emptying an array costs more than reading a partition.
    */
   readonly #all: (PartitionSource | null)[] = []
   #allCount = 0
@@ -79,9 +80,11 @@ export class PartitionMerge {
   /**
    * Starts a new partition. Then `add` its sources, newest first, and call `begin`.
    *
-   * `hidden` filters out the cells of dropped columns. Callers that write the rows back to disk pass null, because a
-   * column that is added again may make some of those cells visible. `forValues` is passed to CellMerge.merge where
-   * that is safe.
+   * `hidden` filters out the cells of dropped columns. Flush and compaction pass null, because cells with a timestamp
+   * after the DROP reappear if the column is added again. Compaction removes the older cells in its output instead.
+   *
+   * Set `forValues` if the caller needs only values, and not their timestamps. Rows are then returned in the simple
+   * form where possible, which is faster to read (CellMerge.merge).
    */
   open(
     table: TableSchema,
@@ -245,14 +248,14 @@ export class PartitionMerge {
   /** The indexes of the sources that have the row being merged. */
   readonly #taken: number[] = []
 
-  /** Whether the row already has the form that the reader asked for, so that it can be returned in place. */
+  /** Whether the row can be returned in place. With `forValues`, only a simple row can. */
   #hasRequestedForm(bytes: Buffer, at: number): boolean {
     return !this.#forValues || (itemFlags(bytes, at) & FLAG.simple) !== 0
   }
 
   /**
-   * Advances a source. Its previous row stays valid, because slabs do not move and the memory of an evicted block is
-   * not reused during this turn of the event loop.
+   * Advances a source. Its previous row stays valid, because memtable slabs do not move and the memory of a block
+   * evicted from the cache is not reused during this turn of the event loop.
    */
   #advance(index: number): void {
     const sources = this.#sources
