@@ -58,11 +58,15 @@ test("each implementation decompresses the other's output", () => {
       expect(other.uncompressSync(Buffer.concat([size, ours])).equals(bytes)).toBe(true)
       const theirs = other.compressSync(bytes).subarray(4)
       expect(decompressed(theirs, bytes.length)).toEqual(bytes)
-      // Our output may be only slightly larger than theirs.
-      expect(ours.length).toBeLessThanOrEqual(theirs.length * 1.1 + 32)
     }),
     { numRuns: 300 },
   )
+})
+
+// The sample is fixed, because both compressors find matches heuristically and no bound holds for every input.
+test("our output is at most slightly larger than the other implementation's", () => {
+  for (const bytes of fc.sample(plain, { seed: 1, numRuns: 1000 }))
+    expect(lz4.compress(bytes).length).toBeLessThanOrEqual((other.compressSync(bytes).length - 4) * 1.1 + 32)
 })
 
 test("lengths around every limit of the format round-trip", () => {
