@@ -249,9 +249,10 @@ export class TableCopy {
     this.#chunkBytes = 0
     this.#reached = new Map()
     if (chunk.length + reached.size === 0) return
-    if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
+    const files = this.#files
+    if (chunk.length > 0) await files?.ingest(this.#plan.table.id, chunk)
     // Check again: if an index was created during the ingest, its build has not seen the new SSTable.
-    if (this.#files === null)
+    if (files === null || this.#files === null)
       for (const { memory, session } of chunk)
         for (const mutation of mutationsIn(Buffer.from(memory))) await session.apply(mutation)
     for (const { memory } of chunk) this.#spare.push(memory.buffer)
