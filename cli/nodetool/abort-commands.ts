@@ -16,7 +16,7 @@ const NODE_OPTIONS: Pick<ReportCommand<Options>, "options" | "parameters"> = {
 }
 
 const COMMANDS: readonly ReportCommand<Options, unknown>[] = [
-  { name: "abortmovement", description: "abort whichever range movement is in progress" },
+  { name: "abortmovement", description: "abort the range movement in progress, or else this node's rebuild" },
   { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...NODE_OPTIONS },
   { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...NODE_OPTIONS },
   { name: "abortmove", description: "abort a move: the node keeps its token", ...NODE_OPTIONS },

@@ -5,7 +5,7 @@
 //                          from the cluster's data directory
 //
 // On a node without an admin token, callers of these routes are not authenticated. Therefore only the requests in
-// ALLOWED are forwarded, and none of them deletes data.
+// ALLOWED are forwarded, and none of them deletes files. Faults are among them, and a clock fault can expire data.
 //
 // The page fails over to another node when its own node is killed, so nodes accept cross-origin requests from each
 // other's pages. The cluster's process rejects every other origin.
