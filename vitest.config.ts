@@ -18,9 +18,11 @@ export default defineConfig({
       "cluster-tests/processes/main-job.test.ts",
     ],
     pool: "forks",
-    // One more than two cores, because tests of real processes spend much of their time waiting.
+    // One more than two cores, so that no core is idle while a test waits for real processes.
     maxWorkers: 3,
-    tags: [{ name: "bulk", description: "Further seeds, large counts and long fault runs, which `npm test` omits." }],
+    tags: [
+      { name: "bulk", description: "Further seeds, large counts and slow cluster tests, which `npm test` omits." },
+    ],
     // Files share their worker's compiled code, which nearly halves the time of simulated clusters. Tests must
     // therefore restore every global that they change.
     isolate: false,

@@ -1,4 +1,5 @@
 // A cluster with client and internode TLS and a cluster secret, set up as docs/operations/security.md describes.
+// @module-tag bulk
 import { readFileSync, writeFileSync } from "node:fs"
 import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"

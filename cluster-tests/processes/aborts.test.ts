@@ -1,4 +1,5 @@
 // nodetool aborts a bootstrap on real processes. The other aborts are in simulated/move-aborts.test.ts.
+// @module-tag bulk
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { expect, onTestFinished, test } from "vitest"

@@ -1,4 +1,5 @@
 // `belvedere start` keeps running when its nodes exit, and `belvedere cluster` controls them from another terminal.
+// @module-tag bulk
 import { readFileSync } from "node:fs"
 import { createServer } from "node:net"
 import { Client, types } from "cassandra-driver"

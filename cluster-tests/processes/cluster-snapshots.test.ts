@@ -1,4 +1,5 @@
 // Tests snapshots of a whole local cluster, forking a second cluster from a snapshot, and resetting a cluster.
+// @module-tag bulk
 import { spawn } from "node:child_process"
 import { join, resolve } from "node:path"
 import { Client, types } from "cassandra-driver"

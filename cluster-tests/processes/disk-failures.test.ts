@@ -1,5 +1,6 @@
 // Fills or breaks the disk of a running node. Checks the errors that clients get, what keeps working, and what each
 // failure policy does to the process.
+// @module-tag bulk
 import { type Client, errors, types } from "cassandra-driver"
 import { afterEach, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "./cluster.ts"

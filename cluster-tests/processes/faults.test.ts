@@ -1,5 +1,6 @@
 // Runs `belvedere fault` against a cluster launched with `belvedere start`. Checks what clients see of each fault, and
 // that `heal` ends it.
+// @module-tag bulk
 import { Client, errors, policies, types } from "cassandra-driver"
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest"
 import { sendControlRequest } from "../../cli/local/cluster-command.ts"

@@ -1,4 +1,5 @@
 // Nodes that restart with an empty disk or at a new address, while the first node is unavailable to identify them.
+// @module-tag bulk
 import { type ChildProcess, spawn } from "node:child_process"
 import { rmSync } from "node:fs"
 import { fileURLToPath } from "node:url"

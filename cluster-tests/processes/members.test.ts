@@ -1,4 +1,5 @@
 // Adds, replaces and decommissions nodes through the command line.
+// @module-tag bulk
 import { Client, types } from "cassandra-driver"
 import { expect, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"

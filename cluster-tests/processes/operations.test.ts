@@ -1,5 +1,6 @@
 // Storage operations on a running cluster: nodetool commands run from the command line, sstabledump, and the automatic
 // snapshots taken before TRUNCATE and DROP.
+// @module-tag bulk
 import { execFile, spawnSync } from "node:child_process"
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { join, resolve } from "node:path"

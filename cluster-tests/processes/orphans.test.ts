@@ -1,5 +1,6 @@
 // The nodes of a local cluster exit with the process that started them, however it ends, so that no orphan holds their
 // ports.
+// @module-tag bulk
 import { afterEach, beforeEach, expect, test } from "vitest"
 import { isRunning, launch, survivors, temporaryDirectory } from "./launcher.ts"
 

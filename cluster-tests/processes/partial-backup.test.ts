@@ -1,5 +1,6 @@
 // Takes backups with nodes down, and without a majority of the Raft voters. A backup must contain everything that it
 // does not report as missing.
+// @module-tag bulk
 import { existsSync, writeFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"

@@ -1,5 +1,6 @@
 // Runs `nodetool repair` on real processes, for writes that a replica has missed and that neither hints nor read repair
 // will deliver.
+// @module-tag bulk
 import { readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { types } from "cassandra-driver"

@@ -1,4 +1,5 @@
 // Runs `belvedere cluster start` for a node whose data directory the cluster rejects as stale.
+// @module-tag bulk
 import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { askNode } from "../../node/admin/admin-client.ts"

@@ -1,4 +1,5 @@
 // `start --testing`, POST /fault and `start --exit-on-node-failure`, as a script uses them.
+// @module-tag bulk
 import { expect, onTestFinished, test } from "vitest"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, isRunning, launch, survivors, temporaryDirectory } from "./launcher.ts"

@@ -1,4 +1,5 @@
 // Local cluster commands that contain mistakes or are run in an unusual order.
+// @module-tag bulk
 import { existsSync } from "node:fs"
 import { afterEach, beforeEach, expect, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"

@@ -1,5 +1,6 @@
 // Tests streaming a range in several chunks. One chunk is written while the next is read into the reused memory of an
 // earlier one.
+// @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { operate, run, startMembers, untilMembers } from "./members.ts"

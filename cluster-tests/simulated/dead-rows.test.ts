@@ -1,5 +1,6 @@
 // Tests runs of tombstones and expired rows that are larger than one internode message. Streaming, repairs and reads
 // page through them. A row that cannot be sent at all fails with an error that gives the reason.
+// @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { PageRetries } from "../../coordinator/moves/page-retries.ts"

@@ -1,4 +1,5 @@
 // Range movements that are aborted, that are stuck, and that overlap with other commands.
+// @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"

@@ -5,6 +5,7 @@
 // 2. A number that conditional updates increment counts each applied update exactly once.
 // 3. In the end every replica of a row has it, the view matches the base table, and no node stores data that it does
 //    not own.
+// @module-tag bulk
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"

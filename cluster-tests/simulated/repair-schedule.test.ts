@@ -1,4 +1,5 @@
 // Scheduled repair over simulated weeks, while a replica is down, cannot store writes or has a wrong clock.
+// @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"

@@ -1,5 +1,6 @@
 // Tests raising a replication factor with ALTER KEYSPACE. The new replicas start without the earlier writes, and
 // clients must never notice.
+// @module-tag bulk
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"

@@ -1,6 +1,7 @@
 // Tests LIKE, equality and range queries through SASI indexes at QUORUM, on replicas that each miss some writes. The
 // oracle is a second table without indexes, which gets the same writes at ALL, is read in full and is filtered in
 // JavaScript.
+// @module-tag bulk
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"

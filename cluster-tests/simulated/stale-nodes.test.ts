@@ -1,5 +1,6 @@
 // Tests that a node with stale data is rejected as soon as it reaches a peer. That covers an old copy of a disk, a
 // removed node, and a replica that was down or unable to store writes for longer than tombstones are kept.
+// @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"

@@ -1,5 +1,6 @@
 // Scripted tests of views when nodes lose their process, their power, commit log segments or a base table's data. Each
 // scenario breaks a simpler design, as found in this code or in the model behind docs/internals/views.md.
+// @module-tag bulk
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"

@@ -1,6 +1,7 @@
 // Runs view scrubs continuously while clients write and delete, cells expire, tombstones are purged, messages are lost
 // and nodes are killed. A scrub must neither remove a correct row nor resurrect a deleted one. Half of the seeds start
 // with a corrupted view, so that entries are replaced during the run.
+// @module-tag bulk
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
