@@ -13,7 +13,7 @@ const SET = 0x22
 const UDT = 0x30
 const TUPLE = 0x31
 
-const NATIVE: Record<NativeTypeName, number> = {
+export const NATIVE_TYPE_ID: Record<NativeTypeName, number> = {
   ascii: 0x01,
   bigint: 0x02,
   blob: 0x03,
@@ -62,7 +62,7 @@ export const NATIVE_CLASS: Record<NativeTypeName, string> = {
 export function writeTypeOption(out: ByteWriter, type: CqlType, version: number): void {
   switch (type.kind) {
     case "native":
-      if (type.custom === undefined && isKnownTo(version, type.name)) out.uint16(NATIVE[type.name])
+      if (type.custom === undefined && isKnownTo(version, type.name)) out.uint16(NATIVE_TYPE_ID[type.name])
       else writeCustom(out, type)
       return
     case "list":

@@ -1,7 +1,7 @@
 // Resolves types given as Cassandra's Java class names, such as 'org.apache.cassandra.db.marshal.Int32Type' or
 // 'Int32Type'. A class with a CQL equivalent becomes that type. CompositeType and similar classes keep their names, and
 // their values are blobs.
-import type { CompositeOrder, CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import type { CompositeOrder, CqlType, NativeTypeName, UdtField } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import { CLASS_PREFIX, NATIVE_CLASS, className } from "../protocol/type-option.ts"
@@ -49,13 +49,29 @@ export function customType(
   return new ClassResolver(text, userType, freeze).resolve(parseClass(text))
 }
 
+/** Like `customType`, for a class name from a server, which lists the fields of its user-defined types. */
+export function selfDescribedType(text: string): CqlType {
+  const userType: UserTypeLookup = (keyspace, name, fields) => ({
+    kind: "udt",
+    keyspace,
+    name,
+    fields: fields(),
+    frozen: true,
+  })
+  const freeze = (type: CqlType): CqlType => ("frozen" in type ? { ...type, frozen: true } : type)
+  return new ClassResolver(text, userType, freeze).resolve(parseClass(text))
+}
+
+/** `fields` resolves the fields that the class name lists. */
+type UserTypeLookup = (keyspace: string, name: string, fields: () => UdtField[]) => CqlType
+
 /** Converts a parsed class name into a CQL type. Error messages quote `text`, the class name as written. */
 class ClassResolver {
   readonly #text: string
-  readonly #userType: (keyspace: string, name: string) => CqlType
+  readonly #userType: UserTypeLookup
   readonly #freeze: (type: CqlType) => CqlType
 
-  constructor(text: string, userType: (keyspace: string, name: string) => CqlType, freeze: (type: CqlType) => CqlType) {
+  constructor(text: string, userType: UserTypeLookup, freeze: (type: CqlType) => CqlType) {
     this.#text = text
     this.#userType = userType
     this.#freeze = freeze
@@ -94,9 +110,14 @@ class ClassResolver {
         }
       }
       case "UserType": {
-        const [keyspace, type] = given ?? []
+        const [keyspace, type, ...fields] = given ?? []
         if (keyspace === undefined || type === undefined) return this.#invalidDefinition(simple)
-        return this.#userType(keyspace.type.name, Buffer.from(type.type.name, "hex").toString())
+        return this.#userType(keyspace.type.name, Buffer.from(type.type.name, "hex").toString(), () =>
+          fields.map((field) => ({
+            name: Buffer.from(field.label ?? "", "hex").toString(),
+            type: this.resolve(field.type),
+          })),
+        )
       }
       case "CompositeType":
         return compositeType(
