@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
+import { translateJvmOptions } from "./options/jvm-options.ts"
 import { addNodeOptions } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
@@ -53,7 +54,18 @@ export async function main(argv: readonly string[]): Promise<void> {
     .action(async (file: string, options: { e: boolean }) => {
       process.exitCode = await (await import("./sstable-dump.ts")).runSSTableDump(file, { keysOnly: options.e })
     })
-  await program.parseAsync(await withConfig(argv))
+  await program.parseAsync(await withConfig(withoutJvmOptions(program, argv)))
+}
+
+function withoutJvmOptions(program: Command, argv: readonly string[]): string[] {
+  try {
+    const { args, warnings } = translateJvmOptions(program, argv.slice(2))
+    for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`)
+    return [...argv.slice(0, 2), ...args]
+  } catch (error) {
+    process.stderr.write(`error: ${(error as Error).message}\n`)
+    process.exit(1)
+  }
 }
 
 /** Commands that control, simulate or watch a test cluster. */
