@@ -19,6 +19,7 @@ import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from
 import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
 import { digestFiles } from "./read/file-digests.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
+import { type SizeEstimate, type TokenInterval, estimateSizes } from "./tables/size-estimates.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
 import type { TableStore } from "./tables/table-store.ts"
@@ -132,6 +133,15 @@ export class StoreOperations implements FileDigests {
       filterBytes: filter.storedBytes,
       filterResidentBytes: filter.residentBytes,
     }))
+  }
+
+  /** Estimates the table's data in each of `ranges`. A table that is not stored, or was just dropped, has none. */
+  estimateSizes(
+    table: TableId,
+    replicated: readonly TokenInterval[],
+    ranges: readonly TokenInterval[],
+  ): SizeEstimate[] {
+    return estimateSizes(this.#state.tables.get(table), replicated, ranges)
   }
 
   /** Returns the paths of the table's SSTables that may hold the token, newest first. */

@@ -45,6 +45,7 @@ const REPLICATION: readonly ControlCommand[] = [
     text: ({ kibibytesPerSecond }: { kibibytesPerSecond: number }) =>
       `Batchlog replay throttle: ${kibibytesPerSecond} KB/s`,
   },
+  { name: "refreshsizeestimates", description: "do nothing, because system.size_estimates is always current" },
   { name: "reloadlocalschema", alias: "resetlocalschema", description: "catch up with the cluster's schema" },
 ]
 

@@ -13,10 +13,16 @@ import { baseTablesOf } from "../../data/view-shape.ts"
 
 /**
  * Every authenticated user may read these keyspaces, and the READABLE_TABLES of the `system` keyspace, because drivers
- * query them on connecting.
+ * query them on connecting, and connectors when they plan a scan.
  */
 const READABLE_KEYSPACES: ReadonlySet<string> = new Set(["system_schema", "system_traces", "system_virtual_schema"])
-const READABLE_TABLES: ReadonlySet<string> = new Set(["local", "peers", "peers_v2"])
+const READABLE_TABLES: ReadonlySet<string> = new Set([
+  "local",
+  "peers",
+  "peers_v2",
+  "size_estimates",
+  "table_estimates",
+])
 
 /** Returns the permissions on tables, masked columns and functions that executing the statement requires. */
 export function needsOf(

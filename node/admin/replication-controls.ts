@@ -45,6 +45,8 @@ export const REPLICATION_CONTROLS: Controls = {
   setbatchlogreplaythrottle: ({ coordinator }, parameters) => {
     coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
   },
+  // Size estimates are computed when they are read, so they are already current. Scripts call this before they read them.
+  refreshsizeestimates: () => ({}),
   reloadlocalschema: async ({ metadata }) => {
     if (!(await metadata.catchUpToLatest()))
       throw new OperationError("Could not reach a majority of the voters to fetch the newest schema")

@@ -6,6 +6,7 @@ import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
+import { EstimateTable } from "./estimate-table.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
 import { activityRows, clientsRows, diskUsageRows, settingsRows, sstableTasksRows } from "./activity-rows.ts"
 import {
@@ -109,6 +110,8 @@ const CLUSTER_ROWS: Readonly<Record<string, (jobs: ViewJobs) => Promise<SystemRo
   "system_views.view_jobs": async (jobs) => (await jobs.jobStatuses()).map((job) => ({ ...job })),
 }
 
+const ESTIMATE_TABLES: ReadonlySet<string> = new Set(["system.size_estimates", "system.table_estimates"])
+
 const STORED_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
   "system_schema.keyspaces": keyspacesRows,
   "system_schema.tables": tablesRows,
@@ -157,6 +160,8 @@ export function createVirtualTables(source: SystemSource): ReadonlyMap<TableId, 
 
 function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const name = `${schema.keyspace}.${schema.name}`
+  if (ESTIMATE_TABLES.has(name) && source.estimator !== undefined)
+    return new EstimateTable(schema, source, source.estimator)
   const [gather, { views }] = [CLUSTER_ROWS[name], source]
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))
   const read: VirtualTable["read"] = async (given, sink) => {

@@ -13,6 +13,7 @@ import type { ViewManager } from "../../coordinator/views/view-manager.ts"
 import type { RunningCompaction, TableStats } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Encryption } from "../../runtime/byte-listener.ts"
+import type { Clock } from "../../runtime/clock.ts"
 import type { RealJobs } from "../../runtime/real/real-jobs.ts"
 import type { WsNetwork } from "../../runtime/real/ws-network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
@@ -44,6 +45,11 @@ export interface NodeActivity {
   readonly local: Pick<TimedStore, "of">
 }
 
+export interface SizeEstimator {
+  readonly clock: Clock
+  readonly estimate: StoreOperations["estimateSizes"]
+}
+
 export interface SystemSource {
   /** The Cassandra version reported to clients; see NodeConfig.releaseVersion. */
   readonly releaseVersion: string
@@ -59,6 +65,8 @@ export interface SystemSource {
   /** Returns the current settings as name-value pairs. */
   settings(): Iterable<readonly [string, string]>
   stats(table: TableId): TableStats
+  /** If absent, the tables of size estimates are empty. */
+  readonly estimator?: SizeEstimator | undefined
   /** Returns the log of recent statements. Absent if the node keeps none. */
   activityLog?(): StatementExecutor["activity"]
   /** Returns the compactions that are running on this node. */

@@ -52,8 +52,8 @@ export class VirtualRows implements VirtualTable {
 
   read(command: ReadCommand, sink: RowSink): void {
     const walk = new Walk(command, sink)
-    for (const partition of this.#targets(command)) {
-      if (!walk.partition(partition)) return
+    for (const partition of this.#current()) {
+      if (isTarget(command, partition) && !walk.partition(partition)) return
     }
   }
 
@@ -65,18 +65,15 @@ export class VirtualRows implements VirtualTable {
     }
     return this.#partitions
   }
+}
 
-  #targets(command: ReadCommand): readonly Partition[] {
-    const { target, after } = command
-    const partitions = this.#current()
-    if (target.kind === "partition") return partitions.filter((partition) => partition.key.equals(target.key))
-    return partitions.filter(({ token, key }) => {
-      if (!rangeContains(target.range, token.high, token.low)) return false
-      if (after === null) return true
-      const order = compareTokens(token, after.token) || Buffer.compare(key, after.key)
-      return after.clustering === null ? order > 0 : order >= 0
-    })
-  }
+/** Whether the command selects the partition, and its paging position is not past it. */
+export function isTarget({ target, after }: ReadCommand, { token, key }: Omit<Partition, "rows">): boolean {
+  if (target.kind === "partition") return key.equals(target.key)
+  if (!rangeContains(target.range, token.high, token.low)) return false
+  if (after === null) return true
+  const order = compareTokens(token, after.token) || Buffer.compare(key, after.key)
+  return after.clustering === null ? order > 0 : order >= 0
 }
 
 /** The state of one read. It passes partitions to the sink and tracks how much of the row limit remains. */
@@ -93,7 +90,7 @@ class Walk {
 
   /** Passes a partition's matching rows to the sink. Returns false when the read is finished. */
   partition(partition: Partition): boolean {
-    const rows = this.#rows(partition)
+    const rows = selectedRows(this.#command, partition)
     if (rows.length === 0) return this.#left > 0
     if (this.#left <= 0) return false
     const sink = this.#sink
@@ -107,31 +104,31 @@ class Walk {
     sink.partitionEnd()
     return this.#left > 0
   }
+}
 
-  #rows(partition: Partition): readonly Buffer[] {
-    const { table, slices, reversed, after } = this.#command
-    let rows = partition.rows
-    if (slices !== null)
-      rows = rows.filter((row) =>
-        slices.some((slice) => isInSlice(table, row.subarray(clusteringStart(0), clusteringEnd(row, 0)), slice)),
-      )
-    if (after !== null && partition.key.equals(after.key)) {
-      const clustering = after.clustering
-      if (clustering === null) return []
-      rows = rows.filter((row) => {
-        const order = compareWith(table, row, clustering)
-        return reversed ? order < 0 : order > 0
-      })
-    }
-    return reversed ? rows.toReversed() : rows
+/** Returns the partition's rows within the command's slices and after its paging position, in reading order. */
+export function selectedRows({ table, slices, reversed, after }: ReadCommand, partition: Partition): readonly Buffer[] {
+  let rows = partition.rows
+  if (slices !== null)
+    rows = rows.filter((row) =>
+      slices.some((slice) => isInSlice(table, row.subarray(clusteringStart(0), clusteringEnd(row, 0)), slice)),
+    )
+  if (after !== null && partition.key.equals(after.key)) {
+    const clustering = after.clustering
+    if (clustering === null) return []
+    rows = rows.filter((row) => {
+      const order = compareWith(table, row, clustering)
+      return reversed ? order < 0 : order > 0
+    })
   }
+  return reversed ? rows.toReversed() : rows
 }
 
 function compareWith(table: TableSchema, row: Buffer, bound: Uint8Array): number {
   return table.compareClustering(row, clusteringStart(0), clusteringEnd(row, 0), bound, 0, bound.length)
 }
 
-function encodePartitions(schema: TableSchema, rows: Iterable<SystemRow>): readonly Partition[] {
+export function encodePartitions(schema: TableSchema, rows: Iterable<SystemRow>): readonly Partition[] {
   const partitions = new Map<string, { token: Token; key: Buffer; rows: Buffer[] }>()
   for (const row of rows) {
     const key = serializePartitionKey(schema.partitionKey.map((column) => keyValue(column, row)))

@@ -60,6 +60,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
       }),
     clients: () => protocol.clients(),
     stats: (table) => store.stats(table),
+    estimator: operations ? { clock, estimate: operations.estimateSizes.bind(operations) } : undefined,
     compactions: () => store.compactions?.() ?? [],
     activity,
     views: () => viewParts,

@@ -43,6 +43,11 @@ export class SlabArena {
     return arena
   }
 
+  /** The size of all slabs, less the part that can still be allocated. */
+  get usedBytes(): number {
+    return this.totalBytes - (this.#end - this.#next) * UNIT_BYTES
+  }
+
   get slabs(): SharedArrayBuffer[] {
     return this.ints.map((view) => view.buffer as SharedArrayBuffer)
   }
