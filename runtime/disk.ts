@@ -77,7 +77,7 @@ export interface Disk {
   list(directory: string): string[]
   /** Creates the directory and its parents. Does nothing if it exists. */
   makeDirectory(path: string): void
-  /** Replaces `to` atomically. */
+  /** Replaces `to` atomically. REQUIRES, for Windows: `to` is not open, and neither is any file below `from`. */
   rename(from: string, to: string): void
   /** Creates a hard link. Throws EEXIST if `to` exists. */
   link(from: string, to: string): void
@@ -89,7 +89,7 @@ export interface Disk {
   syncDirectory(path: string, done: DiskDone): void
   /**
    * Acquires the lock file for this process. If a live process holds it, throws a DiskError EBUSY whose message names
-   * that process id. A lock left by a dead process is taken over.
+   * that process id (except on Windows). A lock left by a dead process is taken over.
    */
   lock(path: string): DiskLock
 }

@@ -14,6 +14,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, ren
 import { open } from "node:fs/promises"
 import { dirname } from "node:path"
 import { canonicalJson } from "../../data/canonical-json.ts"
+import { IS_WINDOWS, retryWhileBusy } from "../../runtime/real/windows-files.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupGaps, gapsOf, mergeAdjacentRanges } from "../../node/admin/backup-gaps.ts"
@@ -166,13 +167,13 @@ async function fetchFile(target: Target, name: Parameters, bytes: number, path: 
 function writeManifest(directory: string, manifest: BackupManifest): void {
   const path = manifestPath(directory)
   writeFileSync(`${path}.new`, `${JSON.stringify(manifest)}\n`, { flush: true, mode: 0o600 })
-  renameSync(`${path}.new`, path)
+  retryWhileBusy(() => renameSync(`${path}.new`, path))
   for (const folder of [directory, dirname(directory)]) syncDirectory(folder)
 }
 
 /** Syncs a directory, so that the names of new files survive a power failure. Skipped on Windows. */
 function syncDirectory(folder: string): void {
-  if (process.platform === "win32") return
+  if (IS_WINDOWS) return
   const descriptor = openSync(folder, "r")
   fsyncSync(descriptor)
   closeSync(descriptor)

@@ -8,21 +8,12 @@
 //
 // A fork gets a new cluster id. Its nodes still know the addresses of the original nodes, so with the old id they would
 // mistake those for their peers.
-import {
-  constants,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs"
+import { constants, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync } from "node:fs"
 import { basename } from "node:path"
 import { randomUUID } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { IS_WINDOWS, retryWhileBusy, windowsNameFault } from "../../runtime/real/windows-files.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { addressAfter, canBind, nodesIn } from "../../node/local/local-cluster.ts"
@@ -37,7 +28,7 @@ const UNFINISHED = "~unfinished"
 
 /** Throws an error for the user unless `name` is a portable file name. */
 export function checkSnapshotName(name: string): void {
-  const fault = fileNameFault(name, "portable")
+  const fault = fileNameFault(name, "portable") ?? (IS_WINDOWS ? windowsNameFault(name) : null)
   if (fault !== null) throw new Error(`Invalid snapshot name '${name}': ${fault}`)
 }
 
@@ -48,10 +39,12 @@ export function checkSnapshotName(name: string): void {
 export async function takeSnapshot(nodes: readonly LocalNode[], directory: string, name: string): Promise<void> {
   const target = snapshotPath(directory, name)
   if (existsSync(target)) throw new Error(`snapshot ${name} already exists: ${target}`)
-  const unfinished = target + UNFINISHED
-  rmSync(unfinished, { recursive: true, force: true })
-  mkdirSync(unfinished, { recursive: true })
   const running = nodes.filter((node) => node.process !== null && !node.isPaused)
+  if (IS_WINDOWS && running.length > 0)
+    throw new Error("Windows cannot pause a process: stop all nodes before taking a snapshot")
+  const unfinished = target + UNFINISHED
+  new RealDisk().removeTree(unfinished)
+  mkdirSync(unfinished, { recursive: true })
   for (const node of running) node.pause()
   try {
     await Promise.all(running.map((node) => waitUntilStopped(node.process?.pid as number)))
@@ -59,12 +52,12 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
     for (const { dataDirectory } of nodes)
       if (existsSync(dataDirectory)) copy(dataDirectory, `${unfinished}/${basename(dataDirectory)}`)
   } catch (error) {
-    rmSync(unfinished, { recursive: true, force: true })
+    new RealDisk().removeTree(unfinished)
     throw error
   } finally {
     for (const node of running) node.resume()
   }
-  renameSync(unfinished, target)
+  retryWhileBusy(() => renameSync(unfinished, target))
 }
 
 /**
@@ -114,7 +107,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
       `${target} already exists: \`belvedere start --data\` starts the cluster in it, and --into names another directory for the fork`,
     )
   const unfinished = target + UNFINISHED
-  rmSync(unfinished, { recursive: true, force: true })
+  new RealDisk().removeTree(unfinished)
   copy(source, unfinished)
   const disk = new RealDisk()
   const clusterId = randomUUID()
@@ -130,7 +123,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
       ...(next === undefined ? {} : { unfinished: { ...next, clusterId } }),
     })
   }
-  renameSync(unfinished, target)
+  retryWhileBusy(() => renameSync(unfinished, target))
   return nodesIn(target)
 }
 

@@ -30,6 +30,7 @@ import { randomUUID, timingSafeEqual } from "node:crypto"
 import { rmSync, writeFileSync } from "node:fs"
 import type { IncomingMessage, ServerResponse } from "node:http"
 import { createServer } from "../../runtime/real/http.ts"
+import { retryWhileBusy } from "../../runtime/real/windows-files.ts"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
 import { FaultWordsError } from "../../node/faults/fault-parser.ts"
@@ -200,11 +201,11 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
   }
   const path = `${directory}/${CONTROL_FILE}`
   // Delete a file left by a killed cluster: it may have other permissions, which overwriting would keep.
-  rmSync(path, { force: true })
+  retryWhileBusy(() => rmSync(path, { force: true }))
   writeFileSync(path, JSON.stringify(endpoint) + "\n", { mode: 0o600 })
   return {
     close() {
-      rmSync(path, { force: true })
+      retryWhileBusy(() => rmSync(path, { force: true }))
       server.close()
       server.closeAllConnections()
     },

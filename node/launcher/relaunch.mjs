@@ -22,7 +22,8 @@ export function relaunch(script) {
     stdio: ["inherit", "inherit", "inherit", "pipe"],
     env: { ...process.env, BELVEDERE_RELAUNCHED: "1" },
   })
-  for (const signal of STOP_SIGNALS) process.on(signal, () => child.kill(signal))
+  // On Windows the console signals the child too, and a forwarded signal would kill it before it has drained.
+  for (const signal of STOP_SIGNALS) process.on(signal, () => process.platform === "win32" || child.kill(signal))
   onNpmGone(() => child.kill("SIGTERM"))
   child.on("error", fail)
   child.on("exit", (code, signal) => {

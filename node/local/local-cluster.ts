@@ -4,6 +4,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs"
 import { createServer } from "node:net"
 import { maxOf } from "../../data/arrays.ts"
+import { retryWhileBusy } from "../../runtime/real/windows-files.ts"
 import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
@@ -145,7 +146,7 @@ export class LocalCluster {
   /** Stops a node that has left the cluster, and deletes its data. */
   async remove(node: LocalNode): Promise<void> {
     await node.stop()
-    rmSync(node.dataDirectory, { recursive: true, force: true })
+    removeData(node)
     this.#nodes.splice(this.#nodes.indexOf(node), 1)
   }
 
@@ -157,7 +158,7 @@ export class LocalCluster {
     this.#replacing.add(node)
     try {
       await node.kill()
-      rmSync(node.dataDirectory, { recursive: true, force: true })
+      removeData(node)
       await node.start()
     } finally {
       this.#replacing.delete(node)
@@ -175,7 +176,7 @@ export class LocalCluster {
    */
   async reset(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()))
-    for (const { dataDirectory } of this.nodes) rmSync(dataDirectory, { recursive: true, force: true })
+    for (const node of this.nodes) removeData(node)
     this.faults.forget()
     await this.start()
   }
@@ -228,6 +229,10 @@ export function nodesIn(directory: string): number[] {
 /** Like `nodesIn`, but returns only the nodes that have joined a cluster. */
 export function membersIn(directory: string): number[] {
   return nodesIn(directory).filter((number) => !isNew([{ dataDirectory: `${directory}/node${number}` }]))
+}
+
+function removeData({ dataDirectory }: LocalNode): void {
+  retryWhileBusy(() => rmSync(dataDirectory, { recursive: true, force: true }))
 }
 
 /** True if none of the nodes has joined a cluster yet. */

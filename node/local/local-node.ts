@@ -6,13 +6,15 @@
 //     running    the process serves clients           stop(), kill(): stopping (also from starting)
 //     stopping   the process was signalled to exit
 //
-// A running node can be paused with SIGSTOP. It then does nothing, but its sockets stay open.
+// A running node can be paused with SIGSTOP. It then does nothing, but its sockets stay open. Windows has no
+// such signal, and its SIGTERM kills at once, so there a node is asked to drain through its IPC channel.
 //
 // When the process exits, the node becomes stopped from any state. If the exit was not requested, `onEnd` is called.
 // Commands may arrive concurrently: start() on a starting node waits for the same process, and start() on a stopping
 // node first waits for the old process to exit.
 import { type ChildProcess, spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
+import { IS_WINDOWS } from "../../runtime/real/windows-files.ts"
 
 export type LocalNodeState = "stopped" | "starting" | "running" | "stopping"
 
@@ -50,6 +52,11 @@ export type NodeIpcMessage = { readonly ready: true } | { readonly claim: number
 export interface ClaimResponse {
   readonly claim: number
   readonly isGranted: boolean
+}
+
+/** The parent's request to drain and exit. Serialized as JSON. */
+export interface StopRequest {
+  readonly stop: true
 }
 
 const LAUNCHER = fileURLToPath(new URL("../launch.mjs", import.meta.url))
@@ -133,8 +140,10 @@ export class LocalNode {
   async stop(): Promise<void> {
     const run = this.#run
     if (run === null) return
+    // A node handles stop requests only once it is running.
+    if (!IS_WINDOWS || this.#state === "starting") run.process.kill("SIGTERM")
+    else run.process.send({ stop: true } satisfies StopRequest, () => undefined)
     this.#state = "stopping"
-    run.process.kill("SIGTERM")
     // A paused process handles the signal only after it is resumed.
     this.resume()
     const timer = setTimeout(() => run.process.kill("SIGKILL"), STOP_TIMEOUT_MS)
@@ -154,6 +163,7 @@ export class LocalNode {
   /** Suspends the process with SIGSTOP until `resume` is called. Throws if there is no process. */
   pause(): void {
     if (this.#run === null) throw new Error(`${this.name} is not running`)
+    if (IS_WINDOWS) throw new Error("Windows cannot pause a process: stop the node, or partition it from the others")
     this.#run.process.kill("SIGSTOP")
     this.#isPaused = true
   }

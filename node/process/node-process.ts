@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises"
 import { inspect } from "node:util"
 import type { NodeConfig } from "../settings/config.ts"
 import { ClusterNode } from "./cluster-node.ts"
-import type { NodeIpcMessage } from "../local/local-node.ts"
+import type { NodeIpcMessage, StopRequest } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
 
@@ -63,6 +63,9 @@ function stopOnSignals(node: ClusterNode): void {
   onStopSignal(stop)
   // Only a node of a local cluster has an IPC channel. It stops when its parent exits for any reason.
   process.on("disconnect", stop)
+  process.on("message", (message: Partial<StopRequest>) => {
+    if (message.stop === true) stop()
+  })
 }
 
 /**

@@ -7,17 +7,27 @@
 // 3. A takeover runs under a second lock of the same kind (".takeover"). Otherwise two processes that both saw the dead
 //    holder could each replace the file, and both would believe that they hold the lock.
 //
+// Windows reuses process ids quickly, and Node.js cannot read start times there. The lock is instead a file that the
+// holder keeps open without sharing it, and that the system releases when the process ends.
+//
 // Limits: the lock does not exclude processes on other machines or in other process id namespaces that share the
-// directory. Where start times are unavailable (Windows), any live process with the holder's id counts as the holder.
+// directory. Where start times are unavailable, any live process with the holder's id counts as the holder.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import { DiskError } from "../disk.ts"
 import type { DiskLock } from "../disk.ts"
+import { IS_WINDOWS, retryWhileBusy } from "./windows-files.ts"
+
+/** libuv's flag for opening a file on Windows with no sharing. Node.js passes it on, but has no constant for it. */
+const UV_FS_O_EXLOCK = 0x10000000
+/** `ps` prints times in the caller's language and time zone, which may differ between two processes. */
+const NEUTRAL_LOCALE = { LC_ALL: "C", TZ: "UTC" }
 
 let ownText: string | null = null
 
 /** Acquires the lock. Throws DiskError EBUSY if a live process holds it. */
 export function takeLockFile(path: string): DiskLock {
+  if (IS_WINDOWS) return openExclusively(path)
   ownText ??= describe(process.pid)
   const text = ownText
   const draft = `${path}.${process.pid}`
@@ -36,6 +46,21 @@ export function takeLockFile(path: string): DiskLock {
       if (released) return
       released = true
       if (readText(path) === text) fs.rmSync(path, { force: true })
+    },
+  }
+}
+
+function openExclusively(path: string): DiskLock {
+  let fd: number | null
+  try {
+    fd = retryWhileBusy(() => fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT | UV_FS_O_EXLOCK))
+  } catch (error) {
+    throw (error as NodeJS.ErrnoException).code === "EBUSY" ? busy(path, "another process") : error
+  }
+  return {
+    release() {
+      if (fd !== null) fs.closeSync(fd)
+      fd = null
     },
   }
 }
@@ -62,13 +87,14 @@ function throwIfHeld(path: string): void {
   const text = readText(path)
   if (text === null) return
   const pid = Number.parseInt(text, 10)
-  if (Number.isInteger(pid) && pid > 0 && isAlive(pid) && isSame(describe(pid), text))
-    throw busy(path, `process ${pid}`)
+  if (Number.isInteger(pid) && pid > 0 && isAlive(pid) && isHolder(pid, text)) throw busy(path, `process ${pid}`)
 }
 
-function isSame(described: string, text: string): boolean {
+function isHolder(pid: number, text: string): boolean {
   // Without a start time only the id can be compared.
-  return described === text || text.split(" ")[1] === "?"
+  if (text.split(" ")[1] === "?" || describe(pid) === text) return true
+  // Earlier releases wrote the start time in their own locale.
+  return process.platform !== "linux" && describe(pid, {}) === text
 }
 
 function busy(path: string, holder: string): DiskError {
@@ -105,16 +131,18 @@ function isAlive(pid: number): boolean {
   return state !== "Z" && state !== "X"
 }
 
-function describe(pid: number): string {
-  return `${pid} ${startedAt(pid) ?? "?"} ${bootId()}\n`
+function describe(pid: number, locale: NodeJS.ProcessEnv = NEUTRAL_LOCALE): string {
+  return `${pid} ${startedAt(pid, locale) ?? "?"} ${bootId()}\n`
 }
 
-function startedAt(pid: number): string | null {
+function startedAt(pid: number, locale: NodeJS.ProcessEnv): string | null {
   if (process.platform === "linux") return linuxStat(pid)?.[19] ?? null
-  if (process.platform === "win32") return null
   try {
     return (
-      execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], { encoding: "latin1" })
+      execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {
+        encoding: "latin1",
+        env: { ...process.env, ...locale },
+      })
         .trim()
         .replaceAll(/\s+/g, "_") || null
     )

@@ -1,16 +1,21 @@
 // The Disk implementation over node:fs. Operating system errors become DiskError; any other error is a bug and is
 // rethrown.
+//
+// windows-files.ts lists the rules that differ on Windows. On macOS, libuv implements both fsync and fdatasync with
+// F_FULLFSYNC, which also flushes the drive's cache.
 import * as fs from "node:fs"
+import { basename, dirname, resolve } from "node:path"
 import { DiskError } from "../disk.ts"
 import type { AppendFile, Disk, DiskDone, DiskLock, ReadFile, WriteFile } from "../disk.ts"
 import { assert } from "../pure.ts"
 import { takeLockFile } from "./lock-file.ts"
+import { IS_WINDOWS, retryWhileBusy, windowsNameFault } from "./windows-files.ts"
 
 export class RealDisk implements Disk {
   appendFile(path: string, options?: { truncateTo?: number }): AppendFile {
     return attempt(path, "open", () => {
+      if (options?.truncateTo !== undefined) truncate(path, options.truncateTo)
       const fd = fs.openSync(path, "a")
-      if (options?.truncateTo !== undefined) fs.ftruncateSync(fd, options.truncateTo)
       return new RealAppendFile(path, fd, fs.fstatSync(fd).size)
     })
   }
@@ -48,6 +53,7 @@ export class RealDisk implements Disk {
   }
 
   makeDirectory(path: string): void {
+    if (IS_WINDOWS) checkNewNames(path)
     attempt(path, "makeDirectory", () => fs.mkdirSync(path, { recursive: true }))
   }
 
@@ -68,19 +74,41 @@ export class RealDisk implements Disk {
   }
 
   syncDirectory(path: string, done: DiskDone): void {
+    // Windows has no way to sync a directory through Node.js. NTFS journals the changes of names in order.
+    if (IS_WINDOWS) return fs.access(path, (error) => done(error && toDiskError(error, path, "syncDirectory")))
     fs.open(path, "r", (openError, fd) => {
       if (openError !== null) return done(toDiskError(openError, path, "syncDirectory"))
       fs.fsync(fd, (error) => {
         fs.closeSync(fd)
-        // Windows cannot sync a directory, and does not need to.
-        const isRefused = error !== null && process.platform !== "win32"
-        done(isRefused ? toDiskError(error, path, "syncDirectory") : null)
+        done(error && toDiskError(error, path, "syncDirectory"))
       })
     })
   }
 
   lock(path: string): DiskLock {
-    return attempt(path, "lock", () => takeLockFile(path))
+    try {
+      return takeLockFile(path)
+    } catch (error) {
+      throw toDiskError(error, path, "lock")
+    }
+  }
+}
+
+/** Truncates or creates a file. It uses its own descriptor, because Windows cannot truncate through one that appends. */
+function truncate(path: string, size: number): void {
+  const fd = fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, 0o666)
+  try {
+    fs.ftruncateSync(fd, size)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** Throws DiskError EINVAL if a missing part of the path has a name that Windows does not allow. */
+function checkNewNames(path: string): void {
+  for (let part = resolve(path); part !== dirname(part) && !fs.existsSync(part); part = dirname(part)) {
+    const fault = windowsNameFault(basename(part))
+    if (fault !== null) throw new DiskError("EINVAL", path, `makeDirectory (${fault})`)
   }
 }
 
@@ -252,7 +280,7 @@ class RealReadFile implements ReadFile {
 
 function attempt<T>(path: string, operation: string, fn: () => T): T {
   try {
-    return fn()
+    return retryWhileBusy(fn)
   } catch (error) {
     throw toDiskError(error, path, operation)
   }

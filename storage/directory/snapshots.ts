@@ -9,6 +9,9 @@
 // listed, taking the snapshot again replaces it, and clearing removes it. A file with any other name in these
 // directories belongs to the user, and is never listed or removed.
 //
+// Where the file system ignores case, as on Windows and macOS, names that differ only in case share one directory. Each
+// table's snapshot.json has the exact name, and one table cannot have snapshots under both.
+//
 // Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -54,8 +57,8 @@ export class SnapshotError extends Error {
 export class Snapshots {
   readonly #disk: Disk
   readonly #path: string
-  /** The folders of snapshots in progress, which have no snapshot.json yet. */
-  readonly #beingTaken = new Set<string>()
+  /** The snapshots in progress, whose folders have no snapshot.json yet. */
+  readonly #beingTaken = new Set<{ readonly name: string; readonly tables: ReadonlySet<TableId> }>()
 
   /** `path` is the `snapshots` folder, which is created on first use. */
   constructor(disk: Disk, path: string) {
@@ -74,10 +77,15 @@ export class Snapshots {
       throw new SnapshotError(`Snapshot ${name} cannot be created: ${directory} is not a readable directory`)
     }
     const folders = sources.map(({ table }) => this.folder(name, table.id))
-    if (folders.some((folder) => this.#beingTaken.has(folder) || this.#disk.exists(`${folder}/${INFO}`))) {
+    const tables = sources.map(({ table }) => table.id)
+    if (
+      tables.some((table) => this.#isBeingTaken(name, table)) ||
+      folders.some((folder) => this.#disk.exists(`${folder}/${INFO}`))
+    ) {
       throw new SnapshotError(`Snapshot ${name} already exists.`)
     }
-    for (const folder of folders) this.#beingTaken.add(folder)
+    const taking = { name, tables: new Set(tables) }
+    this.#beingTaken.add(taking)
     try {
       await this.#take(name, sources, createdAtMicros)
     } catch (error) {
@@ -85,7 +93,7 @@ export class Snapshots {
       if (error instanceof DiskError) for (const folder of folders) this.#removeQuietly(folder)
       throw error
     } finally {
-      for (const folder of folders) this.#beingTaken.delete(folder)
+      this.#beingTaken.delete(taking)
     }
   }
 
@@ -111,12 +119,18 @@ export class Snapshots {
   /** Lists all snapshots, ordered by name and then by table. */
   list(): SnapshotInfo[] {
     return this.#snapshotNames().flatMap((name) =>
-      this.#tablesOf(name).flatMap((table) => this.find(name, table) ?? []),
+      this.#tablesOf(name).flatMap((table) => this.#read(name, table) ?? []),
     )
   }
 
   /** Returns the snapshot, or null if there is none. Throws SnapshotError for an invalid name or a newer format. */
   find(name: string, table: TableId): SnapshotInfo | null {
+    const info = this.#read(name, table)
+    return info?.name === name ? info : null
+  }
+
+  /** Returns the snapshot in the folder to which `name` leads. Its own name may differ in case. */
+  #read(name: string, table: TableId): SnapshotInfo | null {
     const path = `${this.folder(name, table)}/${INFO}`
     if (!this.#disk.exists(path)) return null
     const info = parseInfo(readWhole(this.#disk, path).toString())
@@ -125,7 +139,9 @@ export class Snapshots {
       throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
     }
     // If the name does not match, the folder is the user's copy of a snapshot, or a symbolic link to one.
-    return info.name === name && info.table?.id === table && Array.isArray(info.sstables) ? info : null
+    return this.#isSameDirectory(name, String(info.name)) && info.table?.id === table && Array.isArray(info.sstables)
+      ? info
+      : null
   }
 
   /** Removes the chosen table snapshots with this name, or with any name if it is null. Returns how many it removed. */
@@ -152,6 +168,19 @@ export class Snapshots {
     return `${this.#path}/${name}`
   }
 
+  #isBeingTaken(name: string, table: TableId): boolean {
+    return [...this.#beingTaken].some((taking) => taking.tables.has(table) && this.#isSameDirectory(name, taking.name))
+  }
+
+  /** Whether the names are equal, or the file system treats them as two spellings of one existing directory. */
+  #isSameDirectory(a: string, b: string): boolean {
+    if (a === b) return true
+    if (a.normalize().toUpperCase() !== b.normalize().toUpperCase()) return false
+    const listed = this.#snapshotNames()
+    const exist = [a, b].every((name) => this.#disk.exists(`${this.#path}/${name}`))
+    return exist && !(listed.includes(a) && listed.includes(b))
+  }
+
   /**
    * Removes the unfinished folders of a snapshot, and returns whether there were any. A folder without
    * snapshot.json.tmp may be the user's own copy of SSTables, or come from a release that wrote no such marker, so it
@@ -162,7 +191,7 @@ export class Snapshots {
     for (const table of this.#tablesOf(name)) {
       const folder = this.folder(name, table)
       const files = this.#entries(folder)
-      if (files === null || files.includes(INFO) || this.#beingTaken.has(folder)) continue
+      if (files === null || files.includes(INFO) || this.#isBeingTaken(name, table)) continue
       if (!isNamed && files.length > 0 && !files.includes(UNFINISHED)) continue
       this.#removeFolder(folder)
       hadRemains = true
@@ -196,7 +225,13 @@ export class Snapshots {
   #link(name: string, { table, sstables }: SnapshotSource): void {
     const folder = this.folder(name, table.id)
     this.#removeFolder(folder)
-    this.#disk.makeDirectory(folder)
+    try {
+      this.#disk.makeDirectory(folder)
+    } catch (error) {
+      // The file system does not allow this name, which is no failure of the disk.
+      if (!(error instanceof DiskError) || error.code !== "EINVAL") throw error
+      throw new SnapshotError(`Invalid snapshot name '${name}': ${error.message}`)
+    }
     this.#disk.appendFile(`${folder}/${UNFINISHED}`).close()
     for (const { number, path } of sstables) this.#disk.link(path, sstablePath(folder, number))
   }
