@@ -10,6 +10,7 @@ import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
 import { createLog } from "../node/support/log.ts"
 import { NODE_COUNT_VARIABLE } from "../node/settings/memory.ts"
 import { onStopSignal } from "../node/process/stop-signals.ts"
+import { formatEndpoint, parseEndpoint } from "../runtime/endpoint.ts"
 
 export interface MachineOptions {
   readonly nodes: number
@@ -31,13 +32,13 @@ type NodePlacement = Pick<
 export function runSeveralNodes(config: NodeConfig, options: MachineOptions, args: readonly string[]): void {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
   const placements = placementsOf(config, options)
-  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
+  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) => formatEndpoint(broadcastAddress, listenPort))
   // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
   // would assume their own port.
   const seeds = (
     options.seeds === undefined
       ? localEndpoints
-      : config.seeds.map((seed) => (/:\d+$/.test(seed) ? seed : `${seed}:${config.listenPort}`))
+      : config.seeds.map((seed) => parseEndpoint(seed, config.listenPort)).map(({ address, port }) => formatEndpoint(address, port))
   ).join(",")
   process.env[NODE_COUNT_VARIABLE] = String(placements.length)
   process.stdout.on("error", () => undefined)

@@ -12,6 +12,7 @@ import type { ClusterWatch } from "./local/cluster-watch.ts"
 import { DEFAULTS } from "../node/settings/config.ts"
 import { type Requester, type Target, askNode } from "../node/admin/admin-client.ts"
 import { DEFAULT_DATA } from "./local/command-text.ts"
+import { parseEndpoint } from "../runtime/endpoint.ts"
 
 const EXIT = { equal: 0, different: 1, trouble: 2 } as const
 const JOB_CONTROLS = {
@@ -107,9 +108,8 @@ function viewCommand(): Command {
 
 async function targetOf({ data, host, port }: TargetOptions): Promise<Target> {
   if (host !== undefined || port !== undefined) {
-    const [, name = host ?? "127.0.0.1", own = port ?? String(DEFAULTS.adminPort)] =
-      /^([^:]+):(\d+)$/.exec(host ?? "") ?? []
-    return { host: name, port: own }
+    const endpoint = parseEndpoint(host ?? "127.0.0.1", Number(port ?? DEFAULTS.adminPort))
+    return { host: endpoint.address, port: String(endpoint.port) }
   }
   const { nodes } = (await askCluster(data, "GET", "/watch")) as unknown as ClusterWatch
   const node = nodes.find(({ state }) => state === "running")

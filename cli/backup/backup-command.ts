@@ -1,7 +1,7 @@
 // The `belvedere backup` and `belvedere restore` commands. They exit with 1 for a usage error and 2 for a failure. A
 // backup taken with nodes down exits with one of the codes in PARTIAL_EXIT_CODE.
 import { Command } from "commander"
-import { DEFAULTS, parseEndpoint } from "../../node/settings/config.ts"
+import { DEFAULTS } from "../../node/settings/config.ts"
 import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
@@ -10,6 +10,7 @@ import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { statusOf } from "./reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { takeBackup } from "./take-backup.ts"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
 
 /**
  * Exit codes for a backup that is missing nodes. Such a backup is still written, but it never exits with 0, so that a

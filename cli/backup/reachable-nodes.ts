@@ -1,6 +1,7 @@
 // Finds the nodes that a backup can reach, before any client is paused.
 import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
 import type { ListedMember } from "../nodetool/member-commands.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** Without a timeout, a request to a powered-off host or a frozen process would hang instead of failing. */
 const STATUS_TIMEOUT_MS = 10_000
@@ -50,7 +51,7 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
   const up = absent.find(({ isUp }) => isUp)
   if (up !== undefined) {
     const advice = `--hosts must name each of the ${statuses[0]?.members.length} nodes of one cluster once`
-    const fault = `${up.address}:${up.port} is up, but its admin port was not reached`
+    const fault = `${formatEndpoint(up.address, up.port)} is up, but its admin port was not reached`
     throw new Error([fault, advice, ...failures].join("; "))
   }
   return { targets: reached, isPartial: absent.length > 0 }

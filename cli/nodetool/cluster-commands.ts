@@ -5,6 +5,7 @@ import type { Command } from "commander"
 import { type Requester, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { type ListedMember, loadText, ownsText } from "./member-commands.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 interface Endpoint {
   readonly address: string
@@ -109,7 +110,7 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
     ask,
     { name: "failuredetector", description: "print the failure detector's phi for each peer" },
     ({ nodes }) =>
-      `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${address}:${port}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
+      `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${formatEndpoint(address, port)}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
   )
 }
 
@@ -193,7 +194,7 @@ function gossipText(node: Gossip): string {
     RELEASE_VERSION: node.releaseVersion,
     RPC_ADDRESS: node.nativeAddress,
     HOST_ID: node.hostId,
-    NATIVE_ADDRESS_AND_PORT: `${node.nativeAddress}:${node.nativePort}`,
+    NATIVE_ADDRESS_AND_PORT: formatEndpoint(node.nativeAddress, node.nativePort),
     TOKENS: "<hidden>",
   }
   const lines = Object.entries(states).map(([name, value]) => `  ${name}:0:${value}\n`)

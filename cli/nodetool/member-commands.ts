@@ -4,6 +4,7 @@ import { abortedText, addAbortCommands } from "./abort-commands.ts"
 import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
+import { namesEndpoint } from "../../runtime/endpoint.ts"
 
 /** One node in the `status` response (MemberStatus on the server). Property names are part of the JSON format. */
 export interface ListedMember {
@@ -113,7 +114,7 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
 }
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
-  const member = members.find(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host))
+  const member = members.find(({ hostId, address, port }) => hostId === host || namesEndpoint(host, address, port))
   if (member !== undefined && removing?.includes(member.hostId) === false) {
     throw new Error("The removal was aborted, or the node is being replaced")
   }

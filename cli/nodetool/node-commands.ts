@@ -5,6 +5,7 @@ import type { Command } from "commander"
 import { type Requester, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
+import { splitEndpoint } from "../../runtime/endpoint.ts"
 
 export function addNodeCommands(tool: Command, ask: Requester): void {
   addReport<Info, { tokens?: boolean }>(
@@ -256,7 +257,7 @@ function clientText(clients: readonly ListedClient[], { all, byProtocol }: Clien
   if (byProtocol === true) {
     const rows = clients.map(({ address, protocolVersion }) => [
       `${protocolVersion}/v${protocolVersion}`,
-      `/${address.slice(0, address.lastIndexOf(":"))}`,
+      `/${splitEndpoint(address).address}`,
     ])
     const distinct = [...new Map(rows.map((row) => [row.join(" "), row])).values()].sort()
     return `Clients by protocol version\n\n${distinct.length === 0 ? "" : `${columns([["Protocol-Version", "IP-Address"], ...distinct])}\n`}`

@@ -1,5 +1,4 @@
 // The options of `belvedere node`, except those for storage and security, which node/settings/ defines.
-import { isIP } from "node:net"
 import { type Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
@@ -34,15 +33,15 @@ function addProcessOptions(command: Command): void {
     .option(
       "--addresses <list>",
       "with --nodes: one address per node, so that all use the same client and internode ports",
-      (text) => text.split(",").map(ip),
+      (text) => text.split(","),
     )
 }
 
 function addAddressOptions(command: Command): void {
   command
-    .option("--broadcast-native-address <address>", "address advertised to clients, if the client port is mapped", ip)
+    .option("--broadcast-native-address <address>", "address advertised to clients, if the client port is mapped")
     .option("--broadcast-native-port <port>", "port advertised to clients, if it is mapped", integer(1, 65535))
-    .option("--address <address>", "address for clients and other nodes", "127.0.0.1")
+    .option("--address <address>", "IP address or host name for clients and other nodes", "127.0.0.1")
     .option("--broadcast-address <address>", "address advertised to other nodes (default: --address)")
     .option("--native-address <address>", "address to listen on for clients, or 0.0.0.0 for all (default: --address)")
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
@@ -153,10 +152,4 @@ function guardrail(text: string, before: GuardrailSettings | undefined): Guardra
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message)
   }
-}
-
-function ip(text: string): string {
-  if (text === "localhost") return "127.0.0.1"
-  if (isIP(text) === 0) throw new InvalidArgumentError("expected an IP address")
-  return text
 }

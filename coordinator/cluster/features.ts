@@ -1,6 +1,7 @@
 // Feature levels distinguish releases during a rolling upgrade. Nodes send theirs in every heartbeat. A metadata change
 // that an older release would misread is proposed only when every member has reached the level that introduced it.
 import type { NodeDescriptor } from "../../data/topology.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 export const FEATURE_LEVEL = {
   /** Releases that send no level. */
@@ -16,5 +17,5 @@ export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewRules
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
-  return `${what} requires every node to be upgraded: ${listenAddress}:${listenPort} last ran an older release`
+  return `${what} requires every node to be upgraded: ${formatEndpoint(listenAddress, listenPort)} last ran an older release`
 }

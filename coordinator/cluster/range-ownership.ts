@@ -1,5 +1,6 @@
 import { int64Text } from "../../data/timestamp.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** Maps the end token of each range, in decimal, to the addresses of its replicas. Used by DESCRIBE CLUSTER. */
 export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string, readonly string[]> {
@@ -7,7 +8,7 @@ export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string
   for (const { endHigh, endLow, placement } of snapshot.ranges(keyspace)) {
     const addresses = placement.read.map((number) => {
       const node = snapshot.nodes.get(number)
-      return node === undefined ? "" : `/${node.listenAddress}:${node.listenPort}`
+      return node === undefined ? "" : `/${formatEndpoint(node.listenAddress, node.listenPort)}`
     })
     ownership.set(int64Text(endHigh, endLow), addresses)
   }

@@ -26,6 +26,7 @@ import type { Feature } from "./guardrail-texts.ts"
 import { DISK_STATE } from "./storage-guardrails.ts"
 import { TombstoneGuard } from "./tombstone-guard.ts"
 import { VALUE_SETTINGS, guardValues } from "./value-guardrails.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** The failure reason code that the native protocol defines for this case. */
 const READ_TOO_MANY_TOMBSTONES = 1
@@ -156,7 +157,7 @@ export class RequestGuardrails {
     const { listenAddress: address = "0.0.0.0", listenPort = 0 } =
       this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
     const error = new ReadFailureError(consistency, 0, 1, [{ address, code: READ_TOO_MANY_TOMBSTONES }], false)
-    error.message += `: READ_TOO_MANY_TOMBSTONES from /${address}:${listenPort}`
+    error.message += `: READ_TOO_MANY_TOMBSTONES from /${formatEndpoint(address, listenPort)}`
     return error
   }
 }

@@ -24,6 +24,7 @@ import type { ReadPosition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
 import type { DigestResponse, DigestExchange } from "./digest-exchange.ts"
 import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./merkle-tree.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const ATTEMPTS = 5
 const RETRY_MS = 1000
@@ -196,5 +197,5 @@ export function notAlive(snapshot: Snapshot, node: NodeId): string {
 
 function addressOf({ nodes }: Snapshot, node: NodeId): string {
   const found = nodes.get(node)
-  return found === undefined ? `node ${node}` : `/${found.listenAddress}:${found.listenPort}`
+  return found === undefined ? `node ${node}` : `/${formatEndpoint(found.listenAddress, found.listenPort)}`
 }

@@ -18,6 +18,7 @@ import type { Coordinator } from "../requests/coordinator.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { TimeUuids } from "../requests/time-uuids.ts"
 import type { RepairSession } from "./range-repair.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const KEYSPACE = "system_distributed"
 
@@ -80,7 +81,7 @@ export class RepairHistory {
       `INSERT INTO ${KEYSPACE}.repair_history (keyspace_name, columnfamily_name, id, parent_id, range_begin, range_end, coordinator, coordinator_port, participants, participants_v2, status, started_at) ` +
         `VALUES (${quoted(table.keyspace)}, ${quoted(table.name)}, ${id}, ${parent}, '${formatToken(range.start)}', '${formatToken(range.end)}', ` +
         `'${ownNode?.listenAddress ?? "127.0.0.1"}', ${ownNode?.listenPort ?? 7000}, ${setOf(participants.map(({ listenAddress }) => listenAddress))}, ` +
-        `${setOf(participants.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`))}, 'STARTED', ${this.#now()})`,
+        `${setOf(participants.map(({ listenAddress, listenPort }) => formatEndpoint(listenAddress, listenPort)))}, 'STARTED', ${this.#now()})`,
     )
     return { id, table }
   }

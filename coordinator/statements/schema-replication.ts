@@ -8,6 +8,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { type ClusterMetadata, type Snapshot, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import { hasFutureReplica } from "../cluster/stranded-data.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** How long the statement waits for an earlier ALTER KEYSPACE, or for a cleanup. */
 const MOVE_TIMEOUT_MS = 30_000
@@ -84,7 +85,7 @@ function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
   if (move === null && moving.every(({ lost }) => lost === undefined)) return null
   const waiting =
     moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
-  const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${listenAddress}:${listenPort}`).join(", ")
+  const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${formatEndpoint(listenAddress, listenPort)}`).join(", ")
   return new ConfigurationError(
     `Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`,
   )

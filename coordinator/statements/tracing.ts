@@ -34,6 +34,7 @@ import type { Trace, TracePart } from "../requests/trace.ts"
 import { MAX_FORKS, TraceEvents, type TraceParts, type TraceReport, sendingText } from "../requests/trace-parts.ts"
 import { WriteTimestamps } from "../requests/write-timestamps.ts"
 import { ActivityLog, type NodeEvent } from "./activity-log.ts"
+import { splitEndpoint } from "../../runtime/endpoint.ts"
 
 const TTL_SECONDS = 86_400
 const THREAD = "main"
@@ -169,7 +170,7 @@ export class Tracing {
 
   #insertSession({ description, durationMicros }: TraceSession): void {
     const { id, client, request, parameters, startedAtMicros } = description
-    const clientAddress = inet(client.slice(0, Math.max(0, client.lastIndexOf(":"))).replace(/^\[|\]$/g, ""))
+    const clientAddress = inet(splitEndpoint(client).address)
     const row = [
       id,
       clientAddress,

@@ -11,6 +11,7 @@ import { type MemberParts, blockersOf } from "./member-operations.ts"
 import { moveName } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 import { stateOf } from "../members/member-state.ts"
+import { namesEndpoint } from "../../runtime/endpoint.ts"
 
 /**
  * How long to wait for an abort to be applied locally. A node with a full disk can forward the abort to the leader but
@@ -161,7 +162,7 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
   await metadata.catchUpToLatest()
   const named = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
-    [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name),
+    hostId === name || namesEndpoint(name, listenAddress, listenPort),
   )
   const [found, other] = named.length > 1 ? named.filter(({ lost }) => lost === undefined) : named
   if (found === undefined || other !== undefined) {

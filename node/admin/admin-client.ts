@@ -1,6 +1,7 @@
 // The client side of the admin port, used by nodetool and other commands. It sends one HTTP request per operation, and
 // turns errors into messages and exit codes.
 import { request } from "../../runtime/real/http.ts"
+import { canonicalAddress, formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** The address of a node's admin port. */
 export interface Target {
@@ -26,6 +27,9 @@ export function tableParameters(keyspace: string | undefined, tables: readonly s
   ]
 }
 
+/** The admin port's reason for rejecting a Host header that could come from DNS rebinding. */
+export const FOREIGN_HOST = "without a token, the Host header must be the node's address or host name"
+
 /** The command line is invalid. The command exits with 1 instead of 2. */
 export class UsageError extends Error {}
 /** The node could not be reached, or did not respond in time. */
@@ -43,7 +47,11 @@ export async function askNode(
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const query = new URLSearchParams(parameters.map(([name, value]): [string, string] => [name, value]))
-  const { status, text } = await post({ host, port, path: `/operations/${verb}?${query.toString()}` }, body, signal)
+  const path = `/operations/${verb}?${query.toString()}`
+  const first = await post({ host: canonicalAddress(host), port, path }, body, signal)
+  // A node does not know all of its names, such as that of a compose service, but it always accepts its IP address.
+  const isNameRejected = first.status === 403 && first.text.includes(FOREIGN_HOST)
+  const { status, text } = isNameRejected ? await post({ host: first.address, port, path }, body, signal) : first
   const answer = JSON.parse(text) as Record<string, unknown>
   if (status === 200) return answer
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
@@ -53,19 +61,22 @@ function post(
   { host, port, path }: Target & { readonly path: string },
   body?: Buffer,
   signal?: AbortSignal,
-): Promise<{ readonly status: number; readonly text: string }> {
+): Promise<{ readonly status: number; readonly text: string; readonly address: string }> {
   const token = process.env["BELVEDERE_ADMIN_TOKEN"]
   return new Promise((resolve, reject) => {
     const refused = (error: Error): void => {
-      const reason = signal?.aborted === true ? "timed out" : error.message
-      reject(new UnreachableError(`Failed to connect to '${host}:${port}' - ${reason}`))
+      const { code, syscall } = error as NodeJS.ErrnoException
+      const cause = syscall === "getaddrinfo" ? `the host name does not resolve (${code})` : error.message
+      const reason = signal?.aborted === true ? "timed out" : cause
+      reject(new UnreachableError(`Failed to connect to '${formatEndpoint(host, port)}' - ${reason}`))
     }
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
     request({ host, port, path, method: "POST", headers, signal }, (response) => {
       const parts: Buffer[] = []
+      const address = response.socket.remoteAddress ?? host
       response
         .on("data", (part: Buffer) => parts.push(part))
-        .on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() }))
+        .on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString(), address }))
         .on("error", refused)
     })
       .on("error", refused)

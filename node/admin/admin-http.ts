@@ -27,6 +27,7 @@ import { loggedActivity } from "../system-tables/activity-rows.ts"
 import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type OperationResponse, OPERATIONS, type OperationParts } from "./operations.ts"
+import { FOREIGN_HOST } from "./admin-client.ts"
 
 /** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
@@ -54,6 +55,8 @@ export interface AdminState {
   readonly token: string | null
   /** Whether remote callers may use routes other than /ready and /health when no token is set. */
   readonly isOpen: boolean
+  /** The host names in the node's address options, in lower case. */
+  readonly hostNames?: readonly string[] | undefined
   health(): Record<string, unknown>
   /** Null unless the node was started with --testing. */
   readonly testing: TestingState | null
@@ -114,7 +117,7 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
 }
 
 /** Checks a request's origin, address and token. Returns the reason for rejecting it, or null if it is allowed. */
-function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
+function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen, hostNames = [] }: AdminState): string | null {
   // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
   // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
@@ -123,9 +126,9 @@ function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token
   if (token === null && !needsNoToken)
     return "remote operations require a token: start the node with --admin-token-file"
   if (token === null)
-    return isOwnName(headers.host ?? "localhost")
+    return isOwnName(headers.host ?? "localhost", hostNames)
       ? null
-      : "without a token, the Host header must be the node's address or host name"
+      : FOREIGN_HOST
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
@@ -137,15 +140,16 @@ function isLoopbackCaller(address: string): boolean {
 }
 
 /**
- * Whether the Host header is an IP address, localhost or this machine's name. An attacker who owns any other name can
- * point it at loopback, and the browser then treats this port as part of the attacker's site (DNS rebinding).
+ * Whether the Host header is an IP address, localhost, this machine's name or a name in the node's address options. An
+ * attacker who owns any other name can point it at loopback, and the browser then treats this port as part of the
+ * attacker's site (DNS rebinding).
  */
-function isOwnName(host: string): boolean {
+function isOwnName(host: string, hostNames: readonly string[]): boolean {
   const name = host
     .replace(/:\d+$/, "")
     .replace(/^\[(.*)\]$/, "$1")
     .toLowerCase()
-  return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase()
+  return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase() || hostNames.includes(name)
 }
 
 function handleOperation(

@@ -2,6 +2,7 @@
 // serialized as JSON; property names are part of the format.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { int64Text } from "../../data/timestamp.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** The token range (start, end], with tokens as decimal strings. It wraps around if `start >= end`. */
 export interface BackupRange {
@@ -42,7 +43,7 @@ export function backupRing(snapshot: Snapshot): BackupRing {
   const members = [...snapshot.nodes.values()].map(({ node, hostId, listenAddress, listenPort, dataCenter }) => ({
     node,
     hostId,
-    address: `${listenAddress}:${listenPort}`,
+    address: formatEndpoint(listenAddress, listenPort),
     dataCenter,
   }))
   const keyspaces = snapshot.schemaDescriptor.keyspaces

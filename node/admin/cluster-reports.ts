@@ -10,6 +10,7 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import { UsageError } from "./member-operations.ts"
 import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
 import { type ReportHandler, type ReportParts } from "./report-parts.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const SNITCH = "org.apache.cassandra.locator.SimpleSnitch"
 
@@ -59,7 +60,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
         down: down.filter(({ dataCenter }) => dataCenter === name).length,
       })),
       releaseVersions: [
-        { version: system.releaseVersion, addresses: nodes.map((node) => `${node.listenAddress}:${node.listenPort}`) },
+        { version: system.releaseVersion, addresses: nodes.map((node) => formatEndpoint(node.listenAddress, node.listenPort)) },
       ],
       keyspaces: [...snapshot.schema.keyspaces.values()]
         .filter(({ virtual }) => !virtual)

@@ -20,6 +20,7 @@ import type { ClockSkew } from "../members/clock-skew.ts"
 import { waitForMove } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 import { stateOf } from "../members/member-state.ts"
+import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 
 export { OperationError, UsageError }
 
@@ -117,7 +118,7 @@ export function blockersOf({ metadata, mover }: MemberParts): string[] {
 export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
   return voters()
     .map((voter) => metadata.current().nodes.get(voter))
-    .map((node) => (node === undefined ? null : `${node.listenAddress}:${node.listenPort}`))
+    .map((node) => (node === undefined ? null : formatEndpoint(node.listenAddress, node.listenPort)))
 }
 
 function ownedFractionOf(snapshot: Snapshot, keyspace: string, node: number): number {
@@ -173,7 +174,7 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
   const { nodes, move } = metadata.current()
   const found = [...nodes.values()].find(
     ({ hostId, listenAddress, listenPort }) =>
-      hostId === id || listenAddress === id || `${listenAddress}:${listenPort}` === id,
+      hostId === id || namesEndpoint(id, listenAddress, listenPort),
   )
   if (found === undefined) throw new OperationError("Host ID not found.")
   if (found.node === self) throw new OperationError("Cannot remove self")
@@ -196,13 +197,13 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
 export async function assassinate({ self, metadata, isAlive }: MemberParts, address: string): Promise<void> {
   const { nodes, move } = metadata.current()
   const found = [...nodes.values()].find(
-    ({ listenAddress, listenPort }) => listenAddress === address || `${listenAddress}:${listenPort}` === address,
+    ({ listenAddress, listenPort }) => namesEndpoint(address, listenAddress, listenPort),
   )
   // The node may have been removed already, so this is not an error.
   if (found === undefined) return
   if (found.node === self || isAlive(found.node))
     throw new OperationError(
-      `Endpoint still alive: /${found.listenAddress}:${found.listenPort} heartbeat changed while trying to assassinate it`,
+      `Endpoint still alive: /${formatEndpoint(found.listenAddress, found.listenPort)} heartbeat changed while trying to assassinate it`,
     )
   checkNotStranding(metadata.current(), found)
   if (move?.step === "copy" && move.node === found.node)

@@ -8,6 +8,7 @@ import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/select/expression-tree.ts"
 import { overBase } from "../../cql/schema/view-source.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 export interface NodeWatch {
   /** Why the node has stopped serving: a disk failure, or its rejection by the cluster. Null if neither happened. */
@@ -39,7 +40,7 @@ export function watchNode({
 }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const endpoints = new Map(
-    nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]),
+    nodes.map(({ node, listenAddress, listenPort }) => [node, formatEndpoint(listenAddress, listenPort)]),
   )
   const { preparedExecuted, regularExecuted } = executor.stats
   const links: readonly LinkStats[] = network.linkStats?.() ?? []
@@ -109,7 +110,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
     .filter((node) => node !== undefined)
   return {
     place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32,
-    replicas: replicas.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`),
+    replicas: replicas.map(({ listenAddress, listenPort }) => formatEndpoint(listenAddress, listenPort)),
     key,
     keyColumns,
     views: schema.views

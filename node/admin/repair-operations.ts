@@ -6,6 +6,7 @@ import { parseToken } from "../../data/token.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 import type { NodeDescriptor, Token, TokenRange } from "../../data/topology.ts"
 import { type MemberParts, OperationError, UsageError } from "./member-operations.ts"
+import { namesEndpoint } from "../../runtime/endpoint.ts"
 
 export interface RepairParts {
   schema(): Schema
@@ -82,17 +83,17 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
 /** Returns the nodes selected by the comma-separated `hosts` or `data-centers`, or undefined if neither is given. */
 function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParams): number[] | undefined {
   const all = [...metadata.current().nodes.values()]
-  const named = (parameter: string, namesOf: (node: NodeDescriptor) => string[]): NodeDescriptor[] | undefined =>
+  const named = (parameter: string, isNamed: (node: NodeDescriptor, name: string) => boolean): NodeDescriptor[] | undefined =>
     parameters
       .get(parameter)
       ?.split(",")
       .flatMap((name) => {
-        const found = all.filter((node) => namesOf(node).includes(name))
+        const found = all.filter((node) => isNamed(node, name))
         if (found.length === 0) throw new OperationError(`${name} is not among the ${parameter} of the cluster`)
         return found
       })
-  const hosts = named("hosts", ({ listenAddress, listenPort }) => [listenAddress, `${listenAddress}:${listenPort}`])
-  const inCenters = named("data-centers", ({ dataCenter }) => [dataCenter])
+  const hosts = named("hosts", ({ listenAddress, listenPort }, name) => namesEndpoint(name, listenAddress, listenPort))
+  const inCenters = named("data-centers", ({ dataCenter }, name) => dataCenter === name)
   if (hosts !== undefined && inCenters !== undefined) throw new OperationError("Cannot combine -dc and -hosts options.")
   const chosen = (hosts ?? inCenters)?.map(({ node }) => node)
   if (chosen?.includes(self) === false) throw new OperationError("The current host must be part of the repair")

@@ -6,6 +6,7 @@
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { type Fault, parseFault } from "./fault-parser.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** A node that faults can be injected into. */
 export interface FaultyNode {
@@ -126,7 +127,7 @@ export class ClusterFaults {
     const faults = this.#list.map(({ fault }) => fault)
     const peers = this.#nodes.filter((peer) => peer !== node)
     const links = peers
-      .map((peer) => [`${peer.address}:${peer.listenPort}`, linkFault(faults, node.name, peer.name)] as const)
+      .map((peer) => [formatEndpoint(peer.address, peer.listenPort), linkFault(faults, node.name, peer.name)] as const)
       .filter(([, fault]) => fault !== null)
     let wallMs = 0 - this.#advancedMs
     for (const fault of faults) {
@@ -154,7 +155,7 @@ export class ClusterFaults {
     if (node.applyFaults !== undefined) return node.applyFaults(this.of(node) ?? NO_FAULTS)
     if (!node.takesFaults || node.isPaused) return
     const body = JSON.stringify(this.of(node) ?? NO_FAULTS)
-    const response = await fetch(`http://${node.address}:${node.adminPort}/faults`, {
+    const response = await fetch(`http://${formatEndpoint(node.address, node.adminPort)}/faults`, {
       method: "PUT",
       body,
       signal: AbortSignal.timeout(TIMEOUT_MS),

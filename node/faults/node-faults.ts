@@ -6,6 +6,7 @@
 import { DISK_FAULT_KINDS, type DiskFault } from "../../runtime/real/faulty-disk.ts"
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
+import { formatEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
 
 /** Serialized as JSON; property names are part of the format. */
 export interface NodeFaults {
@@ -29,7 +30,7 @@ export function readNodeFaults(text: string): NodeFaults {
   return {
     links: Object.fromEntries(
       Object.entries(recordOf(given["links"] ?? {}, "links")).map(([endpoint, fault]) => [
-        endpoint,
+        linkKey(endpoint),
         readLink(endpoint, fault),
       ]),
     ),
@@ -44,6 +45,11 @@ export function readNodeFaults(text: string): NodeFaults {
 
 /** The longest duration of a fault: a hundred years. Within it, times stay exact and in the range of CQL's types. */
 export const MAX_MS = 100 * 365.25 * 86_400_000
+
+function linkKey(endpoint: string): string {
+  const { address, port } = splitEndpoint(endpoint)
+  return formatEndpoint(address, port)
+}
 
 function readLink(endpoint: string, value: unknown): LinkFault {
   if (!/:\d+$/.test(endpoint)) throw new Error(`links are keyed by "address:port", not ${endpoint}`)

@@ -1,7 +1,7 @@
 // Sends a one-off request to a node that is known only by its address, without using the links between members.
 import type { JoinNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, decodeControl } from "../metadata/control-message.ts"
-import { parseEndpoint } from "../settings/config.ts"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
 
 const REQUEST_TIMEOUT_MS = 5000
 

@@ -17,7 +17,7 @@
 // node.
 import type { NodeNetwork } from "../../runtime/network.ts"
 import { decodeControl, encodeControl } from "../metadata/control-message.ts"
-import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
+import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
 import { type JoinResponse, askToJoin, readJoinRequest } from "./join.ts"
 import type { Log } from "../support/log.ts"
@@ -30,6 +30,7 @@ import {
   writeMembership,
 } from "./membership.ts"
 import type { NodePorts } from "../ports.ts"
+import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
 
 /**
  * How long to wait for members to dial this address. A member redials a missing peer at least every two seconds, and an
@@ -73,6 +74,7 @@ export async function findMembership(
  * logs diverged. The node then asks to replace the dead member at its own address, and finally to join as a new node.
  */
 async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<Membership>): Promise<Membership> {
+  // A leader of an earlier release does not accept brackets around an IPv6 address.
   const fallbacks = config.isSuperseded === true ? [`${config.broadcastAddress}:${config.listenPort}`, ""] : []
   let refusal: JoinRefusedError | undefined
   for (const replace of [config.replace ?? "", ...fallbacks]) {
@@ -144,14 +146,14 @@ class ClusterSearch {
       listenPort,
     } = this.#config
     if (this.#isFirst || target !== this.#targetOf(first)) return
-    this.#config = { ...this.#config, seeds: [`${broadcastAddress}:${listenPort}`, ...others] }
+    this.#config = { ...this.#config, seeds: [formatEndpoint(broadcastAddress, listenPort), ...others] }
     this.#isFirst = isFirstSeed(this.#config)
     this.#startDiscoveryWait()
   }
 
   #targetOf(text: string): string {
     const { address, port } = parseEndpoint(text, this.#config.listenPort)
-    return `${address}:${port}`
+    return formatEndpoint(address, port)
   }
 
   /** Responds to a request from another node while this node is not yet a member. */
@@ -169,7 +171,7 @@ class ClusterSearch {
 
   /** Polls an address supplied by an unauthenticated connection, if the address is valid. */
   #pollUntrustedAddress(address: string, port: number): void {
-    if (address !== "" && port > 0 && port < 65_536) this.#startPolling(`${address}:${port}`)
+    if (address !== "" && port > 0 && port < 65_536) this.#startPolling(formatEndpoint(address, port))
   }
 
   /** Starts polling an address, unless it is this node's or already polled. Throws if parseEndpoint rejects it. */

@@ -21,7 +21,6 @@ import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { isEndpoint } from "../../runtime/endpoint.ts"
 import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
@@ -33,6 +32,7 @@ import { type MemberCheckParts, memberResponse } from "./member-request.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
+import { canonicalAddress, formatEndpoint, isEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 
 const MAX_HOPS = 3
 /** The largest value of --tokens. */
@@ -201,15 +201,14 @@ function matchMembers(
       : nodes.find(
           (node) =>
             node.hostId === replaced ||
-            node.listenAddress === replaced ||
-            `${node.listenAddress}:${node.listenPort}` === replaced,
+            namesEndpoint(replaced, node.listenAddress, node.listenPort),
         )
   const rival = nodes.find(
     (node) =>
       node !== dead &&
       (known === undefined || node.lost === undefined) &&
       node.hostId !== requester.hostId &&
-      node.listenAddress === requester.listenAddress &&
+      canonicalAddress(node.listenAddress) === canonicalAddress(requester.listenAddress) &&
       node.listenPort === requester.listenPort,
   )
   return { nodes, known, dead, rival }
@@ -233,7 +232,8 @@ function respondAsFollower(
   const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
   return leader === undefined
     ? ["later", "the cluster has no metadata leader at the moment"]
-    : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
+    : // Earlier releases do not accept brackets around an IPv6 address.
+      ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
 }
 
 /** Decides on a join request. On the leader, it proposes the metadata change that adds or updates the member. */
@@ -283,7 +283,7 @@ async function admit(host: JoinResponder, question: JoinRequest): Promise<Contro
     tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random),
   }
   await metadata.propose({ kind: "node", node })
-  log.info(`${node.listenAddress}:${node.listenPort} state jump to NORMAL`)
+  log.info(`${formatEndpoint(node.listenAddress, node.listenPort)} state jump to NORMAL`)
   return ["welcome", number, JSON.stringify(metadata.state())]
 }
 
@@ -330,7 +330,7 @@ async function admitWithStreaming(
   }
   await metadata.propose(change)
   log.info(
-    `${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`,
+    `${formatEndpoint(node.listenAddress, node.listenPort)} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`,
   )
   return ["welcome", node.node, JSON.stringify(metadata.state())]
 }
@@ -384,7 +384,7 @@ async function makeWayForReplacement(
 
 function addressTakenMessage({ listenAddress, listenPort, hostId }: NodeDescriptor): string {
   return (
-    `A node with address ${listenAddress}:${listenPort} already exists, with host id ${hostId}. Is this that node, with an empty disk? ` +
+    `A node with address ${formatEndpoint(listenAddress, listenPort)} already exists, with host id ${hostId}. Is this that node, with an empty disk? ` +
     `Start it with the data directory it had or, if that is lost, with --replace ${listenAddress}`
   )
 }

@@ -4,13 +4,13 @@ import { applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { NodeConfig } from "../settings/config.ts"
-import { parseEndpoint } from "../settings/config.ts"
 import { schemaEvents, topologyEvents } from "./events.ts"
 import { createLog } from "../support/log.ts"
 import { beginCluster, isFirstSeed, readMembership } from "./membership.ts"
 import { buildSnapshot } from "../../coordinator/cluster/snapshot.ts"
 import { readStateFile } from "../support/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../settings/storage-settings.ts"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
 
 const lines: string[] = []
 afterEach(() => {

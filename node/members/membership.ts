@@ -10,8 +10,9 @@ import type { Disk } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { LogFile } from "../raft/log-file.ts"
-import { DEFAULTS, type NodeConfig, parseEndpoint } from "../settings/config.ts"
+import { DEFAULTS, type NodeConfig } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../support/state-file.ts"
+import { isWildcard, parseEndpoint } from "../../runtime/endpoint.ts"
 
 /** This node's number and the last saved metadata state. Serialized as JSON; property names are part of the format. */
 export interface Membership {
@@ -111,7 +112,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
 /** Returns the address at which peers and drivers reach this node's client port. */
 function advertisedNativeAddress(config: NodeConfig): string {
   const own = config.nativeAddress ?? config.address
-  return own === "0.0.0.0" || own === config.address ? config.broadcastAddress : own
+  return isWildcard(own) || own === config.address ? config.broadcastAddress : own
 }
 
 /** True when the text, an address with or without a port, means this node. */

@@ -10,6 +10,7 @@ import { hasSeen } from "./disk-age.ts"
 import { type Hello, type Staleness, type Verdict, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import { whyIrreplaceable } from "./self-replacement.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const REJECTION_REASONS: Readonly<Record<Staleness, string>> = {
   left: "it was removed from the cluster",
@@ -124,5 +125,5 @@ export class PeerJudge {
 }
 
 export function endpointOf({ listenAddress, listenPort }: NodeDescriptor): string {
-  return `${listenAddress}:${listenPort}`
+  return formatEndpoint(listenAddress, listenPort)
 }

@@ -12,6 +12,7 @@ import type { NodeActivity, SystemSource } from "../system-tables/system-source.
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { type Family, type Labels, type Sample, metricsPieces, quantiles } from "./exposition.ts"
 import { viewStatusFamilies } from "./view-metrics.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const MICROS_PER_SECOND = 1_000_000
 const OPERATIONS = [
@@ -146,7 +147,7 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
   const labelled = others.map((node) => ({
     node,
     labels: {
-      endpoint: `${node.listenAddress}:${node.listenPort}`,
+      endpoint: formatEndpoint(node.listenAddress, node.listenPort),
       endpoint_datacenter: node.dataCenter,
       endpoint_rack: node.rack,
     },

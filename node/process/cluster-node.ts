@@ -201,6 +201,7 @@ function startAdmin(
       ready: () => parts.isReady && parts.isBinaryOpen,
       token: adminToken,
       isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
+      hostNames: config.hostNames,
       health: () => health(parts),
       testing:
         faults === null

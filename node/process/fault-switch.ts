@@ -9,6 +9,7 @@ import type { ClaimResponse, NodeIpcMessage } from "../local/local-node.ts"
 import { NO_FAULTS, type NodeFaults, readNodeFaults } from "../faults/node-faults.ts"
 import { NO_QUERY_FAULTS, type QueryFaults, applyFaultQuery } from "../faults/query-faults.ts"
 import { ReplyFaults, type ReplyFaultsParts } from "../faults/reply-faults.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 interface FaultyNetwork {
   setFaults(faults: FaultsByAddress): void
@@ -71,7 +72,7 @@ export class FaultSwitch {
   #queryFaultAt(endpoint: string): LinkFault | undefined {
     for (const [node, fault] of this.#queryFaults.links) {
       const peer = this.#network?.peerAddress(node) ?? null
-      if (peer !== null && `${peer.address}:${peer.port}` === endpoint) return fault
+      if (peer !== null && formatEndpoint(peer.address, peer.port) === endpoint) return fault
     }
     return undefined
   }

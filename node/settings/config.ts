@@ -32,6 +32,8 @@ export interface NodeConfig {
   /** The address that the admin HTTP server binds to. The command line's default is loopback. */
   readonly adminAddress: string
   readonly adminPort: number
+  /** The host names, in lower case, from which the addresses above were resolved. */
+  readonly hostNames?: readonly string[] | undefined
   /** The internode "address:port" of each seed. If no seed has data, the first one starts a new cluster. */
   readonly seeds: readonly string[]
   /** Whether to start a new cluster immediately if the data directory is empty. */
@@ -153,15 +155,6 @@ export const DEFAULTS = {
   memtableSpaceBytes: memtableSpaceFor(availableMemory()),
   storage: DEFAULT_STORAGE_SETTINGS,
 } as const
-
-/** Parses "address:port", where the port is optional. Throws an Error that quotes the invalid text. */
-export function parseEndpoint(text: string, defaultPort: number): { address: string; port: number } {
-  const match = /^(.*?)(?::(\d+))?$/.exec(text)
-  const address = match?.[1] ?? ""
-  const port = match?.[2] === undefined ? defaultPort : Number(match[2])
-  if (address === "" || !(port > 0 && port < 65536)) throw new Error(`not an address with an optional port: "${text}"`)
-  return { address, port }
-}
 
 /** Returns the rows of system_views.settings, with the setting names of cassandra.yaml. */
 export function settingRows(config: NodeConfig): [string, string][] {

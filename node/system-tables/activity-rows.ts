@@ -4,16 +4,16 @@ import type { KeyspaceSchema } from "../../data/schema.ts"
 import { taskUuid } from "./compaction-history.ts"
 import type { SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
+import { splitEndpoint } from "../../runtime/endpoint.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 
 export function clientsRows(source: SystemSource): SystemRow[] {
   return [...source.clients()].map((client) => {
-    const colon = client.remote.lastIndexOf(":")
-    const address = client.remote.slice(0, colon).replace(/^\[|\]$/g, "")
+    const { address, port } = splitEndpoint(client.remote)
     return {
       address,
-      port: Number(client.remote.slice(colon + 1)),
+      port,
       connection_stage: "READY",
       driver_name: client.driverName,
       driver_version: client.driverVersion,

@@ -6,6 +6,7 @@ import { CQL_VERSION, NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } 
 import type { SystemRow } from "./virtual-rows.ts"
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const MINIMUM_TOKEN = "-9223372036854775808"
 
@@ -95,9 +96,9 @@ export function gossipRows(source: SystemSource): SystemRow[] {
     dc: node.dataCenter,
     generation: node.node === source.self ? source.generation : null,
     host_id: node.hostId,
-    native_address_and_port: `${node.nativeAddress}:${node.nativePort}`,
+    native_address_and_port: formatEndpoint(node.nativeAddress, node.nativePort),
     rack: node.rack,
-    internal_address_and_port: `${node.listenAddress}:${node.listenPort}`,
+    internal_address_and_port: formatEndpoint(node.listenAddress, node.listenPort),
     internal_ip: node.listenAddress,
     release_version: source.releaseVersion,
     rpc_address: node.nativeAddress,

@@ -8,6 +8,7 @@ import { askWhetherMember } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
 import { SupersededError, supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const TICK_MS = 1000
 /**
@@ -186,7 +187,7 @@ export class StaleDataWatch {
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()
     this.#isAsking = true
-    await Promise.all(peers.map(({ address, port }) => askWhetherMember(parts, `${address}:${port}`)))
+    await Promise.all(peers.map(({ address, port }) => askWhetherMember(parts, formatEndpoint(address, port))))
     this.#isAsking = false
   }
 }
@@ -194,6 +195,6 @@ export class StaleDataWatch {
 /** Returns the addresses of all seeds and known peers, except this node's own. */
 export function othersOf({ config, metadata, network }: NodeParts): Set<string> {
   const peers = [...metadata.current().nodes.keys()].flatMap((node) => network.peerAddress(node) ?? [])
-  const targets = [...config.seeds, ...peers.map(({ address, port }) => `${address}:${port}`)]
+  const targets = [...config.seeds, ...peers.map(({ address, port }) => formatEndpoint(address, port))]
   return new Set(targets.filter((target) => !isOwnAddress(config, target)))
 }

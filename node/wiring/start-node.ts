@@ -13,6 +13,7 @@ import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { stateOf } from "../members/member-state.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const PEERS_WAIT_MS = 2000
 /**
@@ -82,7 +83,7 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   const nativeAddress = config.nativeAddress ?? config.address
   if (parts.logins === null && !isLoopback(nativeAddress))
     log.warn(
-      `Anyone who can reach /${nativeAddress}:${config.nativePort} has full access: --authenticator PasswordAuthenticator requires passwords`,
+      `Anyone who can reach /${formatEndpoint(nativeAddress, config.nativePort)} has full access: --authenticator PasswordAuthenticator requires passwords`,
     )
   // Set the flag before the await, so that a concurrent call does not open the port as well.
   parts.isBinaryOpen = true
@@ -103,7 +104,7 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   // With authentication on, warn even on loopback, because any local user could join as a node and bypass it.
   if (isInternodeOpen && (parts.logins !== null || !isLoopback(config.address))) {
     const gain = parts.logins === null ? "" : " and read all data and password hashes without logging in"
-    const port = `/${config.address}:${config.listenPort}`
+    const port = `/${formatEndpoint(config.address, config.listenPort)}`
     log.warn(
       `Anyone who can reach ${port} can join as a node${gain}: --cluster-secret-file keeps unauthenticated nodes out`,
     )
@@ -115,7 +116,7 @@ export async function openBinary(parts: NodeParts): Promise<void> {
     throw error
   }
   log.info(
-    `Starting listening for CQL clients on /${nativeAddress}:${config.nativePort} (${clientEncryption === null ? "unencrypted" : "encrypted"})...`,
+    `Starting listening for CQL clients on /${formatEndpoint(nativeAddress, config.nativePort)} (${clientEncryption === null ? "unencrypted" : "encrypted"})...`,
   )
 }
 
@@ -226,7 +227,7 @@ function peerChanged(
 ): void {
   const peer = metadata.current().nodes.get(node)
   if (peer === undefined) return
-  log.info(`${peer.listenAddress}:${peer.listenPort} is now ${change}`)
+  log.info(`${formatEndpoint(peer.listenAddress, peer.listenPort)} is now ${change}`)
   if (peer.tokens.length > 0)
     protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
   if (change === "UP") {

@@ -26,6 +26,7 @@ import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { stateFile } from "../support/state-file.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /**
  * After startup, a node purges no tombstones until it has compared its clock with a peer's, or this time has passed.
@@ -163,7 +164,7 @@ function wireAdmission(
     clock.monotonicMs() - startedMs < ON_STALE_DATA_EXPIRY_MS ? config.onStaleData : undefined
   const ownHello = (): Hello => ({
     hostId: deps.identity.hostId,
-    endpoint: `${config.broadcastAddress}:${config.listenPort}`,
+    endpoint: formatEndpoint(config.broadcastAddress, config.listenPort),
     runs: diskAge.runs,
     history: metadata.history(),
     hasLeader: metadata.leader !== 0,
@@ -194,7 +195,7 @@ function wireAdmission(
     tooOld: (node, reason) => log.warn(`${endpointOfNode(metadata, node) ?? `Node ${node}`} is rejected: ${reason}`),
     admittedUnchecked: (node) => {
       const peer = deps.network.peerAddress(node)
-      if (peer !== null) void askWhetherMember({ ...deps, ...wired() }, `${peer.address}:${peer.port}`)
+      if (peer !== null) void askWhetherMember({ ...deps, ...wired() }, formatEndpoint(peer.address, peer.port))
     },
   })
   return { ownHello, peerJudge, admission, peerChecks }

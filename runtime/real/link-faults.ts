@@ -7,6 +7,7 @@
 //   delayMs         Messages to the peer are delayed by this much, plus or minus `jitterMs`, and may be reordered.
 //   dropShare       This fraction of the messages to the peer is dropped at random.
 //   receiveDelayMs  Messages from the peer are delayed by this much.
+import { formatEndpoint } from "../endpoint.ts"
 /** The faults of one link. Serialized as JSON; property names are part of the format. */
 export interface LinkFault {
   readonly losesSent: boolean
@@ -39,7 +40,7 @@ export class LinkFaults {
 
   /** Returns the fault of the link, or null if the link is healthy. */
   of(address: string, port: number): LinkFault | null {
-    return this.#byAddress === null ? null : (this.#byAddress.get(`${address}:${port}`) ?? null)
+    return this.#byAddress === null ? null : (this.#byAddress.get(formatEndpoint(address, port)) ?? null)
   }
 
   isCut(address: string, port: number): boolean {

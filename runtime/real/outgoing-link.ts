@@ -19,6 +19,7 @@ import { type LinkFaults, drawDelayMs } from "./link-faults.ts"
 import { Frame, FRAME_OVERHEAD, FRAME_SIZE, MAX_MESSAGE_SIZE } from "./network-frame.ts"
 import type { Handshake } from "./network-handshake.ts"
 import { dial } from "./ws-dial.ts"
+import { formatEndpoint } from "../endpoint.ts"
 
 const WINDOW_SIZE = 512 * 1024
 const MIN_BACKOFF_MS = 50
@@ -338,7 +339,7 @@ export class OutgoingLink {
   #report(problem: string): void {
     if (problem === this.#lastProblem || this.#isStopped) return
     this.#lastProblem = problem
-    this.#options.log(`link to node ${this.#options.peer} at ${this.address}:${this.port}: ${problem}`)
+    this.#options.log(`link to node ${this.#options.peer} at ${formatEndpoint(this.address, this.port)}: ${problem}`)
   }
 
   #clearTimer(): void {

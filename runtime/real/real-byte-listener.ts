@@ -8,6 +8,7 @@ import type { Server, Socket } from "node:net"
 import { type Server as TlsServer, TLSSocket, createServer as createTlsServer } from "node:tls"
 import type { ByteConnection, ByteHandlers, ByteListener, Encryption } from "../byte-listener.ts"
 import type { TlsFiles } from "./tls-files.ts"
+import { canonicalAddress, formatEndpoint } from "../endpoint.ts"
 
 /** How long a connection that was ended waits for its peer to close before it is destroyed. */
 const LINGER_MS = 1000
@@ -118,8 +119,8 @@ class RealByteConnection implements ByteConnection {
   constructor(socket: Socket) {
     this.#socket = socket
     this.#isPlain = !(socket instanceof TLSSocket)
-    const address = socket.remoteAddress ?? "?"
-    this.remote = `${address.includes(":") ? `[${address}]` : address}:${socket.remotePort ?? 0}`
+    // A socket that listens on `::` reports IPv4 clients in the mapped form, ::ffff:10.0.0.1.
+    this.remote = formatEndpoint(canonicalAddress(socket.remoteAddress ?? "?"), socket.remotePort ?? 0)
   }
 
   attach(handlers: ByteHandlers): void {

@@ -12,6 +12,7 @@ import {
 import { MAX_FRAME_SIZE } from "./network-frame.ts"
 import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
+import { formatEndpoint } from "../endpoint.ts"
 
 /** The timeout for connecting, including the response to the handshake. */
 const DIAL_TIMEOUT_MS = 2000
@@ -36,10 +37,9 @@ export function dial(
   handlers: DialHandlers,
   { secret, tls, verifiesEndpoint }: LinkSecurity = OPEN_LINKS,
 ): WebSocket {
-  const host = address.includes(":") ? `[${address}]` : address
   const nonce = newNonce()
   let acceptorNonce = ""
-  const socket = new WebSocket(`${tls === null ? "ws" : "wss"}://${host}:${port}`, {
+  const socket = new WebSocket(`${tls === null ? "ws" : "wss"}://${formatEndpoint(address, port)}`, {
     headers: { [NONCE_HEADER]: nonce },
     ...tls?.current,
     ...(verifiesEndpoint ? {} : { checkServerIdentity: () => undefined }),
@@ -81,7 +81,8 @@ export function dial(
   })
   socket.on("pong", () => handlers.pong())
   socket.on("error", (error) => {
-    failure ??= (error as NodeJS.ErrnoException).code ?? error.message
+    const { code, syscall } = error as NodeJS.ErrnoException
+    failure ??= syscall === "getaddrinfo" ? `the host name does not resolve (${code})` : (code ?? error.message)
   })
   socket.on("close", (code, reason) => {
     clearTimeout(timeout)

@@ -35,6 +35,7 @@ import { FrameError, frameOf, MAX_FRAME_SIZE, readFrame } from "./network-frame.
 import type { Handshake } from "./network-handshake.ts"
 import { type OutgoingStats, OutgoingLink } from "./outgoing-link.ts"
 import { dial } from "./ws-dial.ts"
+import { formatEndpoint } from "../endpoint.ts"
 
 /**
  * The maximum number of concurrent `requestByAddress` connections. Their callers present node id 0, which means no id.
@@ -151,7 +152,7 @@ export class WsNetwork implements NodeNetwork {
       const checkProof = (message: string): boolean =>
         isValidProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
       const raw = request.socket
-      const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : checkProof)
+      const link = this.#accept(socket, formatEndpoint(raw.remoteAddress ?? "?", raw.remotePort ?? 0), secret === null ? null : checkProof)
       // `ws` buffers a whole message of up to MAX_FRAME_SIZE before it emits it, so limit unauthenticated connections
       // on the raw socket.
       const bound = (): void => {
@@ -226,7 +227,7 @@ export class WsNetwork implements NodeNetwork {
 
   requestByAddress(address: string, port: number, bytes: Uint8Array, timeoutMs: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const fail = (reason: string): void => reject(new Error(`request to ${address}:${port}: ${reason}`))
+      const fail = (reason: string): void => reject(new Error(`request to ${formatEndpoint(address, port)}: ${reason}`))
       if (this.#faults.isCut(address, port)) {
         this.#options.clock.after(timeoutMs, () => fail("no response in time"))
         return
@@ -338,7 +339,7 @@ export class WsNetwork implements NodeNetwork {
    */
   #refusesBrowser({ headers, socket }: IncomingMessage): boolean {
     if (headers.origin === undefined && headers["sec-websocket-origin"] === undefined) return false
-    this.#logRejection(`${socket.remoteAddress}:${socket.remotePort}`, "web pages may not use the internode port")
+    this.#logRejection(formatEndpoint(socket.remoteAddress ?? "?", socket.remotePort ?? 0), "web pages may not use the internode port")
     return true
   }
 
@@ -384,7 +385,7 @@ export class WsNetwork implements NodeNetwork {
     if (self === 0 || incarnation < newest) return
     this.#incarnations.set(self, incarnation)
     if (!this.#peerAddresses.updateFromHandshake({ node: self, hostId, address, port })) return
-    this.#log(`node ${self} is at ${address}:${port} now`)
+    this.#log(`node ${self} is at ${formatEndpoint(address, port)} now`)
     this.#linkPeers()
   }
 

@@ -1,6 +1,7 @@
 // Connects a CqlClient to a server over TCP.
 import { type Socket, createConnection } from "node:net"
 import { CqlClient, type Login } from "./cql-client.ts"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
 
 const NATIVE_PORT = 9042
 
@@ -11,8 +12,8 @@ export interface SocketClient {
 
 /** Connects to `address`, which is "host" or "host:port". Resolves once the STARTUP handshake is complete. */
 export async function connect(address: string, login?: Login): Promise<SocketClient> {
-  const [host = "", port = String(NATIVE_PORT)] = address.split(":")
-  const socket: Socket = createConnection({ host, port: Number(port), noDelay: true })
+  const { address: host, port } = parseEndpoint(address, NATIVE_PORT)
+  const socket: Socket = createConnection({ host, port, noDelay: true })
   const client = new CqlClient((bytes) => socket.write(bytes))
   socket.on("data", (bytes) => client.received(bytes))
   socket.on("error", () => socket.destroy())

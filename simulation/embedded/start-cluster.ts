@@ -16,6 +16,7 @@ export type {
   UserWorkload,
   WorkloadStep,
 } from "../public-types.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** The options of `startCluster`. */
 export interface ClusterOptions {
@@ -103,7 +104,7 @@ export async function startCluster({
   try {
     const places = await call<[{ address: string; port: number }]>("begin")
     await call("execute", schema)
-    const contactPoints = places.map(({ address, port }) => `${address}:${port}`)
+    const contactPoints = places.map(({ address, port }) => formatEndpoint(address, port))
     const command = (verb: string) => (node: NodeName) => call("command", verb, node)
     return {
       contactPoints,
