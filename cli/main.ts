@@ -12,6 +12,7 @@ import { DEFAULTS, type NodeConfig } from "../node/settings/config.ts"
 import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
+import { formatEndpoint } from "../runtime/endpoint.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -239,6 +240,7 @@ interface NodeOptions extends StorageOptions, SecurityOptions {
   readonly listenPort: number
   readonly adminAddress: string
   readonly adminPort: number
+  readonly hostNames?: readonly string[]
   readonly seeds?: string
   readonly begin?: boolean
   readonly replace?: string
@@ -270,7 +272,8 @@ interface NodeOptions extends StorageOptions, SecurityOptions {
 }
 
 /** Runs one node, or several with --nodes. Rejects with an error for the user if the settings conflict. */
-async function runNodes(options: NodeOptions, args: readonly string[]): Promise<void> {
+async function runNodes(given: NodeOptions, args: readonly string[]): Promise<void> {
+  const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
   const isSingleNodeDirectory = nodes === 1 && existsSync(`${data}/metadata`)
@@ -296,7 +299,10 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     listenPort: options.listenPort,
     adminAddress: options.adminAddress,
     adminPort: options.adminPort,
-    seeds: (options.seeds ?? `${broadcastAddress}:${options.listenPort}`).split(",").filter((seed) => seed !== ""),
+    hostNames: options.hostNames,
+    seeds: (options.seeds ?? formatEndpoint(broadcastAddress, options.listenPort))
+      .split(",")
+      .filter((seed) => seed.trim() !== ""),
     begin: options.begin === true,
     ...(options.replace === undefined ? {} : { replace: options.replace }),
     ...(options.nodeNumber === undefined ? {} : { preferredNodeNumber: options.nodeNumber }),

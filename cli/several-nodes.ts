@@ -32,13 +32,17 @@ type NodePlacement = Pick<
 export function runSeveralNodes(config: NodeConfig, options: MachineOptions, args: readonly string[]): void {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
   const placements = placementsOf(config, options)
-  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) => formatEndpoint(broadcastAddress, listenPort))
+  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) =>
+    formatEndpoint(broadcastAddress, listenPort),
+  )
   // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
   // would assume their own port.
   const seeds = (
     options.seeds === undefined
       ? localEndpoints
-      : config.seeds.map((seed) => parseEndpoint(seed, config.listenPort)).map(({ address, port }) => formatEndpoint(address, port))
+      : config.seeds
+          .map((seed) => parseEndpoint(seed, config.listenPort))
+          .map(({ address, port }) => formatEndpoint(address, port))
   ).join(",")
   process.env[NODE_COUNT_VARIABLE] = String(placements.length)
   process.stdout.on("error", () => undefined)

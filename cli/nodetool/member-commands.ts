@@ -4,6 +4,7 @@ import { abortedText, addAbortCommands } from "./abort-commands.ts"
 import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
+import { memberName } from "./member-name.ts"
 import { namesEndpoint } from "../../runtime/endpoint.ts"
 
 /** One node in the `status` response (MemberStatus on the server). Property names are part of the JSON format. */
@@ -88,8 +89,7 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
             `RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`,
           )
         }
-        await ask("removenode", [["host", host]])
-        await follow(ask, (progress) => isRemoved(progress, host))
+        await removeNode(ask, await memberName(ask, host))
       }),
     )
   tool
@@ -111,6 +111,11 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       }),
     )
   addAbortCommands(tool, ask)
+}
+
+async function removeNode(ask: PrintingRequester, host: string): Promise<void> {
+  await ask("removenode", [["host", host]])
+  await follow(ask, (progress) => isRemoved(progress, host))
 }
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {

@@ -15,6 +15,7 @@ import { type Format, formatted } from "./report.ts"
 import { addSnapshotCommands } from "./snapshot-commands.ts"
 import { addStatisticsCommands } from "./statistics-commands.ts"
 import { addTableCommands } from "./table-commands.ts"
+import { withMemberNames } from "./member-name.ts"
 
 /** Maps nodetool's multi-letter short options, which commander does not support, to long options. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
@@ -68,8 +69,9 @@ function nodetoolCommand(): Command {
   let format: Format | undefined
   let last: Record<string, unknown> | null = null
   const ask: PrintingRequester = async (verb, parameters) => {
+    const resolved = await withMemberNames(ask, verb, parameters)
     last = null
-    return (last = await askNode(tool.opts<Target>(), verb, parameters))
+    return (last = await askNode(tool.opts<Target>(), verb, resolved))
   }
   ask.print = (text) => void (format === undefined && process.stdout.write(text))
   addTableCommands(tool, ask)

@@ -45,6 +45,7 @@ export async function resolveAddresses<Options extends AddressOptions>(given: Op
     resolved.addresses = await Promise.all(given.addresses.map((host) => resolve("--addresses", host)))
   const advertised = [resolved.broadcastAddress ?? address, resolved.broadcastNativeAddress ?? resolved.nativeAddress]
   const zoned = [...advertised, ...(resolved.addresses ?? [])].find((each) => each?.includes("%"))
-  if (zoned !== undefined) throw new Error(`${zoned} cannot be advertised, because its zone applies only on this machine`)
+  if (zoned !== undefined)
+    throw new Error(`${zoned} cannot be advertised, because its zone applies only on this machine`)
   return { ...given, ...resolved, address, hostNames }
 }

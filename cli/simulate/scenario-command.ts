@@ -6,6 +6,7 @@ import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { runForReal } from "../../simulation/scenario/run-for-real.ts"
 import { simulate } from "../../simulation/scenario/simulate.ts"
 import { type SeedOptions, type Subject, runCommand, runSeeds, seedCommand } from "./run-seeds.ts"
+import { decodeText } from "../../node/support/decode-text.ts"
 
 const TESTBEDS = ["simulator", "processes", "containers"] as const
 
@@ -58,7 +59,7 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
 }
 
 function readScenario(file: string): string {
-  const text = readFileSync(file, "utf8")
+  const text = decodeText(readFileSync(file), file)
   try {
     parseScenario(text)
   } catch (error) {

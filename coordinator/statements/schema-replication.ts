@@ -85,7 +85,9 @@ function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
   if (move === null && moving.every(({ lost }) => lost === undefined)) return null
   const waiting =
     moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
-  const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${formatEndpoint(listenAddress, listenPort)}`).join(", ")
+  const endpoints = waiting
+    .map(({ listenAddress, listenPort }) => `/${formatEndpoint(listenAddress, listenPort)}`)
+    .join(", ")
   return new ConfigurationError(
     `Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`,
   )

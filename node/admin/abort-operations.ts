@@ -161,8 +161,8 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
  */
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
   await metadata.catchUpToLatest()
-  const named = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
-    hostId === name || namesEndpoint(name, listenAddress, listenPort),
+  const named = [...metadata.current().nodes.values()].filter(
+    ({ hostId, listenAddress, listenPort }) => hostId === name || namesEndpoint(name, listenAddress, listenPort),
   )
   const [found, other] = named.length > 1 ? named.filter(({ lost }) => lost === undefined) : named
   if (found === undefined || other !== undefined) {

@@ -117,7 +117,11 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
 }
 
 /** Checks a request's origin, address and token. Returns the reason for rejecting it, or null if it is allowed. */
-function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen, hostNames = [] }: AdminState): string | null {
+function rejectionOf(
+  { headers, socket }: IncomingMessage,
+  path: string,
+  { token, isOpen, hostNames = [] }: AdminState,
+): string | null {
   // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
   // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
@@ -125,10 +129,7 @@ function rejectionOf({ headers, socket }: IncomingMessage, path: string, { token
   const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
   if (token === null && !needsNoToken)
     return "remote operations require a token: start the node with --admin-token-file"
-  if (token === null)
-    return isOwnName(headers.host ?? "localhost", hostNames)
-      ? null
-      : FOREIGN_HOST
+  if (token === null) return isOwnName(headers.host ?? "localhost", hostNames) ? null : FOREIGN_HOST
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"

@@ -60,7 +60,10 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
         down: down.filter(({ dataCenter }) => dataCenter === name).length,
       })),
       releaseVersions: [
-        { version: system.releaseVersion, addresses: nodes.map((node) => formatEndpoint(node.listenAddress, node.listenPort)) },
+        {
+          version: system.releaseVersion,
+          addresses: nodes.map((node) => formatEndpoint(node.listenAddress, node.listenPort)),
+        },
       ],
       keyspaces: [...snapshot.schema.keyspaces.values()]
         .filter(({ virtual }) => !virtual)

@@ -173,8 +173,7 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
   const { self, metadata, isAlive } = parts
   const { nodes, move } = metadata.current()
   const found = [...nodes.values()].find(
-    ({ hostId, listenAddress, listenPort }) =>
-      hostId === id || namesEndpoint(id, listenAddress, listenPort),
+    ({ hostId, listenAddress, listenPort }) => hostId === id || namesEndpoint(id, listenAddress, listenPort),
   )
   if (found === undefined) throw new OperationError("Host ID not found.")
   if (found.node === self) throw new OperationError("Cannot remove self")
@@ -196,8 +195,8 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
  */
 export async function assassinate({ self, metadata, isAlive }: MemberParts, address: string): Promise<void> {
   const { nodes, move } = metadata.current()
-  const found = [...nodes.values()].find(
-    ({ listenAddress, listenPort }) => namesEndpoint(address, listenAddress, listenPort),
+  const found = [...nodes.values()].find(({ listenAddress, listenPort }) =>
+    namesEndpoint(address, listenAddress, listenPort),
   )
   // The node may have been removed already, so this is not an error.
   if (found === undefined) return

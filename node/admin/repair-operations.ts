@@ -83,7 +83,10 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
 /** Returns the nodes selected by the comma-separated `hosts` or `data-centers`, or undefined if neither is given. */
 function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParams): number[] | undefined {
   const all = [...metadata.current().nodes.values()]
-  const named = (parameter: string, isNamed: (node: NodeDescriptor, name: string) => boolean): NodeDescriptor[] | undefined =>
+  const named = (
+    parameter: string,
+    isNamed: (node: NodeDescriptor, name: string) => boolean,
+  ): NodeDescriptor[] | undefined =>
     parameters
       .get(parameter)
       ?.split(",")

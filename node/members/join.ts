@@ -32,7 +32,7 @@ import { type MemberCheckParts, memberResponse } from "./member-request.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
-import { canonicalAddress, formatEndpoint, isEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
+import { canonicalAddress, formatEndpoint, isEndpoint, namesEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
 
 const MAX_HOPS = 3
 /** The largest value of --tokens. */
@@ -89,7 +89,8 @@ export async function askToJoin(
         ? { kind, isFirst: first === true, hostId: String(second) }
         : { kind: "later", reason: `${currentTarget} has not joined either` }
     if (kind !== "redirect") return { kind: "later", reason: String(first) }
-    currentTarget = String(first)
+    const leader = splitEndpoint(String(first))
+    currentTarget = formatEndpoint(leader.address, leader.port)
   }
   return { kind: "later", reason: "too many redirects while looking for the metadata leader" }
 }
@@ -198,11 +199,7 @@ function matchMembers(
   const dead =
     known !== undefined || replaced === ""
       ? undefined
-      : nodes.find(
-          (node) =>
-            node.hostId === replaced ||
-            namesEndpoint(replaced, node.listenAddress, node.listenPort),
-        )
+      : nodes.find((node) => node.hostId === replaced || namesEndpoint(replaced, node.listenAddress, node.listenPort))
   const rival = nodes.find(
     (node) =>
       node !== dead &&

@@ -152,7 +152,11 @@ export class WsNetwork implements NodeNetwork {
       const checkProof = (message: string): boolean =>
         isValidProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
       const raw = request.socket
-      const link = this.#accept(socket, formatEndpoint(raw.remoteAddress ?? "?", raw.remotePort ?? 0), secret === null ? null : checkProof)
+      const link = this.#accept(
+        socket,
+        formatEndpoint(raw.remoteAddress ?? "?", raw.remotePort ?? 0),
+        secret === null ? null : checkProof,
+      )
       // `ws` buffers a whole message of up to MAX_FRAME_SIZE before it emits it, so limit unauthenticated connections
       // on the raw socket.
       const bound = (): void => {
@@ -339,7 +343,10 @@ export class WsNetwork implements NodeNetwork {
    */
   #refusesBrowser({ headers, socket }: IncomingMessage): boolean {
     if (headers.origin === undefined && headers["sec-websocket-origin"] === undefined) return false
-    this.#logRejection(formatEndpoint(socket.remoteAddress ?? "?", socket.remotePort ?? 0), "web pages may not use the internode port")
+    this.#logRejection(
+      formatEndpoint(socket.remoteAddress ?? "?", socket.remotePort ?? 0),
+      "web pages may not use the internode port",
+    )
     return true
   }
 

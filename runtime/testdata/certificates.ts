@@ -21,7 +21,7 @@ export interface Certificates {
   remove(): void
 }
 
-export function makeCertificates(): Certificates {
+export function makeCertificates(altNames = "IP:127.0.0.1"): Certificates {
   const directory = mkdtempSync(join(tmpdir(), "certificates-"))
   const path = (name: string): string => join(directory, name)
   const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: directory, stdio: "ignore" })
@@ -29,7 +29,7 @@ export function makeCertificates(): Certificates {
   const joined = (name: string): void => writeFileSync(path(`${name}.pem`), Buffer.concat([readFileSync(path(`${name}.key`)), readFileSync(path(`${name}.crt`))]))
   const selfSigned = (name: string): void => openssl("req", "-x509", ...key, "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.crt`)
   const signed = (name: string): void => {
-    writeFileSync(path("names"), "subjectAltName=IP:127.0.0.1")
+    writeFileSync(path("names"), `subjectAltName=${altNames}`)
     openssl("req", ...key, "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.csr`)
     openssl("x509", "-req", "-in", `${name}.csr`, "-CA", "authority.crt", "-CAkey", "authority.key", "-CAcreateserial", "-days", "2", "-extfile", "names", "-out", `${name}.crt`)
     joined(name)

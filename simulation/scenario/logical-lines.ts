@@ -33,7 +33,7 @@ export function logicalLines(source: string): LogicalLine[] {
 
 /** `closing` is the mark that ends the quotation in which the line starts or, in the result, in which it ends. */
 function withoutComment(text: string, closing: string | null): { text: string; closing: string | null } {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     if (closing !== null) {
       const end = text.indexOf(closing, at)
       if (end === -1) return { text, closing }

@@ -5,13 +5,15 @@
 //   partition node3
 //   eventually node3 QUORUM SELECT v FROM ks.t WHERE k = 1 => error unavailable
 //
-// The optional `cluster` line sets knobs (simulation settings). A CQL statement begins in upper case, optionally after
-// a node's name; all other steps begin in lower case. An indented line continues the one before.
+// The optional `cluster` line sets knobs (simulation settings). Any line that does not begin with the verb of a step
+// is a CQL statement. Letter case matters only in CQL strings, quoted names and paths. logical-lines.ts handles
+// comments and continuation lines.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { FAULT_USAGE, parseDuration, parseFault, splitArgs } from "../../node/faults/fault-parser.ts"
 import { consistencyOf } from "../../node/faults/reply-faults.ts"
 import { FAULT_FREE_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
+import { logicalLines } from "./logical-lines.ts"
 
 export interface Statement {
   /** The coordinator's name, or null for the first running node. */
@@ -53,6 +55,12 @@ export class ScenarioSyntaxError extends Error {
 
 const TABLE_OPERATIONS = ["flush", "compact", "cleanup"]
 const FAULT_VERBS = new Set(FAULT_USAGE.map(([usage]) => usage.split(" ")[0]))
+const OTHER_VERBS = ["cluster", "wait", "load", "restart", "add", "heal", "check"]
+const STEP_VERBS = new Set([...FAULT_VERBS, ...TABLE_OPERATIONS, ...NODE_VERBS, ...OTHER_VERBS])
+const STATEMENT_VERB = /^(select|insert|update|delete|begin|create|alter|truncate|use|grant|revoke|list|desc|describe)$/
+const DROP_TARGET =
+  /^(keyspace|schema|table|columnfamily|materialized|index|type|function|aggregate|trigger|role|user|identity)$/i
+const VERBATIM_OPTION = /^--(table|statement|path|error|consistency)$/i
 const MAX_REPEATS = 100_000
 
 /** Parses a scenario file. Throws a ScenarioSyntaxError that includes the line number. */
@@ -62,8 +70,8 @@ export function parseScenario(source: string): Scenario {
   const steps: Step[] = []
   for (const [index, { line, text }] of logicalLines(source).entries()) {
     try {
-      if (index === 0 && /^cluster\b/.test(text)) {
-        knobs = { ...knobs, ...knobsOf(text.slice("cluster".length)) }
+      if (index === 0 && /^cluster\b/i.test(text)) {
+        knobs = { ...knobs, ...parseKnobs(text.slice("cluster".length)) }
         nodes = knobs.nodes
       } else {
         steps.push({
@@ -74,7 +82,7 @@ export function parseScenario(source: string): Scenario {
             Array.from({ length: nodes }, (_, node) => `node${node + 1}`),
           ),
         })
-        if (text === "add") nodes++
+        if (text.toLowerCase() === "add") nodes++
       }
     } catch (error) {
       throw new ScenarioSyntaxError(`line ${line}: ${(error as Error).message}`)
@@ -94,43 +102,77 @@ export function scenarioText(knobs: Knobs, lines: readonly string[]): string {
   return [`cluster ${unusual.map(([name, value]) => `${name}=${value}`).join(" ")}`, ...lines, ""].join("\n")
 }
 
-function logicalLines(source: string): { line: number; text: string }[] {
-  const lines: { line: number; text: string }[] = []
-  for (const [index, text] of source.split("\n").entries()) {
-    if (/^\s*(#|$)/.test(text)) continue
-    const last = lines.at(-1)
-    if (last !== undefined && /^\s/.test(text)) last.text += ` ${text.trim()}`
-    else lines.push({ line: index + 1, text: text.trim() })
-  }
-  return lines
+/** Parses the settings of the `cluster` line. */
+function parseKnobs(text: string): Partial<Knobs> {
+  const names = Object.keys(FAULT_FREE_KNOBS)
+  const settings = text
+    .replaceAll(/\s*=\s*/g, "=")
+    .split(/[\s,]+/)
+    .map((setting) => {
+      const [name = "", ...value] = setting.toLowerCase().split("=")
+      const known = names.find((each) => each.toLowerCase() === name)
+      return known === undefined ? setting : [known, ...value].join("=")
+    })
+  return knobsOf(settings.join(" "))
+}
+
+function isStatement(text: string): boolean {
+  const [, word = "", next = ""] = /^(\S*)\s*(\S*)/.exec(text) ?? []
+  const verb = word.toLowerCase()
+  if (verb === "eventually" || verb === "repeat") return false
+  // `drop` is both a fault and a statement.
+  if (verb === "drop") return DROP_TARGET.test(next) || (word === "DROP" && !/^\d.*%$/.test(next))
+  // An unknown word in upper case goes to the node, so that a scenario can expect a syntax error.
+  const isUpperCase = /^[A-Z_]+$/.test(word)
+  if (STEP_VERBS.has(verb)) return isUpperCase && arrowIn(text) !== undefined
+  return isUpperCase || /^node\d/.test(verb) || STATEMENT_VERB.test(verb) || consistencyOf(verb) !== null
+}
+
+/** Returns a fault's arguments as `belvedere fault` takes them. Only the values of some options keep their case. */
+function faultArgs(verb: string, rest: string): string[] {
+  const args = splitArgs(verb === "partition" ? rest.replaceAll(/\s*,\s*/g, ",") : rest)
+  return args.map((arg, index) => {
+    if (VERBATIM_OPTION.test(args[index - 1] ?? "")) return arg
+    const [name = ""] = arg.split("=")
+    return VERBATIM_OPTION.test(name) ? name.toLowerCase() + arg.slice(name.length) : arg.toLowerCase()
+  })
+}
+
+/** Returns the names of built-in workloads in lower case, and the paths of modules as they are. */
+function workloadNames(args: readonly string[]): string[] {
+  return args
+    .flatMap((arg) => (/^[\w,-]+$/.test(arg) ? arg.toLowerCase().split(",") : [arg.replace(/,$/, "")]))
+    .filter((name) => name !== "")
 }
 
 function parseAction(text: string, names: readonly string[]): Action {
-  if (/^(node\d|[A-Z])/.test(text)) return parseExpectation(text, names)
-  const [verb = "", ...args] = splitArgs(text)
-  const rest = text.slice(verb.length).trim()
+  if (isStatement(text)) return parseExpectation(text, names)
+  const [word = "", ...args] = splitArgs(text)
+  const verb = word.toLowerCase()
+  const rest = text.slice(word.length).trim()
   const nodesOf = (list: string): string[] => list.split(",").map((name) => knownNode(name.trim(), names))
   if (FAULT_VERBS.has(verb)) {
-    parseFault([verb, ...args], names)
-    return { kind: "fault", args: [verb, ...args] }
+    const fault = [verb, ...faultArgs(verb, rest)]
+    parseFault(fault, names)
+    return { kind: "fault", args: fault }
   }
   switch (verb) {
     case "eventually":
       return { kind: verb, action: parseExpectation(rest, names) }
     case "repeat": {
-      const [, count, line = ""] = /^(\d+)\s+(.+)$/.exec(rest) ?? []
+      const [, count, line = ""] = /^(\d+)\s+(.+)$/s.exec(rest) ?? []
       if (!(Number(count) <= MAX_REPEATS)) throw new Error(`expected a count up to ${MAX_REPEATS}, and a statement`)
       const lines = Array.from({ length: Number(count) }, (_, index) => line.replaceAll("$i", String(index + 1)))
       return {
         kind: verb,
-        actions: lines.map((each) => (/^eventually\b/.test(each) ? parseAction : parseExpectation)(each, names)),
+        actions: lines.map((each) => (/^eventually\b/i.test(each) ? parseAction : parseExpectation)(each, names)),
       }
     }
     case "wait":
-      return { kind: verb, ms: parseDuration(rest) }
+      return { kind: verb, ms: parseDuration(rest.toLowerCase()) }
     case "load":
-      if (args.length === 0) throw new Error("expected the name of a workload")
-      return { kind: verb, workloads: args }
+      if (workloadNames(args).length === 0) throw new Error("expected the name of a workload")
+      return { kind: verb, workloads: workloadNames(args) }
     case "restart":
       return { kind: "nodes", verbs: ["stop", "start"], nodes: nodesOf(rest) }
     case "add":
@@ -142,13 +184,17 @@ function parseAction(text: string, names: readonly string[]): Action {
   if (TABLE_OPERATIONS.includes(verb)) return { kind: "nodetool", verb, nodes: nodesOf(rest) }
   const nodeVerb = NODE_VERBS.find((each) => each === verb)
   if (nodeVerb === undefined)
-    throw new Error(`unknown step "${verb}" (statements begin in upper case, and \`cluster\` must come first)`)
+    throw new Error(`unknown step "${word}" (indent a line that continues the one before; \`cluster\` must come first)`)
   return { kind: "nodes", verbs: [nodeVerb], nodes: nodesOf(rest) }
 }
 
+/** Returns the index of the `=>` that precedes the expected result, skipping string literals and function bodies. */
+function arrowIn(text: string): number | undefined {
+  return [...text.matchAll(/'[^']*'|\$\$.*?\$\$|=>/g)].find(([match]) => match === "=>")?.index
+}
+
 function parseExpectation(text: string, names: readonly string[]): Action {
-  // Skip any `=>` inside a string literal or a function body.
-  const arrow = [...text.matchAll(/'[^']*'|\$\$.*?\$\$|=>/g)].find(([match]) => match === "=>")?.index
+  const arrow = arrowIn(text)
   const statement = parseStatement(text.slice(0, arrow).trim(), names)
   if (arrow === undefined) return { kind: "statement", statement, expected: null }
   const expected = text.slice(arrow + 2).trim()
@@ -156,13 +202,13 @@ function parseExpectation(text: string, names: readonly string[]): Action {
   return {
     kind: "statement",
     statement,
-    expected: /^(\w+\s+){0,2}SELECT\b/.test(expected) ? parseStatement(expected, names) : expected,
+    expected: /^(?!error\b)(\w+\s+){0,2}SELECT\b/i.test(expected) ? parseStatement(expected, names) : expected,
   }
 }
 
 function parseStatement(line: string, names: readonly string[]): Statement {
-  const [, node, first, rest = ""] = /^(?:(node\d+)\s+)?([A-Z_]+)\s+(.+)$/.exec(line) ?? []
-  if (first === undefined) throw new Error("expected a statement that begins in upper case")
+  const [, node, first, rest = ""] = /^(?:(node\d+)\s+)?([A-Z_]+)\s+(.+)$/is.exec(line) ?? []
+  if (first === undefined) throw new Error("expected a statement")
   const level = consistencyOf(first)
   return {
     node: node === undefined ? null : knownNode(node, names),
@@ -172,6 +218,7 @@ function parseStatement(line: string, names: readonly string[]): Statement {
 }
 
 function knownNode(name: string, names: readonly string[]): string {
-  if (!names.includes(name)) throw new Error(`expected one of ${names.join(", ")}, not "${name}"`)
-  return name
+  const known = name.toLowerCase()
+  if (!names.includes(known)) throw new Error(`expected one of ${names.join(", ")}, not "${name}"`)
+  return known
 }

@@ -13,6 +13,7 @@ import { findWorkload } from "../workloads/find-workload.ts"
 import type { Workload } from "../workloads/workload.ts"
 import { History, type HistoryEntry } from "./history.ts"
 import type { Action, Scenario, Statement, Step } from "./parse-scenario.ts"
+import { isExpectedResponse } from "./expected-response.ts"
 
 /** The maximum pause of a client between two workload steps. */
 const MAX_PAUSE_MS = 200
@@ -140,8 +141,7 @@ export class ScenarioRun {
     const answer = await this.#ask(statement)
     const line = responseLine(answer)
     if (typeof expected === "string") {
-      const isMet = /^error\b/.test(expected) ? line.startsWith(expected) : line === expected
-      if (!isMet) throw new Error(`expected ${expected}\n  but got ${line}`)
+      if (!isExpectedResponse(line, expected)) throw new Error(`expected ${expected}\n  but got ${line}`)
       return
     }
     if (answer.kind === "error") throw new Error(line)

@@ -79,7 +79,7 @@ test.each([
   ["heal\nkill node4", "line 2: expected one of"],
   ["load sets", "no `check` follows"],
   ["wait soon", "expected a time"],
-  ["select 1", "unknown step"],
+  ["selct 1", "unknown step"],
   ["drop all", "expected a percentage"],
   ["repeat many SELECT 1", "expected a count"],
   ["SELECT 1 =>", "expected a result"],
