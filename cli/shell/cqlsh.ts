@@ -36,7 +36,7 @@ export async function runCqlsh(args: readonly string[]): Promise<number> {
   const cqlsh = findCqlsh()
   if (cqlsh === null) {
     const install = `python3 -m venv ${CQLSH_ENVIRONMENT} && ${CQLSH_ENVIRONMENT}/bin/pip install cqlsh`
-    process.stderr.write(`cqlsh is not installed: using the smaller built-in shell. For the real one: ${install}\n`)
+    process.stderr.write(`cqlsh is not installed: using the built-in shell. For the real one: ${install}\n`)
     return (await import("./shell.ts")).runShell(args)
   }
   // cqlsh handles Ctrl-C by discarding the current line. The terminal also sends the signal to this process, which must

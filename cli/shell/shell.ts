@@ -1,211 +1,131 @@
-// A small replacement for cqlsh that needs no Python, for container images and scripts:
+// A replacement for cqlsh that needs no Python. It runs statements from -e, from a file, or from standard input.
 //
-//   cqlsh [-u USER -p PASSWORD] [-e STATEMENTS | -f FILE] [HOST [PORT]]
-//
-// Without -e or -f, it reads statements from standard input. The exit codes match cqlsh's: 1 if it cannot connect or
-// read FILE, and 2 if a statement fails. As in cqlsh, a failed statement does not stop the remaining ones.
-import { readFileSync } from "node:fs"
-import { createInterface } from "node:readline"
-import { gunzipSync } from "node:zlib"
-import { Client, auth, policies, types } from "cassandra-driver"
-import { Command } from "commander"
-import { ownValue } from "../../data/own-value.ts"
-import { DEFAULTS } from "../../node/settings/config.ts"
-import { resultText } from "./result-text.ts"
-import { splitStatements } from "../../cql/language/split-statements.ts"
+// The exit codes match cqlsh's: 1 if it cannot connect or read its input, and 2 if a statement of a script fails. As in
+// cqlsh, a failed statement does not stop the remaining ones. Ctrl-C ends a script with 130.
+import { CommanderError } from "commander"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { hostText, versionText } from "./commands/show.ts"
+import { connectionErrorText, errorText } from "./error-text.ts"
+import { complete } from "./input/completion.ts"
+import { History } from "./input/history.ts"
+import { type LineSource, TextLines, fileLines, requireValidText } from "./input/line-source.ts"
+import { PASSWORD_PROMPT, askPassword } from "./input/password.ts"
+import { StreamLines } from "./input/stream-lines.ts"
+import { Terminal } from "./input/terminal.ts"
+import { Interpreter } from "./interpreter.ts"
+import { InterruptError } from "./interrupt.ts"
+import { type Output, StandardOutput } from "./output.ts"
+import { Session } from "./session.ts"
+import { type Arguments, parseArguments } from "./settings/arguments.ts"
+import { Cqlshrc } from "./settings/cqlshrc.ts"
+import { expandHome } from "./settings/ini-file.ts"
+import { findLogin } from "./settings/security.ts"
+import { type ShellSettings, connectionOptions, shellSettings } from "./settings/shell-settings.ts"
 
-const VERSION = "6.2.0"
-
-interface Options {
-  readonly execute?: string
-  readonly file?: string
-  readonly username?: string
-  readonly password?: string
-  readonly keyspace?: string
-  readonly connectTimeout: string
-  readonly requestTimeout: string
-}
-
-interface Session {
-  readonly client: Client
-  readonly host: string
-  readonly port: number
-  consistency: number
-  hasFailed: boolean
-  /** The current nesting depth of SOURCE commands. */
-  sourceDepth: number
-}
-
-/** Without this limit, a file that sources itself would run forever. */
-const MAX_SOURCE_DEPTH = 100
-
-/** Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. */
+/**
+ * Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. It removes its listeners and
+ * restores the terminal's mode, so the calling process can continue.
+ */
 export async function runShell(args: readonly string[]): Promise<number> {
-  const command = new Command("cqlsh")
-    .description("run CQL statements")
-    .version(`cqlsh ${VERSION}`)
-    .argument("[host]", "address of a node", process.env["CQLSH_HOST"] ?? "127.0.0.1")
-    .argument("[port]", "client port of that node", process.env["CQLSH_PORT"] ?? String(DEFAULTS.nativePort))
-    .option("-e, --execute <statements>", "run these statements and exit")
-    .option("-f, --file <path>", "run the statements in a file, which may be gzipped, and exit")
-    .option("-u, --username <name>", "user name to log in with", process.env["CQLSH_USERNAME"])
-    .option("-p, --password <password>", "password to log in with", process.env["CQLSH_PASSWORD"])
-    .option("-k, --keyspace <name>", "use this keyspace")
-    .option("--connect-timeout <seconds>", "connection timeout", "5")
-    .option("--request-timeout <seconds>", "request timeout", "10")
-    // These options are accepted and ignored, because scripts written for the real cqlsh pass them.
-    .option("-C, --color")
-    .option("--no-color")
-    .option("--debug")
-    .option("--cqlversion <version>")
-    .option("--protocol-version <version>")
-    .option("--encoding <name>")
-    .option("-t, --tty")
-    .option("--no-file-io")
-    .option("--disable-history")
-    .parse([...args], { from: "user" })
-  const options = command.opts<Options>()
-  const [host, port] = command.processedArgs as [string, string]
-  const session = await connect(host, Number(port), options)
-  if (session === null) return 1
+  const output = new StandardOutput()
+  const code = await run(args, output).catch((error: unknown) => {
+    if (error instanceof CommanderError) return error.exitCode
+    output.printError(`${(error as Error).message}\n`)
+    return error instanceof InterruptError ? 130 : 1
+  })
+  return (await output.close()) ? code : code || 1
+}
+
+async function run(argv: readonly string[], output: Output): Promise<number> {
+  const warn = (text: string): void => output.printError(`${text}\n`)
+  const args = parseArguments(argv)
+  const rc = new Cqlshrc(args.cqlshrc, warn)
+  const settings = shellSettings(args, rc, warn)
+  const script = scriptOf(args, settings)
+  const isInteractive = script === null && (args.tty ?? rc.boolean("ui", "tty") ?? process.stdin.isTTY === true)
+  const showPrompt = isInteractive ? (prompt: string): void => output.print(prompt) : undefined
+  const stdin = new StreamLines(() => process.stdin, settings.encoding, showPrompt)
+  const session = await connect(args, rc, settings, output, stdin)
+  const interrupt = (): void => session.interrupt.abort()
+  process.on("SIGINT", interrupt)
   try {
-    if (options.execute !== undefined) await runScript(session, options.execute)
-    else if (options.file !== undefined) await runScript(session, readScript(options.file))
-    else await runInput(session)
-  } catch (error) {
-    process.stderr.write(`${(error as Error).message}\n`)
-    return 1
+    if (isInteractive) {
+      const path = process.env["CQL_HISTORY"] || expandHome("~/.cassandra/cqlsh_history")
+      const isSaved = process.stdin.isTTY === true && !(args.disableHistory ?? rc.boolean("history", "disabled"))
+      await runPrompt(session, stdin, new History(path, isSaved, warn))
+      return 0
+    }
+    const lines = script ?? stdin
+    await new Interpreter(session, {
+      lines,
+      data: args.execute === undefined ? lines : stdin,
+      isInteractive,
+      stopsAtError: false,
+      history: null,
+      askPassword: () => askPassword(stdin),
+    }).run()
+    return session.hasFailed ? 2 : 0
   } finally {
-    await session.client.shutdown()
+    process.off("SIGINT", interrupt)
+    stdin.close()
+    session.close()
   }
-  return session.hasFailed ? 2 : 0
+}
+
+function scriptOf({ execute, file }: Arguments, { encoding }: ShellSettings): LineSource | null {
+  if (execute !== undefined) return new TextLines("<stdin>", requireValidText(execute, "The argument of -e"))
+  return file === undefined ? null : fileLines(file, encoding)
 }
 
 async function connect(
-  host: string,
-  port: number,
-  { username, password, keyspace, connectTimeout, requestTimeout }: Options,
-): Promise<Session | null> {
-  const client = new Client({
-    contactPoints: [`${host}:${port}`],
-    ...(keyspace === undefined ? {} : { keyspace }),
-    // Send all requests to the node that the user named, regardless of its data centre.
-    policies: {
-      loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [
-        `${host}:${port}`,
-      ]),
-      retry: new policies.retry.FallthroughRetryPolicy(),
-    },
-    pooling: { coreConnectionsPerHost: { [types.distance.local]: 1, [types.distance.remote]: 1 } },
-    isMetadataSyncEnabled: false,
-    socketOptions: { connectTimeout: Number(connectTimeout) * 1000, readTimeout: Number(requestTimeout) * 1000 },
-    ...(username === undefined ? {} : { authProvider: new auth.PlainTextAuthProvider(username, password ?? "") }),
+  args: Arguments,
+  rc: Cqlshrc,
+  settings: ShellSettings,
+  output: Output,
+  stdin: LineSource,
+): Promise<Session> {
+  const target = connectionOptions(args, rc)
+  const login = findLogin(args, rc, (text) => output.printError(`${text}\n`))
+  const credentials = login && { username: login.username, password: login.password ?? (await askPassword(stdin)) }
+  const options = { ...target, credentials }
+  if (settings.isDebug)
+    output.printError(
+      `Using connect timeout: ${options.connectTimeoutMs / 1000} seconds\nUsing '${settings.encoding}' encoding\nUsing ssl: ${options.tls === undefined ? "False" : "True"}\n`,
+    )
+  const session = await Session.open(options, settings, output).catch((error: unknown) => {
+    throw new Error(`Connection error: ${connectionErrorText(error, options)}`)
+  })
+  const keyspace = args.keyspace ?? rc.text("authentication", "keyspace")
+  try {
+    if (keyspace) await session.query(`USE ${quoteIdentifier(keyspace.replace(/^"(.*)"$/, "$1"))}`)
+    return session
+  } catch (error) {
+    session.close()
+    throw new Error(`Connection error: ${errorText(error, session.endpoint)}`)
+  }
+}
+
+async function runPrompt(session: Session, stdin: LineSource, history: History): Promise<void> {
+  session.say(`${hostText(session)}\n${versionText(session)}\nUse HELP for help.`)
+  const terminal: Terminal | null = process.stdin.isTTY
+    ? new Terminal({
+        input: process.stdin,
+        output: process.stdout,
+        history: history.entries,
+        complete: (before, after) => complete(session, `${interpreter.pendingText}\n${before}`, after),
+        onInterrupt: () => session.interrupt.abort(),
+      })
+    : null
+  const interpreter: Interpreter = new Interpreter(session, {
+    lines: terminal ?? stdin,
+    isInteractive: true,
+    stopsAtError: false,
+    history,
+    askPassword: async () => (await (terminal?.readSecret(PASSWORD_PROMPT) ?? askPassword(stdin))) ?? "",
   })
   try {
-    await client.connect()
-    return { client, host, port, consistency: types.consistencies.one, hasFailed: false, sourceDepth: 0 }
-  } catch (error) {
-    const inner = Object.values((error as { innerErrors?: Record<string, Error> }).innerErrors ?? {})[0]
-    process.stderr.write(
-      `Connection error: ('Unable to connect to any servers', {'${host}:${port}': ${(inner ?? (error as Error)).message}})\n`,
-    )
-    await client.shutdown()
-    return null
-  }
-}
-
-function readScript(path: string): string {
-  const bytes = readFileSync(path)
-  return (bytes[0] === 0x1f && bytes[1] === 0x8b ? gunzipSync(bytes) : bytes).toString("utf8")
-}
-
-async function runScript(session: Session, script: string): Promise<void> {
-  const { statements, rest } = splitStatements(script)
-  for (const statement of rest === "" ? statements : [...statements, rest])
-    if (!(await runStatement(session, statement))) return
-}
-
-async function runSource(session: Session, path: string): Promise<void> {
-  if (session.sourceDepth === MAX_SOURCE_DEPTH) {
-    throw new Error(`SOURCE '${path}' is nested more than ${MAX_SOURCE_DEPTH} levels deep: does a file source itself?`)
-  }
-  session.sourceDepth++
-  try {
-    await runScript(session, readScript(path))
+    await interpreter.run()
   } finally {
-    session.sourceDepth--
+    terminal?.close()
   }
-}
-
-async function runInput(session: Session): Promise<void> {
-  const {
-    rows: [local],
-  } = await session.client.execute(
-    "SELECT cluster_name, release_version, cql_version, native_protocol_version FROM system.local",
-  )
-  process.stdout.write(`Connected to ${String(local?.["cluster_name"])} at ${session.host}:${session.port}\n`)
-  process.stdout.write(
-    `[cqlsh ${VERSION} | Cassandra ${String(local?.["release_version"])} | CQL spec ${String(local?.["cql_version"])} | Native protocol v${String(local?.["native_protocol_version"])}]\n`,
-  )
-  const lines = createInterface({
-    input: process.stdin,
-    output: process.stdout,
-    terminal: process.stdin.isTTY,
-    prompt: "cqlsh> ",
-  })
-  if (process.stdin.isTTY) lines.prompt()
-  let text = ""
-  for await (const line of lines) {
-    const { statements, rest } = splitStatements(`${text}${line}\n`)
-    for (const statement of statements) if (!(await runStatement(session, statement))) return
-    text = rest === "" ? "" : `${rest}\n`
-    if (process.stdin.isTTY) lines.prompt()
-  }
-  if (text !== "") await runStatement(session, text.trim())
-}
-
-/** Runs one statement and prints its result or error. Returns false if the statement ends the session. */
-async function runStatement(session: Session, statement: string): Promise<boolean> {
-  if (/^(exit|quit)$/i.test(statement)) return false
-  try {
-    await runOne(session, statement)
-  } catch (error) {
-    session.hasFailed = true
-    process.stderr.write(`${(error as Error).message}\n`)
-  }
-  return true
-}
-
-async function runOne(session: Session, statement: string): Promise<void> {
-  const print = (line: string): void => void process.stdout.write(`${line}\n`)
-  const [first = "", second = ""] = statement.toLowerCase().split(/\s+/)
-  if (first === "consistency") {
-    const level = ownValue(
-      types.consistencies as unknown as Record<string, number>,
-      second.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
-    )
-    if (level === undefined)
-      throw new Error(second === "" ? "CONSISTENCY needs a level" : `unknown consistency level ${second.toUpperCase()}`)
-    session.consistency = level
-    return print(`Consistency level set to ${second.toUpperCase()}.`)
-  }
-  if (first === "source")
-    return runSource(
-      session,
-      statement
-        .slice(first.length)
-        .trim()
-        .replace(/^'(.*)'$/, "$1"),
-    )
-  if (first === "show" && second === "host") return print(`Connected at ${session.host}:${session.port}.`)
-  const result = await session.client.execute(statement, [], { consistency: session.consistency, fetchSize: 0 })
-  for (const warning of result.info.warnings ?? []) process.stderr.write(`\nWarnings :\n${warning}\n\n`)
-  const { columns, rows } = result as unknown as Parameters<typeof resultText>[0]
-  if (columns === null || columns === undefined) return
-  if (first !== "describe" && first !== "desc") return void process.stdout.write(resultText({ columns, rows }))
-  if (columns.some(({ name }) => name === "create_statement"))
-    print(`\n${rows.map((row) => String(row["create_statement"])).join("\n\n")}\n`)
-  else if (columns.some(({ name }) => name === "name"))
-    print(`\n${rows.map((row) => String(row["name"])).join("  ")}\n`)
-  else print(rows.flatMap((row) => columns.map(({ name }) => `${name}: ${String(row[name])}`)).join("\n"))
 }

@@ -91,7 +91,8 @@ test("runs a gzipped script with a batch; an error does not stop a script, but s
   expect(await shell("-e", "SELECT nothing FROM ks.t; SELECT k FROM ks.t WHERE k = 1")).toEqual({
     code: 2,
     out: "\n k\n---\n 1\n\n(1 rows)\n",
-    error: "Undefined column name nothing in table ks.t\n",
+    error:
+      '<stdin>:1:InvalidRequest: Error from server: code=2200 [Invalid query] message="Undefined column name nothing in table ks.t"\n',
   })
   expect((await shell("-e", "DESCRIBE KEYSPACE ks")).out).toContain("CREATE TABLE ks.t (")
 })

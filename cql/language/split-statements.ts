@@ -1,12 +1,17 @@
 // Splits a cqlsh script into statements at semicolons. Semicolons do not count inside strings, quoted names, function
 // bodies and comments, or between BEGIN BATCH and APPLY BATCH. An unterminated string or comment extends to the end of
-// the script. cqlsh's own commands also end at the end of their line.
+// the script. cqlsh's own commands also end at the end of their line. Each character is scanned once.
 
-const PIECE =
-  /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
-const IS_COMMENT = /^(--|\/\/|\/\*)/
+const MARK = /['";]|\$\$|--|\/\/|\/\*/g
 const SHELL_COMMAND =
-  /^(consistency|serial\s+consistency|describe|desc|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
+  /^(\?|(consistency|serial|describe|desc|tracing|paging|expand|elapsed|show|source|exit|quit|help|history|clear|cls|unicode|capture|login)\b)/i
+
+export interface ScriptStatement {
+  /** Without comments and the final semicolon. */
+  readonly text: string
+  /** The line on which the statement starts. */
+  readonly line: number
+}
 
 export interface Split {
   readonly statements: readonly string[]
@@ -15,26 +20,94 @@ export interface Split {
 }
 
 export function splitStatements(script: string): Split {
-  const statements: string[] = []
-  let text = ""
-  const end = (): void => {
-    if (text.trim() !== "") statements.push(text.trim())
-    text = ""
+  const splitter = new StatementSplitter()
+  const lines = script.split("\n")
+  const statements = lines.flatMap((line, index) => splitter.add(line, index + 1, index < lines.length - 1))
+  return { statements: statements.map(({ text }) => text), rest: splitter.rest.text }
+}
+
+/** Splits a script that arrives line by line. */
+export class StatementSplitter {
+  #text = ""
+  #line = 0
+  /** Null until the statement's first word. */
+  #kind: "command" | "batch" | "cql" | null = null
+  /** The last characters of a batch, with single spaces between words. */
+  #tail = ""
+  /** The delimiter that closes the current string, quoted name or comment. */
+  #closer: string | null = null
+
+  /** True between statements. */
+  get isEmpty(): boolean {
+    return this.#kind === null && this.#closer === null
   }
-  for (const [piece] of script.matchAll(PIECE)) {
-    if (IS_COMMENT.test(piece)) {
-      // A block comment separates words, so it becomes a space.
-      text += piece.startsWith("/*") ? " " : ""
-    } else if (piece === ";") {
-      if (/^\s*begin\b/i.test(text) && !/\bapply\s+batch\s*$/i.test(text)) text += piece
-      else end()
-    } else {
-      for (const [index, line] of piece.split("\n").entries()) {
-        if (index > 0 && SHELL_COMMAND.test(text.trim())) end()
-        else if (index > 0) text += "\n"
-        text += line
+
+  /** True if `rest` lacks more than a semicolon. */
+  get isUnterminated(): boolean {
+    return this.#closer !== null || this.#isInBatch()
+  }
+
+  /** The incomplete statement. */
+  get rest(): ScriptStatement {
+    return { text: this.#text.trim(), line: this.#line }
+  }
+
+  /** Returns the statements that end on this line, which has no line terminator. */
+  add(line: string, number: number, isEnded = true): ScriptStatement[] {
+    const statements: ScriptStatement[] = []
+    for (let at = 0; at < line.length;) {
+      if (this.#closer !== null) {
+        at = this.#readEnclosed(line, at, this.#closer)
+        continue
+      }
+      if (this.#kind === null) this.#line = number
+      MARK.lastIndex = at
+      const match = MARK.exec(line)
+      this.#addCode(line.slice(at, match?.index))
+      if (match === null || match[0] === "--" || match[0] === "//") break
+      const [mark] = match
+      at = match.index + mark.length
+      if (mark === "/*") {
+        // A block comment separates words, so it becomes a space.
+        this.#addCode(" ")
+        this.#closer = "*/"
+      } else if (mark === ";" && !this.#isInBatch()) this.#end(statements)
+      else {
+        this.#addCode(mark)
+        // A doubled quote reads as the end of one string and the start of another, which splits the same way.
+        if (mark !== ";") this.#closer = mark
       }
     }
+    if (isEnded && this.#kind === "command" && this.#closer === null) this.#end(statements)
+    else if (isEnded) this.#addCode("\n")
+    return statements
   }
-  return { statements, rest: text.trim() }
+
+  #readEnclosed(line: string, from: number, closer: string): number {
+    const found = line.indexOf(closer, from)
+    const to = found === -1 ? line.length : found + closer.length
+    if (closer !== "*/") this.#text += line.slice(from, to)
+    if (found !== -1) this.#closer = null
+    return to
+  }
+
+  #addCode(code: string): void {
+    if (this.#kind === null) {
+      const start = code.trimStart()
+      if (start === "") return
+      this.#kind = SHELL_COMMAND.test(start) ? "command" : /^begin\b/i.test(start) ? "batch" : "cql"
+    }
+    this.#text += code
+    if (this.#kind === "batch") this.#tail = (this.#tail + code).replaceAll(/\s+/g, " ").slice(-16)
+  }
+
+  #isInBatch(): boolean {
+    return this.#kind === "batch" && !/\bapply batch ?$/i.test(this.#tail)
+  }
+
+  #end(statements: ScriptStatement[]): void {
+    if (this.#kind !== null) statements.push(this.rest)
+    this.#text = this.#tail = ""
+    this.#kind = null
+  }
 }

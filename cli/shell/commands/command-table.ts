@@ -1,0 +1,110 @@
+// The commands that the shell runs itself. Every other statement goes to the server.
+import { connectionErrorText } from "../error-text.ts"
+import { columnize } from "./columnize.ts"
+import { type Command, type CommandContext, NAME, STRING, unquoteName, unquoteString } from "./command.ts"
+import { DESCRIBE } from "./describe.ts"
+import { CAPTURE, SOURCE } from "./files.ts"
+import { runQuery } from "./query.ts"
+import { SHOW } from "./show.ts"
+import { CONSISTENCY_COMMAND, ELAPSED, EXPAND, PAGING, SERIAL, TRACING } from "./switches.ts"
+
+const LOGIN: Command = {
+  syntax: new RegExp(String.raw`^(${NAME}|${STRING})(?:\s+(${STRING}))?$`, "s"),
+  usage: "LOGIN <user> ['<password>']",
+  help: "Continues as another user, and asks for the password if it is not given.",
+  async run({ session, input }, [name = "", literal]) {
+    const username = name.startsWith('"') ? unquoteName(name) : unquoteString(name)
+    const password = literal === undefined ? await input.askPassword() : unquoteString(literal)
+    const options = { ...session.options, credentials: { username, password } }
+    await session.reconnect(options).catch((error: unknown) => {
+      throw new Error(connectionErrorText(error, options))
+    })
+  },
+}
+
+const HISTORY: Command = {
+  syntax: /^(\d+)?$/,
+  usage: "HISTORY [<count>]",
+  help: "Prints the latest statements that were typed. Statements with a password are never recorded.",
+  run({ session, input }, [count]) {
+    if (count !== undefined) session.historyLength = Number(count)
+    // The last entry is this command.
+    for (const entry of input.history?.entries.slice(-session.historyLength - 1, -1) ?? []) session.say(entry)
+  },
+}
+
+const CLEAR: Command = {
+  syntax: /^$/,
+  usage: "CLEAR",
+  help: "Clears the screen. CLS does the same.",
+  run: ({ session }) => session.output.print("\x1b[H\x1b[2J\x1b[3J"),
+}
+
+const EXIT: Command = {
+  syntax: /^$/,
+  usage: "EXIT",
+  help: "Ends the shell, or the file that SOURCE is running. QUIT does the same.",
+  run: ({ exit }) => exit(),
+}
+
+const HELP: Command = {
+  syntax: /^(.*)$/s,
+  usage: "HELP [<command>]",
+  help: "Lists the shell's commands, or explains one.",
+  run({ session, fail }, [topics = ""]) {
+    if (topics === "") {
+      const names = columnize([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort())
+      return session.say(`\nDocumented shell commands:\n${"=".repeat(26)}\n${names}\n\n${CQL_HELP}\n`)
+    }
+    for (const topic of topics.replace(/^(serial)\s+consistency/i, "$1").split(/\s+/)) {
+      const command = commandNamed(topic)
+      if (command !== undefined) session.say(`\n${command.usage}\n\n  ${command.help}\n`)
+      else if (CQL_TOPIC.test(topic)) session.say(CQL_HELP)
+      else fail(`*** No help on ${topic}`)
+    }
+  },
+}
+
+const CQL_HELP = "For CQL, see https://cassandra.apache.org/doc/latest/cassandra/developing/cql/"
+const CQL_TOPIC =
+  /^(aggregates|alter|apply|ascii|batch|begin|blob|boolean|counter|create|date|delete|drop|functions|grant|insert|int|json|keywords|list|materialized|permissions|revoke|select|text|time|timestamp|truncate|types|update|use|uuid)(_|$)/i
+
+const COMMANDS: ReadonlyMap<string, Command> = new Map([
+  ["capture", CAPTURE],
+  ["clear", CLEAR],
+  ["consistency", CONSISTENCY_COMMAND],
+  ["describe", DESCRIBE],
+  ["elapsed", ELAPSED],
+  ["exit", EXIT],
+  ["expand", EXPAND],
+  ["help", HELP],
+  ["history", HISTORY],
+  ["login", LOGIN],
+  ["paging", PAGING],
+  ["serial", SERIAL],
+  ["show", SHOW],
+  ["source", SOURCE],
+  ["tracing", TRACING],
+])
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ["?", "help"],
+  ["cls", "clear"],
+  ["desc", "describe"],
+  ["quit", "exit"],
+])
+
+/** Runs a shell command or a CQL statement. */
+export async function runStatement(context: CommandContext): Promise<void> {
+  const name = /^(\w+|\?)/.exec(context.statement)?.[0] ?? ""
+  const command = commandNamed(name)
+  if (command === undefined) return runQuery(context)
+  if (command.usesFiles && !context.session.settings.allowsFiles)
+    throw new Error(`${name.toUpperCase()} is disabled by --no-file-io.`)
+  const args = command.syntax.exec(context.statement.slice(name.length).trim())
+  if (args === null) throw new Error(`Improper ${name} command.`)
+  await command.run(context, args.slice(1))
+}
+
+function commandNamed(name: string): Command | undefined {
+  return COMMANDS.get(ALIASES.get(name.toLowerCase()) ?? name.toLowerCase())
+}

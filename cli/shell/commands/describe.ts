@@ -1,0 +1,57 @@
+// DESCRIBE runs on the server. The shell only lays out the rows.
+import { CONSISTENCY, ERROR_CODE } from "../../../cql/errors.ts"
+import { ByteReader } from "../../../data/bytes.ts"
+import { type Result, ServerError } from "../../client/response.ts"
+import type { Session } from "../session.ts"
+import { columnize } from "./columnize.ts"
+import type { Command } from "./command.ts"
+
+export const DESCRIBE: Command = {
+  syntax: /^(\S+).*$/s,
+  usage: "DESCRIBE CLUSTER | [FULL] SCHEMA | KEYSPACES | TABLES | TYPES | FUNCTIONS | AGGREGATES | [<kind>] <name>",
+  help: "Lists schema objects, or prints the statements that create them. DESC is the short form.",
+  async run({ session, statement }, [subject = ""]) {
+    const result = await session.query(statement, { consistency: CONSISTENCY.localOne }).catch((error: unknown) => {
+      throw error instanceof ServerError && error.code === ERROR_CODE.invalid ? new Error(error.message) : error
+    })
+    const has = (name: string): boolean => result.columns.some((column) => column.name === name)
+    if (has("create_statement"))
+      for (const text of textsOf(result, "create_statement")) session.printResult(`\n${text}\n`)
+    else if (has("cluster")) printCluster(session, result)
+    else if (subject.toLowerCase() === "keyspaces") session.say(`\n${columnize(textsOf(result, "name"))}\n`)
+    else printNames(session, result)
+  },
+}
+
+/** Returns the replicas of each range by its last token, from a result of DESCRIBE CLUSTER in a keyspace. */
+export function rangeOwnership({ columns, rows }: Result): [token: string, replicas: string[]][] {
+  const bytes = rows[0]?.[columns.findIndex(({ name }) => name === "range_ownership")]
+  if (bytes === undefined || bytes === null) return []
+  const element = (reader: ByteReader): Buffer => reader.bytes(reader.int32("size"), "element")
+  const map = new ByteReader(bytes)
+  return Array.from({ length: map.int32("count") }, () => {
+    const [token, list] = [element(map).toString(), new ByteReader(element(map))]
+    return [token, Array.from({ length: list.int32("count") }, () => element(list).toString())]
+  })
+}
+
+function textsOf({ columns, rows }: Result, column: string): string[] {
+  const index = columns.findIndex(({ name }) => name === column)
+  return rows.map((row) => String(row[index]))
+}
+
+function printCluster(session: Session, result: Result): void {
+  const [cluster, partitioner, snitch] = ["cluster", "partitioner", "snitch"].map((name) => textsOf(result, name)[0])
+  session.say(`\nCluster: ${cluster}\nPartitioner: ${partitioner}\nSnitch: ${snitch}\n`)
+  const ranges = rangeOwnership(result).map(([token, replicas]) => ` ${token.padStart(39)}  [${replicas.join(", ")}]\n`)
+  if (ranges.length > 0) session.say(`Range ownership:\n${ranges.join("")}`)
+}
+
+function printNames(session: Session, result: Result): void {
+  const keyspaces = textsOf(result, "keyspace_name")
+  for (const [keyspace, names] of Map.groupBy(textsOf(result, "name"), (_, index) => keyspaces[index])) {
+    const title = `Keyspace ${keyspace}`
+    session.say(`\n${session.keyspace === null ? `${title}\n${"-".repeat(title.length)}\n` : ""}${columnize(names)}`)
+  }
+  if (keyspaces.length > 0) session.say("")
+}
