@@ -21,10 +21,7 @@ export const CAPTURE: Command = {
   usesFiles: true,
   run({ session }, [off, literal]) {
     const { capture } = session
-    if (off !== undefined) {
-      if (capture === null) throw new Error("Not currently capturing output.")
-      return session.stopCapture()
-    }
+    if (off !== undefined && capture !== null) return session.stopCapture()
     if (literal === undefined) {
       if (capture === null) return session.say("Currently not capturing query output.")
       return session.say(`Currently capturing query output to ${pythonString(capture.path)}.`)

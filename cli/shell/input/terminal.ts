@@ -2,6 +2,7 @@
 // other process in the foreground job gets a signal.
 import { type Interface, createInterface } from "node:readline"
 import { Writable } from "node:stream"
+import { callbackify } from "node:util"
 import { InterruptError } from "../interrupt.ts"
 import { MAX_HISTORY_ENTRIES } from "./history.ts"
 import type { LineSource } from "./line-source.ts"
@@ -42,12 +43,9 @@ export class Terminal implements LineSource {
       terminal: true,
       history: this.#recalled,
       historySize: MAX_HISTORY_ENTRIES,
-      completer: (before: string, done: (error: null, result: [string[], string]) => void) => {
-        options.complete(before, this.#editor.line.slice(before.length)).then(
-          (result) => done(null, result),
-          () => done(null, [[], before]),
-        )
-      },
+      completer: callbackify((before: string): Promise<[string[], string]> =>
+        options.complete(before, this.#editor.line.slice(before.length)).catch(() => [[], before]),
+      ),
     })
     this.#editor.on("history", (entries) => (this.#recalled = entries))
     this.#editor.on("line", (line) => (this.#reader === null ? this.#typedAhead.push(line) : this.#deliver(line)))
