@@ -85,6 +85,7 @@ test("two nodes form a cluster over IPv6 and TLS, under different spellings of :
   await secondNode.stop()
   const nodetool = ["nodetool", "-h", "[::1]", "-p", first.admin]
   const name = `[0:0::1]:${second.listen}`
+  expect(await belvedere(...nodetool, "truncatehints", name)).toMatchObject({ code: 0 })
   await expect.poll(() => belvedere(...nodetool, "assassinate", name), { timeout: 30_000 }).toMatchObject({ code: 0 })
   const { members } = await askNode({ host: "::1", port: first.admin }, "status", [])
   expect(members).toMatchObject([{ address: "::1", port: Number(first.listen) }])

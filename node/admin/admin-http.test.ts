@@ -14,7 +14,7 @@ type Ask = (path: string, headers?: Record<string, string>) => Promise<number | 
  * Starts an admin server and returns a function that sends it a request. The server sees every connection as coming
  * from `caller`.
  */
-async function serve(access: Pick<AdminState, "token" | "isOpen">, caller = "127.0.0.1"): Promise<Ask> {
+async function serve(access: Pick<AdminState, "token" | "isOpen" | "hostNames">, caller = "127.0.0.1"): Promise<Ask> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const server = await startAdminHttp(
     "127.0.0.1",
@@ -72,6 +72,13 @@ test.each(["127.0.0.1", "127.3.2.1", "::1", "::ffff:127.0.0.1"])(
     expect(await ask("/fault?cut=2")).toBe(403)
   },
 )
+
+test("without a token, the Host header may be IPv6 or a name in the node's address options", async () => {
+  const ask = await serve({ token: null, isOpen: true, hostNames: ["db1"] })
+  for (const host of ["DB1:7199", "[::1]:7199"])
+    expect(await ask("/metrics", { host, origin: `http://${host}` }), host).toBe(200)
+  expect(await ask("/metrics", { host: "db1.example.com" })).toBe(403)
+})
 
 test("with a token, every route but /ready requires it", async () => {
   const ask = await serve({ token: "a token of this node", isOpen: false })

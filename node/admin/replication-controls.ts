@@ -4,6 +4,7 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber } from "./control.ts"
+import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 
 export const REPLICATION_CONTROLS: Controls = {
   disablegossip: ({ heartbeats }) => void (heartbeats.isSilent = true),
@@ -27,7 +28,7 @@ export const REPLICATION_CONTROLS: Controls = {
       return [
         {
           hostId,
-          address: `${listenAddress}:${listenPort}`,
+          address: formatEndpoint(listenAddress, listenPort),
           rack,
           dataCenter,
           status: heartbeats.isAlive(node) ? "UP" : "DOWN",
@@ -55,8 +56,8 @@ export const REPLICATION_CONTROLS: Controls = {
 }
 
 function memberAt({ metadata }: NodeParts, name: string): NodeDescriptor {
-  const [found, other] = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
-    [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name),
+  const [found, other] = [...metadata.current().nodes.values()].filter(
+    ({ hostId, listenAddress, listenPort }) => hostId === name || namesEndpoint(name, listenAddress, listenPort),
   )
   if (found === undefined || other !== undefined)
     throw new OperationError(`"${name}" is not the address or host id of one node`)

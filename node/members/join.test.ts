@@ -57,6 +57,11 @@ test.each([
     { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["empty", true, "host"] },
     { kind: "later" },
   ],
+  [
+    "one that redirects to an IPv6 address, which has no brackets",
+    { "10.0.0.2": ["redirect", "fd00::3:7001"], "fd00::3": ["refused", "from the leader"] },
+    { kind: "refused", reason: "from the leader" },
+  ],
   ["an unreachable address", {}, { kind: "silent" }],
   ["one whose welcome is invalid JSON", { "10.0.0.2": ["welcome", 3, "{"] }, { kind: "later" }],
   ["one that redirects to an invalid address", { "10.0.0.2": ["redirect", ":"] }, { kind: "later" }],

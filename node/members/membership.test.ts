@@ -6,7 +6,7 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { schemaEvents, topologyEvents } from "./events.ts"
 import { createLog } from "../support/log.ts"
-import { beginCluster, isFirstSeed, readMembership } from "./membership.ts"
+import { beginCluster, describeSelf, isFirstSeed, readMembership } from "./membership.ts"
 import { buildSnapshot } from "../../coordinator/cluster/snapshot.ts"
 import { readStateFile } from "../support/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../settings/storage-settings.ts"
@@ -105,4 +105,8 @@ test("log lines follow Cassandra's pattern, and respect the minimum level", () =
   log.warn("Startup complete")
   expect(lines).toHaveLength(1)
   expect(lines[0]).toMatch(/^WARN {2}\[main\] \d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} - Startup complete\n$/)
+})
+
+test.each(["0.0.0.0", "::"])("a client port on %s is advertised at the broadcast address", (nativeAddress) => {
+  expect(describeSelf({ ...CONFIG, nativeAddress }, "host").nativeAddress).toBe(CONFIG.broadcastAddress)
 })
