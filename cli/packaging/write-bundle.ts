@@ -1,13 +1,16 @@
 // Bundles the modules of a program into a few scripts, which runtime/real/run-script.ts loads
 // (docs/decisions/0060-bundle.md).
 //
-//   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--stamps]
+//   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--embedded FILE] [--stamps]
 //
 // This writes DIRECTORY/main.cjs, which has the exports of ENTRY, and the chunks that it loads lazily.
 //
 // MODULE names a module that ENTRY imports lazily. If it is given, main.cjs leaves it out, and a process that needs it
 // runs whole.cjs instead. That has the same exports, but holds MODULE and all its dependencies in one script, so that
 // calls between them do not go through another script's exports.
+//
+// --embedded adds `loadEmbedded()` to whole.cjs, which resolves with the exports of FILE. They are in a lazy chunk, so
+// the in-memory cluster shares the code of a node without slowing down its start.
 //
 // --stamps prints the stamps of the sources (source-stamps.ts) as JSON.
 //
@@ -20,15 +23,27 @@ import { type SourceStamp, stampOf } from "./source-stamps.ts"
 
 /** The packages that every start needs, and their dependencies. All other packages stay external. */
 const INCLUDED = ["commander", "ws", "msgpack-lite", "event-lite", "ieee754", "int64-buffer", "isarray"]
+/**
+ * The commands that node/launch.mjs does not run from a bundle. ENTRY's lazy imports of them point to the original
+ * modules, which keeps two more copies out of the package.
+ */
+const UNBUNDLED = /^\.\/(?:(?:backup|import|shell|simulate)\/|cdc-command|sstable-dump|view-command)/
 const ROOT = "\0root"
 
-const { values, positionals } = parseArgs({ options: { stamps: { type: "boolean" } }, allowPositionals: true })
+const { values, positionals } = parseArgs({
+  options: { stamps: { type: "boolean" }, embedded: { type: "string" } },
+  allowPositionals: true,
+})
 const [entry, directory, module] = positionals.map((path) => resolve(path)) as [string, string, string?]
 const stamps = new Map<string, SourceStamp>()
 const exported = `export * from ${JSON.stringify(entry)}`
+const embedded =
+  values.embedded === undefined
+    ? ""
+    : `export const loadEmbedded = () => import(${JSON.stringify(resolve(values.embedded))})`
 await Promise.all([
   write("main", exported, module),
-  module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`),
+  module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}\n${embedded}`),
 ])
 writeFileSync(join(directory, "LICENSES"), licenses())
 if (values.stamps === true) console.log(JSON.stringify([...stamps.values()]))
@@ -37,13 +52,19 @@ async function write(name: string, root: string, without?: string): Promise<void
   await build({
     input: { [name]: ROOT },
     platform: "node",
-    // Leave out the simulator's commands: they never run from this bundle, and would split it into more chunks.
+    makeAbsoluteExternalsRelative: false,
     external: (id, from) =>
       (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) ||
-      id.startsWith("./simulate/") ||
       (from !== undefined && resolve(dirname(from), id) === without),
     plugins: [
       { name: "sources", resolveId: (id) => (id === ROOT ? id : null), load: (id) => (id === ROOT ? root : load(id)) },
+      {
+        name: "unbundled",
+        resolveId: (id, from, { kind }) =>
+          from === entry && kind === "dynamic-import" && UNBUNDLED.test(id)
+            ? { id: pathFromBundle(resolve(dirname(entry), id)), external: true }
+            : null,
+      },
     ],
     logLevel: "silent",
     output: {
@@ -52,8 +73,8 @@ async function write(name: string, root: string, without?: string): Promise<void
       strict: true,
       dynamicImportInCjs: false,
       comments: false,
-      // Strip whitespace from the scripts that contain a whole node, to keep the package small. Names are kept.
-      minify: without === undefined && { compress: false, mangle: false, codegen: { removeWhitespace: true } },
+      // Strip whitespace to keep the package small. Names are kept.
+      minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
       entryFileNames: "[name].cjs",
       chunkFileNames: `${name}-[name].cjs`,
       codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
@@ -68,7 +89,11 @@ function load(path: string): string | null {
   // msgpack-lite calls the deprecated Buffer constructor on load, and Node.js suppresses the warning only for code in
   // node_modules.
   const source = readFileSync(path, "utf8").replace("new Buffer(size)", "Buffer.alloc(size)")
-  return withOriginalLocation(source, relative(directory, path).replaceAll(sep, "/"))
+  return withOriginalLocation(source, pathFromBundle(path))
+}
+
+function pathFromBundle(path: string): string {
+  return relative(directory, path).replaceAll(sep, "/")
 }
 
 /**

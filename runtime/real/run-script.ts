@@ -33,14 +33,16 @@ interface Loaded {
 
 export class Scripts {
   readonly #cache: string | undefined
+  readonly #program: string
   readonly #loaded = new Map<string, Loaded>()
 
   /**
    * `cache` must be an existing directory. It defaults to that of Node.js's compile cache; if that is disabled, nothing
-   * is cached.
+   * is cached. Programs that run different functions of the same scripts pass different names, and get separate files.
    */
-  constructor(cache = getCompileCacheDir()) {
+  constructor(cache = getCompileCacheDir(), program = "belvedere") {
     this.#cache = cache
+    this.#program = program
   }
 
   /**
@@ -88,7 +90,7 @@ export class Scripts {
       if (this.#cache === undefined || loaded.cached === "started" || loaded.cached === moment) continue
       loaded.cached = moment
       try {
-        write(cachePathOf(this.#cache, path), loaded)
+        write(cachePathOf(this.#cache, this.#program, path), loaded)
       } catch {
         // The disk is full, or the directory is not writable.
         return
@@ -99,7 +101,7 @@ export class Scripts {
   #read(path: string, sourceCrc: number): Buffer | null {
     if (this.#cache === undefined) return null
     try {
-      const file = readFileSync(cachePathOf(this.#cache, path))
+      const file = readFileSync(cachePathOf(this.#cache, this.#program, path))
       return file.readUInt32BE(4) === sourceCrc && file.readUInt32BE(0) === crc32(file.subarray(4)) ? file : null
     } catch {
       // The file is missing or truncated.
@@ -124,6 +126,6 @@ function write(cachePath: string, { script, sourceCrc, cached }: Loaded): void {
   }
 }
 
-function cachePathOf(cache: string, path: string): string {
-  return join(cache, `belvedere-${crc32(path).toString(16)}-${basename(path)}`)
+function cachePathOf(cache: string, program: string, path: string): string {
+  return join(cache, `${program}-${crc32(path).toString(16)}-${basename(path)}`)
 }

@@ -1,19 +1,24 @@
 // The worker thread that runs the in-memory cluster of `startCluster`. Each message names a method of EmbeddedNodes,
 // followed by its arguments.
 // The response is `{ value }` or `{ error }`.
-import { enableCompileCache, flushCompileCache } from "node:module"
+import { enableCompileCache, flushCompileCache, getCompileCacheDir } from "node:module"
 import { join } from "node:path"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"
 import { Scripts } from "../../runtime/real/run-script.ts"
 import type * as Nodes from "./embedded-nodes.ts"
 
+/** See --embedded in cli/packaging/write-bundle.ts. */
+interface Bundle {
+  loadEmbedded(): Promise<typeof Nodes>
+}
+
 enableCompileCache()
-// In a built package, load the same modules from a bundle, which is faster.
-const scripts = new Scripts()
+// In a built package, load the same modules from the node's bundle, which is faster.
+const scripts = new Scripts(getCompileCacheDir(), "belvedere-embedded")
 const loaded = import.meta.url.endsWith(".ts")
   ? await import("./embedded-nodes.ts")
-  : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
-const { EmbeddedNodes, findFreeEndpoints } = loaded as typeof Nodes
+  : await (scripts.run(join(import.meta.dirname, "../../bundle/whole.cjs")) as Bundle).loadEmbedded()
+const { EmbeddedNodes, findFreeEndpoints } = loaded
 // Flush explicitly, because a terminated thread does not write its compile cache.
 flushCompileCache()
 const options = workerData as { nodes: number; activity: boolean }

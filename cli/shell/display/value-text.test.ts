@@ -24,7 +24,14 @@ test.each<Case>([
   ["tuple<text, inet, timestamp, double>", "(None, None, None, None)", [null, null, null, null]],
   ["timestamp", "9999-12-31 23:59:59.999000+0000", 253_402_300_799_999n],
   ["set<double>", "{-0, 0}", [-0, 0]],
-  ["map<frozen<map<int, int>>, int>", "{{1: 2}: 1, {3: 4}: 2}", new Map([[new Map([[1, 2]]), 1], [new Map([[3, 4]]), 2]])],
+  [
+    "map<frozen<map<int, int>>, int>",
+    "{{1: 2}: 1, {3: 4}: 2}",
+    new Map([
+      [new Map([[1, 2]]), 1],
+      [new Map([[3, 4]]), 2],
+    ]),
+  ],
   ["vector<frozen<person>, 1>", "[{first name: 'O''Neil'}]", [{ "first name": "O'Neil" }]],
 ])("prints the true value of a %s", (type, expected, value) => {
   expect(print(type, value, DEFAULT_DISPLAY)).toBe(expected)
