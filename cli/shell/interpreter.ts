@@ -83,6 +83,8 @@ export class Interpreter {
       const stack = session.settings.isDebug ? `\n${(error as Error).stack}` : ""
       this.#fail(line, errorText(error, session.endpoint) + stack)
     }
+    // A command may have ended normally after Ctrl-C, as COPY does. No further statement may start.
+    if (session.interrupt.signal.aborted) throw new InterruptError("Interrupted")
   }
 
   async #include(lines: LineSource): Promise<void> {

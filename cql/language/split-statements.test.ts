@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { splitStatements } from "./split-statements.ts"
+import { StatementSplitter, splitStatements } from "./split-statements.ts"
 
 test.each([
   ["SELECT 1; SELECT 2", ["SELECT 1"], "SELECT 2"],
@@ -25,4 +25,20 @@ test.each([
   ["SELECT 'not closed; ", [], "SELECT 'not closed;"],
 ])("%s", (script, statements, rest) => {
   expect(splitStatements(script)).toEqual({ statements, rest })
+})
+
+test("a statement has the number of its first line, and keeps its line breaks", () => {
+  const splitter = new StatementSplitter()
+  const lines = ["/* a", "*/ SELECT 'x", "y' /*", "*/; -- b", "", "HISTORY"]
+  expect(lines.flatMap((line, index) => splitter.add(line, index + 1))).toEqual([
+    { text: "SELECT 'x\ny'", line: 2 },
+    { text: "HISTORY", line: 6 },
+  ])
+})
+
+test("a very long batch and a very long string are split", () => {
+  const batch = `BEGIN BATCH\n${"DELETE FROM t WHERE a = 1;\n".repeat(50_000)}APPLY\n BATCH`
+  const insert = `INSERT INTO t (a) VALUES ('${"x".repeat(20_000_000)}')`
+  const { statements } = splitStatements(`${batch};${insert};`)
+  expect(statements.map(({ length }) => length)).toEqual([batch.length, insert.length])
 })

@@ -8,6 +8,8 @@ import { printTrace } from "./trace.ts"
 
 /** The result of a conditional write has no row count. */
 const IS_WRITE = /^(insert|update|delete|begin)\b/i
+/** This statement has its own timeout, which is longer than a request's. */
+const IS_WAIT = /^wait\s+for\b/i
 
 export async function runQuery(context: CommandContext): Promise<void> {
   const { session, statement } = context
@@ -22,6 +24,7 @@ export async function runQuery(context: CommandContext): Promise<void> {
       serialConsistency: session.serialConsistency,
       isTraced: session.isTracing && !readsTraces && !/^use\b/i.test(statement),
       ...(session.pageSize ? { pageSize: session.pageSize } : {}),
+      ...(IS_WAIT.test(statement) ? { timeoutMs: Infinity } : {}),
       ...(pagingState === null ? {} : { pagingState }),
     })
     elapsedMs += performance.now() - startMs
