@@ -4,10 +4,12 @@
 //   --client-encryption-options '{enabled: true, keystore: node.pem, truststore: ca.pem, require_client_auth: true}'
 //
 // A keystore is either PKCS #12, or a PEM file with the key and certificates, as for Cassandra's
-// PEMBasedSslContextFactory. A truststore is a PEM file.
+// PEMBasedSslContextFactory. ScyllaDB's `certificate` and `keyfile` can replace it. A truststore is a PEM file.
 import { readFileSync } from "node:fs"
+import { cipherSuites } from "../../runtime/real/cipher-suites.ts"
 import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
 import { parseYaml } from "./parse-yaml.ts"
+import { type Section, classOf, isOn, isSection, listOf, sectionOf, textOf } from "./yaml-values.ts"
 
 export interface EncryptionSettings {
   readonly files: TlsFilesOptions
@@ -18,84 +20,148 @@ export interface EncryptionSettings {
   readonly verifiesEndpoint: boolean
 }
 
+type Side = "client" | "server"
+
 /**
- * The keys that both sides accept. The last three are ignored: a file's type is detected from its contents, and a PEM
- * truststore has no password.
+ * The keys that both sides accept. The last three need no effect: a file's type is detected from its contents, a PEM
+ * truststore has no password, and `algorithm` only selects a Java class.
  */
 const COMMON = [
   "enabled",
+  "optional",
   "keystore",
   "keystore_password",
+  "certificate",
+  "keyfile",
   "truststore",
   "require_client_auth",
+  "require_endpoint_verification",
   "protocol",
+  "accepted_protocols",
   "cipher_suites",
-  "store_type",
   "ssl_context_factory",
+  "store_type",
   "truststore_password",
+  "algorithm",
 ]
+const LEGACY_PORT_KEYS = ["legacy_ssl_storage_port_enabled", "enable_legacy_ssl_storage_port"]
 const KNOWN = {
-  client: [...COMMON, "optional"],
-  server: [...COMMON, "internode_encryption", "require_endpoint_verification"],
+  client: COMMON,
+  server: [...COMMON, "internode_encryption", "outbound_keystore", "outbound_keystore_password", ...LEGACY_PORT_KEYS],
 }
+const VERSIONS = ["TLSv1.2", "TLSv1.3"]
+const FILE_FACTORIES = ["DefaultSslContextFactory", "PEMBasedSslContextFactory"]
 
 /**
  * Parses the encryption options of one side. Returns null if encryption is disabled. Throws an Error that names the
  * invalid setting.
  */
-export function encryptionSettings(side: "client" | "server", text: string | undefined): EncryptionSettings | null {
+export function encryptionSettings(side: Side, text: string | undefined): EncryptionSettings | null {
   if (text === undefined) return null
   const name = `${side}_encryption_options`
-  const given = parseYaml(text)
-  if (typeof given !== "object" || given === null || Array.isArray(given))
-    throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
-  const options = given as Readonly<Record<string, unknown>>
+  const options = parseOptions(name, text)
   const unknown = Object.keys(options).filter((key) => !KNOWN[side].includes(key))
   if (unknown.length > 0)
     throw new Error(`${name}: unknown setting ${unknown.join(", ")}; the settings are ${KNOWN[side].join(", ")}`)
-  if (!isEnabled(side, name, options)) return null
-  const {
-    keystore,
-    keystore_password: password,
-    truststore,
-    require_client_auth: auth = side === "server",
-    protocol,
-  } = options
+  if (!isEncrypted(side, options)) return null
+  const { keystore = options["certificate"], keyfile, keystore_password: password, truststore } = options
   if (typeof keystore !== "string") throw new Error(`${name}: keystore is missing`)
-  if (typeof auth !== "boolean" && auth !== "optional")
-    throw new Error(`${name}: require_client_auth must be true, false or optional`)
-  if (auth !== false && typeof truststore !== "string")
+  const clientCertificates = clientCertificatesOf(side, options)
+  if (clientCertificates !== "none" && typeof truststore !== "string")
     throw new Error(`${name}: certificates can only be checked with a truststore`)
-  if (protocol !== undefined && protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3")
-    throw new Error(`${name}: protocol must be TLS, TLSv1.2 or TLSv1.3`)
+  const verifiesEndpoint = isOn(options, "require_endpoint_verification", name)
+  if (verifiesEndpoint && side === "client")
+    throw new Error(`${name}: require_endpoint_verification is supported only between nodes`)
   return {
     files: {
       keystore,
-      ...(password === undefined ? {} : { keystorePassword: String(password) }),
+      ...(typeof keyfile === "string" ? { keyfile } : {}),
+      ...(password === undefined ? {} : { keystorePassword: textOf(password, `${name}: keystore_password`) }),
       ...(typeof truststore === "string" ? { truststore } : {}),
-      ...(protocol === "TLSv1.3" ? { minVersion: protocol } : {}),
-      ...(options["cipher_suites"] === undefined
-        ? {}
-        : { ciphers: ([] as unknown[]).concat(options["cipher_suites"]).join(":") }),
+      ...handshakeOptions(name, options),
     },
-    isOptional: isTrue(name, options, "optional"),
-    clientCertificates: auth === true ? "required" : auth === false ? "none" : "optional",
-    verifiesEndpoint: isTrue(name, options, "require_endpoint_verification"),
+    isOptional: isOn(options, "optional", name) && side === "client",
+    clientCertificates,
+    verifiesEndpoint,
   }
 }
 
-function isEnabled(side: "client" | "server", name: string, options: Readonly<Record<string, unknown>>): boolean {
-  if (side === "client") return isTrue(name, options, "enabled")
+/** Returns a warning for each of the options that the node accepts but does not follow. */
+export function encryptionWarnings(side: Side, text: string | undefined): string[] {
+  if (text === undefined) return []
+  const name = `${side}_encryption_options`
+  const options = parseOptions(name, text)
+  const warnings: string[] = []
+  const warn = (message: string): void => void warnings.push(`${name}: ${message}`)
+  if (!isEncrypted(side, options)) {
+    const cause = side === "client" ? "enabled is false" : "internode_encryption is none"
+    const idle = ["enabled", "optional", "require_client_auth", "require_endpoint_verification"].filter(
+      (key) => options[key] === "optional" || isOn(options, key, name),
+    )
+    if (idle.length > 0) warn(`ignoring ${idle.join(", ")}: there is no TLS, because ${cause}`)
+    return warnings
+  }
+  const { unsupported } = cipherSuites(listOf(options["cipher_suites"] ?? [], `${name}: cipher_suites`))
+  if (unsupported.length > 0) warn(`ignoring unsupported cipher_suites ${unsupported.join(", ")}`)
+  const old = listOf(options["accepted_protocols"] ?? [], name).filter((version) => !VERSIONS.includes(version))
+  if (old.length > 0) warn(`ignoring unsupported accepted_protocols ${old.join(", ")}`)
+  if (options["ssl_context_factory"] !== undefined) {
+    const factory = classOf(options["ssl_context_factory"], `${name}: ssl_context_factory`)
+    if (!FILE_FACTORIES.includes(factory.name) || Object.keys(factory.parameters).length > 0)
+      warn("ignoring ssl_context_factory: only the keystore and truststore files are used")
+  }
+  if (side === "client") return warnings
+  if (isOn(options, "optional", name)) warn("ignoring optional: unencrypted nodes are rejected")
+  if (options["outbound_keystore"] !== undefined) warn("ignoring outbound_keystore: keystore serves both directions")
+  if (LEGACY_PORT_KEYS.some((key) => isOn(options, key, name)))
+    warn("ignoring legacy_ssl_storage_port_enabled: nodes use TLS on storage_port")
+  return warnings
+}
+
+/** Whether the options of one side enable TLS. */
+export function isEncrypted(side: Side, options: Section): boolean {
+  const name = `${side}_encryption_options`
+  if (side === "client") return isOn(options, "enabled", name)
   const { internode_encryption: wanted = "none" } = options
   if (wanted !== "all" && wanted !== "none")
     throw new Error(`${name}: internode_encryption must be all or none; encrypting only some links is not supported`)
   return wanted === "all"
 }
 
-function isTrue(name: string, options: Readonly<Record<string, unknown>>, key: string): boolean {
-  const value = options[key] ?? false
-  if (typeof value !== "boolean") throw new Error(`${name}: ${key} must be true or false`)
-  return value
+function parseOptions(name: string, text: string): Section {
+  const given = parseYaml(text)
+  if (!isSection(given)) throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
+  return sectionOf(given, name)
+}
+
+function clientCertificatesOf(side: Side, options: Section): EncryptionSettings["clientCertificates"] {
+  const { require_client_auth: wanted = side === "server" ? "required" : "false" } = options
+  if (wanted === "optional" || wanted === "required") return wanted
+  try {
+    return isOn({ wanted }, "wanted", side) ? "required" : "none"
+  } catch {
+    throw new Error(`${side}_encryption_options: require_client_auth must be true, false or optional`)
+  }
+}
+
+/** Returns the TLS versions and cipher suites that `protocol`, `accepted_protocols` and `cipher_suites` allow. */
+function handshakeOptions(name: string, options: Section): Partial<TlsFilesOptions> {
+  const { protocol = "TLS", accepted_protocols: accepted = VERSIONS, cipher_suites: names = [] } = options
+  if (protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3")
+    throw new Error(`${name}: protocol must be TLS, TLSv1.2 or TLSv1.3`)
+  const versions = listOf(accepted, `${name}: accepted_protocols`)
+  const { ciphers, unsupported, excludesTls12, excludesTls13 } = cipherSuites(listOf(names, `${name}: cipher_suites`))
+  if (ciphers === "" && unsupported.length > 0)
+    throw new Error(`${name}: none of the cipher_suites is supported: ${unsupported.join(", ")}`)
+  const hasTls12 = versions.includes("TLSv1.2") && protocol !== "TLSv1.3" && !excludesTls12
+  const hasTls13 = versions.includes("TLSv1.3") && !excludesTls13
+  if (!hasTls12 && !hasTls13)
+    throw new Error(`${name}: protocol, accepted_protocols and cipher_suites allow neither TLSv1.2 nor TLSv1.3`)
+  return {
+    ...(hasTls12 ? {} : { minVersion: "TLSv1.3" }),
+    ...(hasTls13 ? {} : { maxVersion: "TLSv1.2" }),
+    ...(ciphers === "" ? {} : { ciphers }),
+  }
 }
 
 const MIN_SECRET_LENGTH = 16

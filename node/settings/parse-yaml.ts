@@ -1,16 +1,33 @@
 // Parses YAML that may contain keystore passwords. The parser's own errors and warnings quote the source text, which
 // would leak the passwords into the log, so they are replaced.
+//
+// As in Cassandra, the type of a value depends on the setting and not on its spelling: `no` is false for a switch, but
+// text for a cluster name, and the password 0123 keeps its zero. Every scalar except null is therefore returned as a
+// string, which yaml-values.ts converts.
 import { createRequire } from "node:module"
 import type * as Yaml from "yaml"
 
 const HINT = "The text is not shown because it may hold a password; passwords with special characters need quotes"
 
-/** Parses YAML. Throws an Error if it is invalid; the message does not quote a text that mentions a password. */
-export function parseYaml(text: string): unknown {
+const OPTIONS = { schema: "failsafe", merge: true, uniqueKeys: false, logLevel: "error" } as const
+
+/**
+ * Parses YAML. The last of a repeated key counts, and `onRepeat` is called with each repeated top-level key. Throws an
+ * Error if the text is invalid; the message does not quote a text that mentions a password.
+ */
+export function parseYaml(text: string, onRepeat?: (key: string) => void): unknown {
   // Load the parser lazily, because most nodes start without needing it.
-  const { parse, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml
-  if (!/password/i.test(text)) return parse(text)
-  const document = parseDocument(text)
+  const { isMap, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml
+  const document = parseDocument(text, { ...OPTIONS, customTags: ["null"] })
+  const seen = new Set<string>()
+  for (const { key } of isMap(document.contents) ? document.contents.items : []) {
+    if (seen.has(String(key))) onRepeat?.(String(key))
+    seen.add(String(key))
+  }
+  if (!/password/i.test(text)) {
+    if (document.errors[0] !== undefined) throw document.errors[0]
+    return document.toJS()
+  }
   // YAML reads the start of a password such as `!abc def` as a tag, and drops it with only a warning. Treat that
   // warning as an error.
   const cutsPassword = ({ linePos }: Yaml.YAMLError): boolean =>

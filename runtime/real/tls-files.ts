@@ -7,12 +7,16 @@ import { type SecureContextOptions, createSecureContext } from "node:tls"
 export interface TlsFilesOptions {
   /** The path of the file that holds this side's certificates and private key. */
   readonly keystore: string
+  /** The path of a PEM file with the private key, if `keystore` holds only certificates. */
+  readonly keyfile?: string
   readonly keystorePassword?: string
   /** The path of a PEM file with the trusted certificates. If it is absent, the default authorities are trusted. */
   readonly truststore?: string
+  /** A cipher list in OpenSSL's notation (cipher-suites.ts). */
   readonly ciphers?: string
   /** The oldest TLS version to accept. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3"
+  readonly maxVersion?: "TLSv1.2" | "TLSv1.3"
 }
 
 const CHECK_MS = 10_000
@@ -61,7 +65,7 @@ export class TlsFiles {
   }
 
   #newStamp(): string {
-    return [this.#options.keystore, this.#options.truststore]
+    return [this.#options.keystore, this.#options.keyfile, this.#options.truststore]
       .map((path) => {
         const found = path === undefined || !existsSync(path) ? undefined : statSync(path, { throwIfNoEntry: false })
         return found === undefined ? "" : `${found.mtimeMs} ${found.size} ${found.ino}`
@@ -72,20 +76,25 @@ export class TlsFiles {
 
 function load({
   keystore,
+  keyfile,
   keystorePassword,
   truststore,
   ciphers,
   minVersion = "TLSv1.2",
+  maxVersion = "TLSv1.3",
 }: TlsFilesOptions): SecureContextOptions {
   const content = readFileSync(keystore)
   const isPem = content.includes("-----BEGIN")
-  const own: SecureContextOptions = isPem ? { cert: content, key: content } : { pfx: content }
+  const key = keyfile === undefined ? content : readFileSync(keyfile)
+  const own: SecureContextOptions = isPem ? { cert: content, key } : { pfx: content }
   const options = {
     ...own,
     minVersion,
+    maxVersion,
     ...(keystorePassword === undefined ? {} : { passphrase: keystorePassword }),
     ...(truststore === undefined ? {} : { ca: readFileSync(truststore) }),
-    ...(ciphers === undefined ? {} : { ciphers }),
+    // Without `dhparam`, a server never selects a DHE suite.
+    ...(ciphers === undefined ? {} : { ciphers, dhparam: "auto" }),
   }
   try {
     createSecureContext(options)
