@@ -37,10 +37,10 @@ const CONVERTERS: Readonly<Record<string, Convert>> = { ...SETTINGS, ...SECURITY
 const NESTED_SWITCHES = ["enabled", "internode_encryption", "require_client_auth", "require_endpoint_verification"]
 
 /**
- * Reads a cassandra.yaml as command-line arguments. `overrides` are the user's own arguments. Throws an Error that
+ * Reads a cassandra.yaml as command-line arguments. `commandLine` has the user's own arguments. Throws an Error that
  * names the file and the invalid setting.
  */
-export function readCassandraYaml(path: string, overrides: readonly string[] = []): YamlArgs {
+export function readCassandraYaml(path: string, commandLine: readonly string[] = []): YamlArgs {
   const args: string[] = []
   const ignored: string[] = []
   const unknown: string[] = []
@@ -59,7 +59,7 @@ export function readCassandraYaml(path: string, overrides: readonly string[] = [
     for (const name of unknown) refuseIfMeantForSecurity(name)
     if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
     const snitch = settings.has("endpoint_snitch") ? classOf(file["endpoint_snitch"], "endpoint_snitch").name : null
-    const address = broadcastAddressOf([...args, ...overrides])
+    const address = broadcastAddressOf([...args, ...commandLine])
     pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`)

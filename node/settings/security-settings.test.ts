@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, test } from "vitest"
-import { encryptionSettings, readSecret } from "./encryption-settings.ts"
+import { encryptionSettings, encryptionWarnings, readSecret } from "./encryption-settings.ts"
 import { securitySettings } from "./security-settings.ts"
 
 const OPTIONS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
@@ -53,6 +53,9 @@ test.each([
   ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption must be all or none"],
   ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
   ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol must be TLS"],
+  ["client", "{enabled: true, keystore: n.pem, accepted_protocols: [TLSv1.1]}", "allow neither TLSv1.2 nor TLSv1.3"],
+  ["client", "{enabled: true, keystore: n.pem, cipher_suites: [SSL_RSA_WITH_RC4_128_MD5]}", "none of the cipher_suites"],
+  ["client", "{enabled: true, keystore: n.pem, require_endpoint_verification: yes}", "only between nodes"],
 ] as const)("%s %s: %s", (side, text, message) => {
   expect(() => encryptionSettings(side, text)).toThrow(message)
 })
@@ -70,4 +73,22 @@ test.each(["@hunter", "*hunter", "!hunter x", "|hunter"])("the YAML password %s 
   const read = (): unknown => encryptionSettings("client", text)
   expect(read).toThrow("invalid YAML")
   expect(read).not.toThrow("hunter")
+})
+
+test.each(["0123", "no", "1e3", "1.50"])("the password %s stays text", (password) => {
+  const settings = encryptionSettings("client", `{enabled: yes, keystore: n.p12, keystore_password: ${password}}`)
+  expect(settings?.files.keystorePassword).toBe(password)
+})
+
+test.each([
+  ["cipher_suites: [TLS_AES_128_GCM_SHA256, SSL_RSA_WITH_RC4_128_MD5]", "cipher_suites SSL_RSA_WITH_RC4_128_MD5"],
+  ["accepted_protocols: [TLSv1, TLSv1.2]", "accepted_protocols TLSv1"],
+  ["optional: true", "unencrypted nodes are rejected"],
+  ["outbound_keystore: out.pem", "ignoring outbound_keystore"],
+  ["enable_legacy_ssl_storage_port: true", "nodes use TLS on storage_port"],
+  ["ssl_context_factory: {class_name: com.example.Vault}", "ignoring ssl_context_factory"],
+])("%s is accepted with a warning", (option, warning) => {
+  const text = `{internode_encryption: all, keystore: n.pem, truststore: ca.pem, ${option}}`
+  expect(encryptionSettings("server", text)).toMatchObject({ isOptional: false })
+  expect(encryptionWarnings("server", text)).toEqual([expect.stringContaining(warning)])
 })

@@ -1,5 +1,6 @@
 // Reads the text of cassandra.yaml and of the properties files next to it, however an editor has saved them.
 import { existsSync, readFileSync } from "node:fs"
+import { encodingOf } from "../support/decode-text.ts"
 
 /**
  * Reads UTF-8 or UTF-16, with or without a byte order mark, and converts all line ends to line feeds. Invalid bytes
@@ -7,12 +8,7 @@ import { existsSync, readFileSync } from "node:fs"
  */
 export function readSettingsFile(path: string): string {
   const bytes = readFileSync(path)
-  const [first, second, third, fourth] = bytes
-  if ((first === 0 && second === 0) || (third === 0 && fourth === 0))
-    throw new Error("the file is binary or UTF-32; save it as UTF-8")
-  // The first character is ASCII or the mark, so a zero byte reveals UTF-16 and its byte order.
-  const encoding = first === 0xff || second === 0 ? "utf-16le" : first === 0xfe || first === 0 ? "utf-16be" : "utf-8"
-  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n")
+  return new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, "\n")
 }
 
 export function assertDecoded(name: string, value: unknown): void {

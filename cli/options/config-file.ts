@@ -1,0 +1,79 @@
+// The option --config of `belvedere node`, and the warnings about settings that the node does not follow.
+import { type Command, Option } from "commander"
+import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
+import type { SecurityOptions } from "../../node/settings/security-settings.ts"
+
+export interface ConfigFileOptions {
+  readonly config?: string
+  readonly listIgnoredSettings?: boolean
+  readonly ignoredSettings?: string
+  readonly configWarning?: readonly string[]
+}
+
+/** The warning names up to this many ignored settings, and only counts more. */
+const MAX_NAMED = 3
+
+/** Adds the options. The hidden ones carry what `withConfig` has found in the file. */
+export function addConfigFileOptions(command: Command): void {
+  command
+    .option("--config <file>", "a cassandra.yaml; command-line options override it")
+    .option("--list-ignored-settings", "print the settings of --config that have no effect, and exit")
+    .addOption(new Option("--ignored-settings <names>").hideHelp())
+    .addOption(
+      new Option("--config-warning <text>").argParser((text, before: string[] = []) => [...before, text]).hideHelp(),
+    )
+}
+
+/**
+ * Expands `node --config FILE`: inserts the file's settings as options before the other arguments, so that the command
+ * line overrides the file.
+ */
+export async function withConfig(argv: readonly string[]): Promise<string[]> {
+  const [runtime = "", script = "", command, ...args] = argv
+  const at = args.findIndex((arg) => arg === "--config" || arg.startsWith("--config="))
+  if (command !== "node" || at === -1) return [...argv]
+  const path = (args[at] as string).slice("--config=".length) || args[at + 1]
+  if (path === undefined) return [...argv]
+  try {
+    const { readCassandraYaml } = await import("../../node/settings/cassandra-yaml.ts")
+    const { args: settings, ignored, warnings } = readCassandraYaml(path, args)
+    return [
+      runtime,
+      script,
+      command,
+      ...settings,
+      ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
+      ...warnings.flatMap((warning) => ["--config-warning", warning]),
+      ...args,
+    ]
+  } catch (error) {
+    process.stderr.write(`error: ${(error as Error).message}\n`)
+    process.exit(1)
+  }
+}
+
+/** Returns the lines to log at startup. */
+export function settingWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
+  const names = options.ignoredSettings?.split(", ") ?? []
+  const summary =
+    names.length > MAX_NAMED
+      ? `Ignoring ${names.length} settings that have no effect; --list-ignored-settings lists them`
+      : `Ignoring settings that have no effect: ${names.join(", ")}`
+  return [...(names.length === 0 ? [] : [summary]), ...individualWarnings(options)]
+}
+
+/** Implements --list-ignored-settings: one name per line on standard output, and the warnings on standard error. */
+export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions): void {
+  if (options.config === undefined) throw new Error("--list-ignored-settings requires --config")
+  for (const name of options.ignoredSettings?.split(", ") ?? []) process.stdout.write(`${name}\n`)
+  for (const warning of individualWarnings(options)) process.stderr.write(`warning: ${warning}\n`)
+}
+
+function individualWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
+  return [
+    // With --nodes, each node gets the expanded arguments and expands the file again.
+    ...new Set(options.configWarning),
+    ...encryptionWarnings("client", options.clientEncryptionOptions),
+    ...encryptionWarnings("server", options.serverEncryptionOptions),
+  ]
+}
