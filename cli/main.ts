@@ -5,6 +5,7 @@ import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-sett
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
 import { translateJvmOptions } from "./options/jvm-options.ts"
+import { type ConfigFileOptions, listIgnoredSettings, settingWarnings, withConfig } from "./options/config-file.ts"
 import { addNodeOptions } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
@@ -157,32 +158,6 @@ function addPassThroughCommand(
     .action(run)
 }
 
-/**
- * Expands `node --config FILE`: inserts the file's settings as options before the other arguments, so that the command
- * line overrides the file.
- */
-async function withConfig(argv: readonly string[]): Promise<string[]> {
-  const [runtime = "", script = "", command, ...args] = argv
-  const at = args.findIndex((arg) => arg === "--config" || arg.startsWith("--config="))
-  if (command !== "node" || at === -1) return [...argv]
-  const path = (args[at] as string).slice("--config=".length) || args[at + 1]
-  if (path === undefined) return [...argv]
-  try {
-    const { args: settings, ignored } = (await import("../node/settings/cassandra-yaml.ts")).readCassandraYaml(path)
-    return [
-      runtime,
-      script,
-      command,
-      ...settings,
-      ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
-      ...args,
-    ]
-  } catch (error) {
-    process.stderr.write(`error: ${(error as Error).message}\n`)
-    process.exit(1)
-  }
-}
-
 function addStart(program: Command): void {
   program
     .command("start")
@@ -227,7 +202,7 @@ function addNode(program: Command): void {
   addSecurityOptions(command)
 }
 
-interface NodeOptions extends StorageOptions, SecurityOptions {
+interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions {
   readonly data: string
   readonly address: string
   readonly broadcastAddress?: string
@@ -259,7 +234,6 @@ interface NodeOptions extends StorageOptions, SecurityOptions {
   readonly functionTimeout: number
   readonly dynamicDataMasking: boolean
   readonly materializedViewExtensions: boolean
-  readonly ignoredSettings?: string
   readonly guardrail?: GuardrailSettings
   readonly readTimeout: number
   readonly rangeTimeout: number
@@ -273,6 +247,7 @@ interface NodeOptions extends StorageOptions, SecurityOptions {
 
 /** Runs one node, or several with --nodes. Rejects with an error for the user if the settings conflict. */
 async function runNodes(given: NodeOptions, args: readonly string[]): Promise<void> {
+  if (given.listIgnoredSettings === true) return listIgnoredSettings(given)
   const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
@@ -311,7 +286,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     rack: options.rack,
     tokensPerNode: options.tokens,
     joinRing: options.joinRing,
-    ...(options.ignoredSettings === undefined ? {} : { ignoredSettings: options.ignoredSettings }),
+    settingWarnings: settingWarnings(options),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
     timeouts: { readMs: options.readTimeout, rangeMs: options.rangeTimeout, writeMs: options.writeTimeout },
     slowQueryMs: options.slowQueryTimeout,

@@ -5,6 +5,7 @@ import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.t
 import { type GuardrailSettings, parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import { addConfigFileOptions } from "./config-file.ts"
 import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
@@ -20,9 +21,8 @@ export function addNodeOptions(command: Command): void {
 }
 
 function addProcessOptions(command: Command): void {
+  addConfigFileOptions(command)
   command
-    .option("--config <file>", "a cassandra.yaml; command-line options override it")
-    .addOption(new Option("--ignored-settings <names>").hideHelp())
     .option("--data <directory>", "data directory of the node", directoryPath, ".belvedere/node1")
     .option(
       "--nodes <count>",

@@ -10,6 +10,7 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
+import type { Log } from "../support/log.ts"
 import {
   isStateFile,
   makeDurableDirectory,
@@ -17,6 +18,8 @@ import {
   syncDirectory,
   writeStateFile,
 } from "../support/state-file.ts"
+import { type Membership, readMembership } from "./membership.ts"
+import { withRecordedPlacement } from "./recorded-placement.ts"
 
 const NOTE = "superseded"
 /**
@@ -61,7 +64,7 @@ export async function supersede(disk: Disk, directory: string, note: Note, reaso
  * Step 2: moves a superseded node's files aside if there is a note, and returns the configuration to start with.
  * REQUIRES: the directory is locked, and no file in it is open.
  */
-export async function putSupersededAside(disk: Disk, config: NodeConfig): Promise<NodeConfig> {
+export async function putSupersededAside(disk: Disk, config: NodeConfig, log: Log): Promise<NodeConfig> {
   const { dataDirectory: directory } = config
   const note = readStateFile(disk, `${directory}/${NOTE}`) as Note | null
   if (note === null) return config
@@ -77,7 +80,17 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig): Promis
     }
   }
   if (disk.exists(`${directory}/metadata`)) return config
-  return { ...config, begin: false, replace: note.hostId, seeds: note.seeds, isSuperseded: true }
+  const placed = withRecordedPlacement(config, formerMembership(disk, asideOf(directory, note)), log)
+  return { ...placed, begin: false, replace: note.hostId, seeds: note.seeds, isSuperseded: true }
+}
+
+/** Returns null if the files have been removed or are damaged, which must not prevent the replacement. */
+function formerMembership(disk: Disk, aside: string): Membership | null {
+  try {
+    return readMembership(disk, aside)
+  } catch {
+    return null
+  }
 }
 
 function asideOf(directory: string, { hostId }: Note): string {

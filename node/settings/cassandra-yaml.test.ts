@@ -239,7 +239,9 @@ test.each([
 
 test("an interface gives its address", () => {
   const [name] = Object.entries(networkInterfaces()).find(([, all]) => all?.[0]?.address === "127.0.0.1") ?? []
-  expect(argsOf(`listen_interface: ${name}\nrpc_interface: ${name}`)).toBe("--address 127.0.0.1 --native-address 127.0.0.1")
+  expect(argsOf(`listen_interface: ${name}\nrpc_interface: ${name}`)).toBe(
+    "--address 127.0.0.1 --native-address 127.0.0.1",
+  )
 })
 
 const CLEAN = "cluster_name: Café # é\naudit_logging_options:\n  enabled: true\n  included_categories: DDL\n"

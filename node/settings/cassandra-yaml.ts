@@ -87,7 +87,8 @@ function readTopLevel(path: string, warn: Warn): Map<string, unknown> {
 
 function withNested(before: unknown, [key, ...rest]: readonly string[], value: unknown): unknown {
   const section: Section = isSection(before) ? before : {}
-  if (key === undefined) return isSection(before) && (value === null || isSection(value)) ? { ...before, ...value } : value
+  if (key === undefined)
+    return isSection(before) && (value === null || isSection(value)) ? { ...before, ...value } : value
   return { ...section, [key]: withNested(ownValue(section, key), rest, value) }
 }
 

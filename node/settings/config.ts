@@ -74,8 +74,8 @@ export interface NodeConfig {
   readonly slowQueryMs?: number
   /** The number of recent statements that system_views.activity keeps. Defaults to 0. */
   readonly activityLogSize?: number
-  /** The names of the ignored settings in cassandra.yaml, for a warning at startup. */
-  readonly ignoredSettings?: string
+  /** The warnings to log at startup about settings that the node does not follow. */
+  readonly settingWarnings?: readonly string[]
   /**
    * Enables fault injection and the cluster page on the admin port. Unless an admin token is set, it also opens that
    * port to remote callers.

@@ -54,7 +54,11 @@ test.each([
   ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
   ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol must be TLS"],
   ["client", "{enabled: true, keystore: n.pem, accepted_protocols: [TLSv1.1]}", "allow neither TLSv1.2 nor TLSv1.3"],
-  ["client", "{enabled: true, keystore: n.pem, cipher_suites: [SSL_RSA_WITH_RC4_128_MD5]}", "none of the cipher_suites"],
+  [
+    "client",
+    "{enabled: true, keystore: n.pem, cipher_suites: [SSL_RSA_WITH_RC4_128_MD5]}",
+    "none of the cipher_suites",
+  ],
   ["client", "{enabled: true, keystore: n.pem, require_endpoint_verification: yes}", "only between nodes"],
 ] as const)("%s %s: %s", (side, text, message) => {
   expect(() => encryptionSettings(side, text)).toThrow(message)

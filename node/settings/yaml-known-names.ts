@@ -172,4 +172,6 @@ const SCYLLA = `
   schema_commitlog_directory schema_commitlog_segment_size_in_mb sstable_format strict_is_not_null_in_views
   tablets_mode_for_new_keyspaces view_hints_directory workdir`
 
-export const KNOWN_NAMES: ReadonlySet<string> = new Set([CURRENT, RENAMED, REMOVED, SCYLLA].join(" ").trim().split(/\s+/))
+export const KNOWN_NAMES: ReadonlySet<string> = new Set(
+  [CURRENT, RENAMED, REMOVED, SCYLLA].join(" ").trim().split(/\s+/),
+)

@@ -82,7 +82,8 @@ export const SECURITY_SETTINGS: Readonly<Record<string, Convert>> = {
 function oneClassOf(supported: readonly string[], option?: string, readParameters: readonly string[] = []): Convert {
   return (value, { setting, warn }) => {
     const { name, parameters } = classOf(value, setting)
-    if (!supported.includes(name)) throw new Error(`${setting}: ${name} is not supported; use ${supported.join(" or ")}`)
+    if (!supported.includes(name))
+      throw new Error(`${setting}: ${name} is not supported; use ${supported.join(" or ")}`)
     const unread = Object.keys(parameters).filter((key) => !readParameters.includes(key))
     if (unread.length > 0) warn(`${setting}: ignoring the parameters ${unread.join(", ")}`)
     return option === undefined ? [] : [option, name]
@@ -162,5 +163,6 @@ function warnAlways(reason: string): Convert {
 }
 
 function warnIf(unsupported: boolean, reason: string): Convert {
-  return (value, context) => (booleanOf(value, context.setting) === unsupported ? warnAlways(reason)(value, context) : [])
+  return (value, context) =>
+    booleanOf(value, context.setting) === unsupported ? warnAlways(reason)(value, context) : []
 }

@@ -22,6 +22,7 @@ import { openIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import { putSupersededAside } from "../members/self-replacement.ts"
 import { type Membership, openMembership } from "../members/membership.ts"
+import { withRecordedPlacement } from "../members/recorded-placement.ts"
 import type { NodePorts } from "../ports.ts"
 import { makeDurableDirectory } from "../support/state-file.ts"
 import { OPEN } from "../settings/security-settings.ts"
@@ -65,15 +66,16 @@ export async function wireNode(
   const startedMicros = clock.nowMicros()
   await makeDurableDirectory(disk, initialConfig.dataDirectory)
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
-  const config = await putSupersededAside(disk, initialConfig)
+  const given = await putSupersededAside(disk, initialConfig, log)
   const identity = await openIdentity(
     disk,
-    config.dataDirectory,
-    config.clusterName,
+    given.dataDirectory,
+    given.clusterName,
     random,
-    config.onStaleData === "keep",
+    given.onStaleData === "keep",
   )
-  const saved = await openMembership(disk, config.dataDirectory)
+  const saved = await openMembership(disk, given.dataDirectory)
+  const config = withRecordedPlacement(given, saved, log)
   const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
   const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }
