@@ -3,7 +3,9 @@ import { eastAsianWidth } from "get-east-asian-width"
 
 const ASCII = /^[ -~]*$/
 /** Marks, format characters, line separators, and the Hangul vowels and final consonants that join a syllable. */
-const ZERO_WIDTH = /(?!\u00ad)[\p{M}\p{Cf}\p{Zl}\p{Zp}\u1160-\u11ff\ud7b0-\ud7ff]/u
+const ZERO_WIDTH = /[\p{M}\p{Cf}\p{Zl}\p{Zp}\u1160-\u11ff\u3164\ud7b0-\ud7ff\uffa0]/u
+/** The format characters that are visible: the soft hyphen, and signs that precede a number. */
+const VISIBLE_FORMAT = /[\u00ad\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2\u{110bd}\u{110cd}]/u
 /** The viramas of the Indic scripts, which join two consonants. */
 const VIRAMA = /\u094d|\u09cd|\u0a4d|\u0acd|\u0b4d|\u0bcd|\u0c4d|\u0ccd|\u0d4d|\u0dca|\u1039|\u17d2/
 const ZERO_WIDTH_JOINER = "\u200d"
@@ -23,7 +25,7 @@ export function textWidth(text: string): number {
       previous = ""
       continue
     }
-    if (!ZERO_WIDTH.test(character)) {
+    if (!ZERO_WIDTH.test(character) || VISIBLE_FORMAT.test(character)) {
       if (VIRAMA.test(previous)) cluster = 2
       else [total, cluster] = [total + cluster, characterWidth(character)]
     } else if (

@@ -1,4 +1,5 @@
 // Prints a tracing session as cqlsh does: a table with the request, its events and its completion, in local time.
+// With recent Python drivers, cqlsh appends "+00:00" to the local time of an event, which is false and is left out here.
 import { formatUuid } from "../../../data/types/uuids.ts"
 import type { Row } from "../../client/response.ts"
 import { COLOR, paint } from "./colors.ts"
@@ -42,7 +43,7 @@ export function traceText(
   const durationUs = duration?.readInt32BE(0) ?? 0
   if (durationUs !== 0) rows.push(row("Request complete", startUs + durationUs, address(coordinator), durationUs))
 
-  const title = paint("Tracing session: ", COLOR.magenta, display) + paint(formatUuid(id), COLOR.green, display)
+  const title = paint("Tracing session: ", COLOR.magenta, display) + formatUuid(id)
   const header = HEADER.map((name) => headerCell(name, display))
   return `\n${title}\n\n${gridText(header, rows, { withBlankLine })}\n`
 }

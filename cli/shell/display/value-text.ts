@@ -2,7 +2,7 @@
 // - A null in a tuple or list is always None. cqlsh fails for some types, and prints 'None' as a timestamp or address.
 // - Timestamps far from 1970 keep their exact fraction. cqlsh rounds them through a double.
 // - With separators, integers and decimals keep every digit, and 0.999999 rounds to 1. cqlsh prints 0.
-// - A set keeps both 0 and -0, and a map prints even if Python cannot compare its keys.
+// - A set keeps both 0 and -0, and a map prints even if its keys hold maps, sets or nulls.
 // - The fields of a UDT keep names that are not Python identifiers, and UDTs print in vectors and other keyspaces.
 // - Values of custom types print as blobs.
 import { decimalText } from "../../../cql/values/numbers.ts"
