@@ -1,12 +1,12 @@
 // Runs one node as an operating-system process: starts it, notifies a waiting parent, and drains it on SIGTERM, SIGINT
 // or SIGHUP.
-import { lookup } from "node:dns/promises"
 import { inspect } from "node:util"
 import type { NodeConfig } from "../settings/config.ts"
 import { ClusterNode } from "./cluster-node.ts"
 import type { NodeIpcMessage, StopRequest } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
+import { resolvePeers } from "./resolve-peers.ts"
 
 /**
  * Resolves once the node serves clients; the process then lives until a signal. Exits with code 1 when it cannot start.
@@ -30,10 +30,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   const endAtOnce = (): never => process.exit(143)
   if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)
   try {
-    const node = await ClusterNode.start(
-      { ...given, seeds: await Promise.all(given.seeds.map((seed) => resolveSeed(seed, given))) },
-      log,
-    )
+    const node = await ClusterNode.start(await resolvePeers(given, log), log)
     stopOnSignals(node)
     process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)
     process.send?.({ ready: true } satisfies NodeIpcMessage)
@@ -63,19 +60,4 @@ function stopOnSignals(node: ClusterNode): void {
   process.on("message", (message: Partial<StopRequest>) => {
     if (message.stop === true) stop()
   })
-}
-
-/**
- * Seeds may be host names. A name that resolves to this node is replaced by its address, so that the first seed
- * recognizes itself. Other names are kept and resolved at each request, because they may not exist yet or may still
- * point to an old address.
- */
-async function resolveSeed(seed: string, config: NodeConfig): Promise<string> {
-  const match = /^(.*?)(:\d+)?$/.exec(seed)
-  try {
-    const { address } = await lookup(match?.[1] ?? seed, { family: 4 })
-    return address === config.address || address === config.broadcastAddress ? address + (match?.[2] ?? "") : seed
-  } catch {
-    return seed
-  }
 }
