@@ -22,7 +22,7 @@ add() { # Copies file $1 to path $2, with the shared libraries that it needs.
   done
 }
 add "$node" /usr/local/bin/node
-for tool in sh bash cat grep awk sed ls mkdir hostname id env sleep true rm cp chmod tr cut ip; do
+for tool in sh bash cat grep awk sed ls mkdir hostname id env sleep true rm cp chmod tr cut ip setsid; do
   path=$(type -P "$tool") || continue
   add "$(readlink -f "$path")" "/bin/$tool"
 done

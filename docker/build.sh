@@ -18,6 +18,18 @@ trap 'rm -rf "$stage"' EXIT
 npm run --silent build >&2
 mkdir "$stage/empty"
 cp -R dist package.json package-lock.json LICENSE docker toolchain "$stage/"
+# Any user may edit the configuration and write the log, because the container may run under any user id.
+mkdir -p "$stage"/{etc,log/cassandra}
+cp -R docker/conf "$stage/etc/cassandra"
+chmod -R a+rwX "$stage"/{etc,log}/cassandra
+home=$stage/links/opt/cassandra
+(umask 022 && mkdir -p "$home"/{bin,tools/bin})
+ln -s /usr/local/bin/{cassandra,cqlsh,nodetool} "$home/bin/"
+ln -s /usr/local/bin/sstabledump "$home/tools/bin/"
+ln -s /etc/cassandra "$home/conf"
+ln -s /var/lib/cassandra "$home/data"
+ln -s /var/log/cassandra "$home/logs"
+ln -s /usr/local/bin/docker-entrypoint.sh "$stage/links/"
 # Install packages for the image's platform, which may differ from this machine's.
 (cd "$stage" && npm ci --omit=dev --ignore-scripts --prefer-offline --loglevel=error --os=linux --libc=glibc)
 rm -rf "$stage/node_modules/.bin"

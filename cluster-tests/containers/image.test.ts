@@ -10,6 +10,7 @@ import { Client } from "cassandra-driver"
 import { GenericContainer, type StartedTestContainer, Wait } from "testcontainers"
 import { afterEach, expect, onTestFinished, test } from "vitest"
 import { parseAllDocuments } from "yaml"
+import { runHealthChecks } from "./health-checks.ts"
 import { IMAGE } from "./image.ts"
 
 const READY = Wait.forLogMessage("Startup complete")
@@ -51,28 +52,6 @@ function probesOf(text: string): string[][] {
       container[name]?.exec === undefined ? [] : [container[name].exec.command],
     ),
   )
-}
-
-/**
- * Podman relies on systemd to run health checks, and systemd may be absent, so the test runs them itself. Returns a
- * function that stops them.
- */
-function runHealthChecks(): () => void {
-  if (process.env["CONTAINER_CLI"] !== "podman") return () => undefined
-  let isEnded = false
-  const run = async (): Promise<void> => {
-    const { stdout } = await promisify(execFile)("podman", ["ps", "--format", "{{.ID}} {{.Image}}"])
-    const ids = stdout
-      .split("\n")
-      .filter((line) => line.includes(IMAGE))
-      .map((line) => line.split(" ")[0] as string)
-    await Promise.all(ids.map((id) => promisify(execFile)("podman", ["healthcheck", "run", id]).catch(() => undefined)))
-    if (!isEnded) setTimeout(() => void run(), 250)
-  }
-  void run()
-  return () => {
-    isEnded = true
-  }
 }
 
 test("testcontainers' Cassandra module starts the image, and its settings take effect", async () => {

@@ -1,0 +1,63 @@
+#!/bin/sh
+# container-node.sh CONFIG OPTIONS...: runs a node with this container's addresses and the CASSANDRA_* variables.
+# They become options, which override the file CONFIG (empty if there is none), so the file may be read-only. OPTIONS
+# override both.
+#
+# Scripts in /docker-entrypoint-initdb.d run once, in the order of their names, before port 9042 opens: on a node whose data directory is
+# empty and that starts the cluster. The node runs them on a temporary loopback port, and then restarts with its real settings.
+set -eu
+here=${0%/*}
+config=$1
+shift
+data=${BELVEDERE_DATA:-/var/lib/cassandra}
+
+file_sets() { [ -f "$config" ] && grep -Eq "^[\"']?$1[\"']? *:" "$config"; }
+is_wildcard() { [ "$1" = 0.0.0.0 ] || [ "$1" = :: ]; }
+
+address=${CASSANDRA_LISTEN_ADDRESS:-auto}
+if [ "$address" = auto ]; then address=$(node "$here/address.mjs"); fi
+broadcast=${CASSANDRA_BROADCAST_ADDRESS:-auto}
+if [ "$broadcast" = auto ]; then
+  if is_wildcard "$address"; then broadcast=$(node "$here/address.mjs"); else broadcast=$address; fi
+fi
+seeds=$(printf %s "${CASSANDRA_SEEDS:-$broadcast}" | tr -d ' ')
+rpc=${CASSANDRA_RPC_ADDRESS:-0.0.0.0}
+broadcast_rpc=${CASSANDRA_BROADCAST_RPC_ADDRESS:-}
+if [ -z "$broadcast_rpc" ] && file_sets broadcast_rpc_address; then
+  if is_wildcard "$rpc" || [ "$rpc" = "$address" ]; then broadcast_rpc=$broadcast; else broadcast_rpc=$rpc; fi
+fi
+
+# Without endpoint_snitch, cassandra-rackdc.properties counts. That is meant for the user's file, not for the image's.
+snitch=${CASSANDRA_ENDPOINT_SNITCH:-}
+rackdc=${config%/*}/cassandra-rackdc.properties
+if [ -z "$snitch" ] && [ -f "$rackdc" ] && ! file_sets endpoint_snitch &&
+  [ "$(cat "$rackdc")" = "$(cat "$here/conf/cassandra-rackdc.properties")" ]; then
+  snitch=SimpleSnitch
+fi
+
+[ -n "$snitch" ] && [ -n "$config" ] && set -- --endpoint-snitch "$snitch" "$@"
+[ -n "$broadcast_rpc" ] && set -- --broadcast-native-address "$broadcast_rpc" "$@"
+[ -n "${BELVEDERE_NODES:-}" ] && set -- --nodes "$BELVEDERE_NODES" "$@"
+[ -n "${CASSANDRA_NUM_TOKENS:-}" ] && set -- --tokens "$CASSANDRA_NUM_TOKENS" "$@"
+[ -n "${CASSANDRA_RACK:-}" ] && set -- --rack "$CASSANDRA_RACK" "$@"
+[ -n "${CASSANDRA_DC:-}" ] && set -- --data-center "$CASSANDRA_DC" "$@"
+[ -n "${CASSANDRA_CLUSTER_NAME:-}" ] && set -- --cluster-name "$CASSANDRA_CLUSTER_NAME" "$@"
+set -- --address "$address" --broadcast-address "$broadcast" --seeds "$seeds" "$@"
+[ -n "${BELVEDERE_TESTING:-}" ] && set -- "$@" --testing --admin-address 0.0.0.0
+
+scripts=/docker-entrypoint-initdb.d
+pending=$data/init-scripts.pending
+if [ -d "$scripts" ] && [ -n "$(ls "$scripts")" ]; then
+  # The first seed starts a new cluster. If an earlier run was interrupted, the scripts run again.
+  if [ -e "$pending" ] || { [ -z "$(ls "$data" | grep -vx lost+found)" ] && node "$here/is-first-seed.mjs" "$seeds" "$address" "$broadcast"; }; then
+    : > "$pending"
+    "$here/init-scripts.sh" "$scripts" "$@" &
+    running=$!
+    # PID 1 in a container ignores signals that it has no handler for.
+    trap 'kill "$running"; wait "$running"; exit 143' TERM INT
+    wait "$running"
+    trap - TERM INT
+    rm "$pending"
+  fi
+fi
+exec node "$here/../dist/node/launch.mjs" node --native-address "$rpc" "$@"
