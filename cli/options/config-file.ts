@@ -5,6 +5,7 @@ import type { SecurityOptions } from "../../node/settings/security-settings.ts"
 
 export interface ConfigFileOptions {
   readonly config?: string
+  readonly endpointSnitch?: string
   readonly listIgnoredSettings?: boolean
   readonly ignoredSettings?: string
   readonly configWarning?: readonly string[]
@@ -17,6 +18,7 @@ const MAX_NAMED = 3
 export function addConfigFileOptions(command: Command): void {
   command
     .option("--config <file>", "a cassandra.yaml; command-line options override it")
+    .option("--endpoint-snitch <class>", "override endpoint_snitch of --config")
     .option("--list-ignored-settings", "print the settings of --config that have no effect, and exit")
     .addOption(new Option("--ignored-settings <names>").hideHelp())
     .addOption(
@@ -30,7 +32,7 @@ export function addConfigFileOptions(command: Command): void {
  */
 export async function withConfig(argv: readonly string[]): Promise<string[]> {
   const [runtime = "", script = "", command, ...args] = argv
-  const at = args.findIndex((arg) => arg === "--config" || arg.startsWith("--config="))
+  const at = args.findLastIndex((arg) => arg === "--config" || arg.startsWith("--config="))
   if (command !== "node" || at === -1) return [...argv]
   const path = (args[at] as string).slice("--config=".length) || args[at + 1]
   if (path === undefined) return [...argv]
@@ -70,7 +72,9 @@ export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions
 }
 
 function individualWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
+  const isSnitchUnused = options.endpointSnitch !== undefined && options.config === undefined
   return [
+    ...(isSnitchUnused ? ["--endpoint-snitch has no effect without --config"] : []),
     // With --nodes, each node gets the expanded arguments and expands the file again.
     ...new Set(options.configWarning),
     ...encryptionWarnings("client", options.clientEncryptionOptions),

@@ -272,6 +272,8 @@ test.each([
   ["GossipingPropertyFileSnitch", [], "--data-center dc2 --rack r7"],
   ["SimpleSnitch", [], ""],
   ["org.apache.cassandra.locator.SimpleSnitch", [], ""],
+  ["SimpleSnitch", ["--endpoint-snitch", "GossipingPropertyFileSnitch"], "--data-center dc2 --rack r7"],
+  ["", ["--endpoint-snitch=org.apache.cassandra.locator.SimpleSnitch"], ""],
   ["PropertyFileSnitch", ["--address", "10.1.2.3"], "--data-center east --rack a"],
   ["PropertyFileSnitch", ["--broadcast-address=fd00::1", "--address", "10.1.2.3"], "--data-center north --rack b"],
   ["PropertyFileSnitch", [], "--data-center west --rack c"],

@@ -58,7 +58,8 @@ export function readCassandraYaml(path: string, commandLine: readonly string[] =
     }
     for (const name of unknown) refuseIfMeantForSecurity(name)
     if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
-    const snitch = settings.has("endpoint_snitch") ? classOf(file["endpoint_snitch"], "endpoint_snitch").name : null
+    const snitchClass = lastValue(commandLine, "--endpoint-snitch") ?? file["endpoint_snitch"]
+    const snitch = snitchClass === undefined ? null : classOf(snitchClass, "endpoint_snitch").name
     const address = broadcastAddressOf([...args, ...commandLine])
     pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
   } catch (error) {
@@ -125,8 +126,10 @@ function differsSlightly(a: string, b: string): boolean {
 }
 
 function broadcastAddressOf(args: readonly string[]): string {
+  return lastValue(args, "--broadcast-address") ?? lastValue(args, "--address") ?? "127.0.0.1"
+}
+
+function lastValue(args: readonly string[], option: string): string | undefined {
   const words = args.flatMap((arg) => (/^--[\w-]+=/.test(arg) ? arg.split("=") : [arg]))
-  const last = (option: string): string | undefined =>
-    words.includes(option) ? words[words.lastIndexOf(option) + 1] : undefined
-  return last("--broadcast-address") ?? last("--address") ?? "127.0.0.1"
+  return words.includes(option) ? words[words.lastIndexOf(option) + 1] : undefined
 }
