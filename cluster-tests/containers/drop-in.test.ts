@@ -26,7 +26,7 @@ async function output([program = "", ...args]: readonly string[]): Promise<strin
 }
 
 /** Starts the services in testdata/`name`, and returns the id of the container `cassandra` once it is healthy. */
-async function up(name: string, { onTestFinished }: TestContext): Promise<{ compose: Compose; id: string }> {
+async function up(name: string, context: TestContext): Promise<{ compose: Compose; id: string }> {
   const file = join(import.meta.dirname, "testdata", name, "compose.yaml")
   const directory = mkdtempSync(join(tmpdir(), "belvedere-compose-"))
   const overlay = join(directory, "image.json")
@@ -34,14 +34,14 @@ async function up(name: string, { onTestFinished }: TestContext): Promise<{ comp
   writeFileSync(overlay, JSON.stringify({ services: Object.fromEntries(names.map((one) => [one, { image: IMAGE }])) }))
   const compose: Compose = (...args) =>
     output([...COMPOSE, "-p", `${name}${process.pid}`, "-f", file, "-f", overlay, ...args])
-  onTestFinished(async ({ task }) => {
+  context.onTestFinished(async ({ task }) => {
     if (task.result?.state === "fail") console.log(await compose("logs"))
     await compose("down", "--volumes", "--timeout", "0")
     rmSync(directory, { recursive: true })
   })
   await compose("up", "-d")
   const id = (await compose("ps", "-q", "cassandra")).trim()
-  await expect
+  await context.expect
     .poll(() => output([ENGINE, "inspect", "--format", "{{.State.Health.Status}}", id]), WAIT_OPTIONS)
     .toBe("healthy\n")
   return { compose, id }
