@@ -32,6 +32,12 @@ jvm_options() {
   printf '%s\n' "${JVM_EXTRA_OPTS:-}"
 }
 
+# The unchanged file holds only defaults and what the entry point overrides, and parsing it would slow the start.
+is_config_redundant() {
+  [ "$addresses" = container ] && [ -z "${CASSANDRA_ENDPOINT_SNITCH:-}" ] &&
+    [ "$(cat "$conf/cassandra.yaml")" = "$(cat "$here/conf/cassandra.yaml")" ]
+}
+
 # Each argument is taken from the front, and appended again if it is for the node.
 left=$#
 while [ "$left" -gt 0 ]; do
@@ -86,7 +92,7 @@ for argument; do
   esac
   previous=$argument
 done
-if [ -z "$config" ] && [ -f "$conf/cassandra.yaml" ]; then
+if [ -z "$config" ] && [ -f "$conf/cassandra.yaml" ] && ! is_config_redundant; then
   config=$conf/cassandra.yaml
   set -- --config "$config" "$@"
 fi

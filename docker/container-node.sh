@@ -30,7 +30,7 @@ fi
 # Without endpoint_snitch, cassandra-rackdc.properties counts. That is meant for the user's file, not for the image's.
 snitch=${CASSANDRA_ENDPOINT_SNITCH:-}
 rackdc=${config%/*}/cassandra-rackdc.properties
-if [ -z "$snitch" ] && [ -f "$rackdc" ] && ! file_sets endpoint_snitch &&
+if [ -z "$snitch" ] && [ -n "$config" ] && [ -f "$rackdc" ] && ! file_sets endpoint_snitch &&
   [ "$(cat "$rackdc")" = "$(cat "$here/conf/cassandra-rackdc.properties")" ]; then
   snitch=SimpleSnitch
 fi
