@@ -1,0 +1,62 @@
+// Compares the source's and the target's version of a row: values always, and write times and expiry times where both
+// sides expose them.
+import type { CqlType } from "../../data/cql-type.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { valueText } from "./layout.ts"
+import type { Cell, CellRow } from "./rows.ts"
+
+/** A TTL is in whole seconds from the server's start of a read, which a client can only estimate. */
+export const EXPIRY_TOLERANCE_SECONDS = 5
+
+/** Describes the first difference, or returns null if the rows are equal. A row that does not exist is null. */
+export function rowDifference(source: CellRow | null, target: CellRow | null): string | null {
+  if (source === null) return target === null ? null : "only on the target"
+  if (target === null) return "missing from the target"
+  const unmatched = new Map(target.cells.map((cell) => [cellId(cell), cell]))
+  for (const cell of source.cells) {
+    const other = unmatched.get(cellId(cell))
+    unmatched.delete(cellId(cell))
+    if (other === undefined || !cell.value.equals(other.value))
+      return differs(cellName(cell), cellText(cell), other === undefined ? "absent" : cellText(other))
+    if (cell.timestamp === null || other.timestamp === null) continue
+    if (cell.timestamp !== other.timestamp)
+      return differs(`the write time of ${cellName(cell)}`, String(cell.timestamp), String(other.timestamp))
+    const [expected, found] = [expirySeconds(source, cell), expirySeconds(target, other)]
+    if (expected !== found && Math.abs(expected - found) > EXPIRY_TOLERANCE_SECONDS)
+      return differs(`the expiry of ${cellName(cell)}`, expiryText(expected), expiryText(found))
+  }
+  const [extra] = unmatched.values()
+  return extra === undefined ? null : differs(cellName(extra), "absent", cellText(extra))
+}
+
+function differs(subject: string, source: string, target: string): string {
+  return `${subject} is ${source} on the source and ${target} on the target`
+}
+
+function expirySeconds({ readAtSeconds }: CellRow, { ttlSeconds }: Cell): number {
+  return ttlSeconds === 0 ? Infinity : readAtSeconds + ttlSeconds
+}
+
+function expiryText(seconds: number): string {
+  return seconds === Infinity ? "never" : new Date(1000 * seconds).toISOString()
+}
+
+function cellId({ column, index, key, value }: Cell): string {
+  const path = column.isMultiCell && column.type.kind === "set" ? value : key
+  return `${column.at} ${path?.toString("latin1") ?? index}`
+}
+
+function cellName({ column: { name, type, isMultiCell }, index, key, value }: Cell): string {
+  const column = quoteIdentifier(name)
+  if (!isMultiCell) return column
+  if (type.kind === "udt") return `${column}.${quoteIdentifier(type.fields[index]?.name as string)}`
+  if (type.kind === "map") return `${column}[${valueText(type.key, key as Buffer)}]`
+  return `${column}[${type.kind === "set" ? valueText(type.element, value) : index}]`
+}
+
+function cellText({ column: { type, isMultiCell }, index, value }: Cell): string {
+  if (!isMultiCell) return valueText(type, value)
+  if (type.kind === "udt") return valueText(type.fields[index]?.type as CqlType, value)
+  if (type.kind === "map") return valueText(type.value, value)
+  return type.kind === "list" ? valueText(type.element, value) : "present"
+}

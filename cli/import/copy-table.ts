@@ -1,0 +1,68 @@
+// Copies the rows of one table, from the position in the state file.
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { type Report, rowsText } from "./report.ts"
+import { RowWriter } from "./row-writer.ts"
+import { scan } from "./scan.ts"
+import type { Reader, Writer } from "./session.ts"
+import type { StateFile, TableState } from "./state-file.ts"
+import { type TablePair, hasRows } from "./table-pair.ts"
+import { type RateLimiter, forEachConcurrently } from "./throttle.ts"
+
+/** What copying and verifying a table need. */
+export interface Transfer {
+  readonly source: Reader
+  readonly target: Writer
+  readonly report: Report
+  readonly limiter: RateLimiter
+  /** The number of rows to take from the start of each table, or Infinity. */
+  readonly maxRows: number
+}
+
+const SAVE_INTERVAL_MS = 1000
+
+export async function copyTable(transfer: Transfer, pair: TablePair, file: StateFile): Promise<void> {
+  const { source, target, report, limiter, maxRows } = transfer
+  const { name, statics, regulars, hasCounters } = pair.source
+  let state = await startingState(target, pair, file)
+  if (state.isComplete || state.rows >= maxRows) return report.result(`${name}: already copied ${rowsText(state.rows)}`)
+  if (state.rows > 0) report.result(`${name}: resuming after ${rowsText(state.rows)}`)
+  const untimed = [...statics, ...regulars].filter(({ timesAt }) => timesAt < 0 && !hasCounters)
+  if (untimed.length > 0) {
+    const columns = untimed.map((column) => quoteIdentifier(column.name)).join(", ")
+    report.note(`table ${name}: the source hides the write times and TTLs of ${columns}; using those of each row`)
+  }
+  file.save(name, state)
+  const writer = new RowWriter(target, pair.source, file.startedAtMicros)
+  const [startMs, startRows] = [performance.now(), state.rows]
+  let savedMs = startMs
+  const pages = scan(source, pair.source, {
+    pagingState: state.position === null ? null : Buffer.from(state.position, "base64"),
+    maxRows: maxRows - state.rows,
+    rowsPerSecond: limiter.rowsPerSecond,
+  })
+  try {
+    for await (const { rows, count, pagingState, fraction } of pages) {
+      await limiter.take(count)
+      await forEachConcurrently(rows, (row) => writer.write(row))
+      const position = pagingState?.toString("base64") ?? null
+      state = { ...state, position, rows: state.rows + count, isComplete: position === null }
+      const nowMs = performance.now()
+      if (nowMs - savedMs >= SAVE_INTERVAL_MS) {
+        file.save(name, state)
+        savedMs = nowMs
+      }
+      const rate = Math.round((1000 * (state.rows - startRows)) / (nowMs - startMs))
+      report.progress(`${name}: ${rowsText(state.rows)}, ${rowsText(rate)}/s`, fraction)
+    }
+  } finally {
+    file.save(name, state)
+  }
+  report.result(`${name}: copied ${rowsText(state.rows)} in ${((performance.now() - startMs) / 1000).toFixed(1)} s`)
+}
+
+async function startingState(target: Reader, pair: TablePair, file: StateFile): Promise<TableState> {
+  const saved = file.table(pair.source.name)
+  // An empty table has lost the rows that the state counts, for example to TRUNCATE.
+  if (saved?.identity === pair.identity && (await hasRows(target, pair.target))) return saved
+  return { identity: pair.identity, position: null, rows: 0, isComplete: false }
+}

@@ -1,0 +1,94 @@
+// The `belvedere import` command, which copies keyspaces from a Cassandra, ScyllaDB or Belvedere cluster over CQL.
+import { Command, Option } from "commander"
+import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { LoginRequiredError } from "../client/connection.ts"
+import { ServerError } from "../client/response.ts"
+import { integer } from "../options/integer-option.ts"
+import { FLAG_PREFIX, addEndpointOptions, connectionOptions } from "./endpoint-options.ts"
+import { consoleReport } from "./report.ts"
+import { EXIT, type ImportOptions, runImport } from "./run-import.ts"
+import { Reader, RetriesExhaustedError, Writer } from "./session.ts"
+import { RateLimiter } from "./throttle.ts"
+
+const READ_LEVELS = {
+  ONE: CONSISTENCY.one,
+  LOCAL_ONE: CONSISTENCY.localOne,
+  LOCAL_QUORUM: CONSISTENCY.localQuorum,
+  QUORUM: CONSISTENCY.quorum,
+  ALL: CONSISTENCY.all,
+} as const
+
+const EXIT_CODES_HELP = `
+To resume an interrupted import, run the same command again.
+
+Exit codes:
+  0  success
+  1  the verification found differences
+  2  an error, or a part of the schema or the rows was not imported`
+
+type CommandOptions = ImportOptions & {
+  readonly sample?: number
+  readonly rate?: number
+  readonly fromConsistency: keyof typeof READ_LEVELS
+} & Readonly<Record<string, unknown>>
+
+export async function runImportCommand(args: readonly string[]): Promise<void> {
+  const count = integer(1, Number.MAX_SAFE_INTEGER)
+  const addNames = (text: string, before: string[] = []): string[] => [...before, ...text.trim().split(/\s*,\s*/)]
+  const consistency = new Option("--from-consistency <level>", "consistency level of reads from the source")
+    .choices(Object.keys(READ_LEVELS))
+    .default("LOCAL_QUORUM")
+  const command = new Command("belvedere import")
+    .description("copy keyspaces and their rows from a Cassandra, ScyllaDB or Belvedere cluster, which is only read")
+    .requiredOption("--from <host[:port]>", "a node of the source")
+    .option("--to <host[:port]>", "a node of the target", "127.0.0.1")
+    .option("--keyspace <names...>", "keyspaces to copy (default: all that users created)", addNames)
+    .option("--sample <rows>", "copy only the first rows of each table; a later import continues after them", count)
+    .option("--rate <rows>", "read at most this many rows per second", count)
+    .option("--verify", "afterwards, compare the values, write times and TTLs of all rows")
+    .option("--verify-only", "compare without copying")
+    .option("--merge", "allow tables that already have rows; newer cells win, and counters get the source's values")
+    .option("--replication-factor <count>", "for new keyspaces, in each data centre (default: as in the source)", count)
+    .option("--state <file>", "file that records the progress", "belvedere-import.json")
+    .option("--restart", "ignore the recorded progress")
+    .addOption(consistency)
+    .addHelpText("after", EXIT_CODES_HELP)
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.failure))
+    .action(async (options: CommandOptions) => void (process.exitCode = await connectAndImport(options)))
+  addEndpointOptions(command, "source")
+  addEndpointOptions(command, "target")
+  await command.parseAsync(args, { from: "user" })
+}
+
+async function connectAndImport(options: CommandOptions): Promise<number> {
+  const report = consoleReport()
+  let sessions: Reader[] = []
+  try {
+    if (options.state === "") throw new Error("--state expects a file, not an empty string")
+    const source = new Reader("source", connectionOptions(options, "source"), READ_LEVELS[options.fromConsistency])
+    const target = new Writer("target", connectionOptions(options, "target"), CONSISTENCY.quorum)
+    sessions = [source, target]
+    for (const session of sessions) await open(session)
+    const limiter = new RateLimiter(options.rate ?? Infinity)
+    return await runImport({ source, target, report, limiter, maxRows: options.sample ?? Infinity }, options)
+  } catch (error) {
+    const advice = error instanceof RetriesExhaustedError ? ". Run the same command again to resume" : ""
+    report.error((error as Error).message + advice)
+    return EXIT.failure
+  } finally {
+    for (const session of sessions) session.close()
+  }
+}
+
+async function open(session: Reader): Promise<void> {
+  try {
+    await session.open()
+  } catch (error) {
+    const { side, options } = session
+    const isLoginError =
+      error instanceof LoginRequiredError || (error instanceof ServerError && error.code === ERROR_CODE.badCredentials)
+    const advice = isLoginError ? `. Check --${FLAG_PREFIX[side]}-user and --${FLAG_PREFIX[side]}-password` : ""
+    const place = `${options.host} port ${options.port}`
+    throw new Error(`Cannot connect to the ${side} at ${place}: ${(error as Error).message.trim()}${advice}`)
+  }
+}

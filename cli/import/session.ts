@@ -1,0 +1,176 @@
+// The connections of an import. The source gets a Reader, which refuses every statement that is not a read, and the
+// target gets a Writer. Both reconnect when their connection is lost.
+import { setTimeout as sleep } from "node:timers/promises"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { jsonText } from "../../cql/values/value-text.ts"
+import {
+  BATCH_TYPE,
+  type BoundStatement,
+  Connection,
+  type ConnectionOptions,
+  type RequestOptions,
+} from "../client/connection.ts"
+import { ClientTimeoutError, ConnectionError } from "../client/frame-socket.ts"
+import { type Prepared, type Result, ServerError } from "../client/response.ts"
+
+export type Side = "source" | "target"
+
+/** A statement with its values. An undefined value is unset. */
+export interface Statement {
+  readonly text: string
+  readonly values: BoundStatement["values"]
+}
+
+/** The pauses between attempts, which add up to about a minute. */
+const BACKOFF_MS = [100, 200, 400, 800, 1600, 3200, 6400, 10_000, 10_000, 10_000, 10_000]
+/** The 100 ns steps from the start of the Gregorian calendar, where a timeuuid counts from, to 1970. */
+const UUID_EPOCH_STEPS = 0x01b2_1dd2_1381_4000n
+
+/** A request kept failing with errors that are usually temporary. */
+export class RetriesExhaustedError extends Error {}
+
+export function isTransient(error: unknown): boolean {
+  if (error instanceof ServerError) return error.isTransient
+  return error instanceof ConnectionError || error instanceof ClientTimeoutError
+}
+
+/** Returns null for a statement that the server rejects. Use it as the `catch` handler of a probe. */
+export function nullIfRejected(error: unknown): null {
+  if (error instanceof ServerError) return null
+  throw error
+}
+
+export class Reader {
+  readonly side: Side
+  readonly options: ConnectionOptions
+  /** The consistency level for the rows of users' tables. */
+  readonly consistency: number
+  readonly #prepared = new Map<string, Prepared>()
+  #connection: Connection | null = null
+  #opening: Promise<Connection> | null = null
+  #clockOffsetMs = 0
+  #isClosed = false
+
+  constructor(side: Side, options: ConnectionOptions, consistency: number) {
+    this.side = side
+    this.options = options
+    this.consistency = consistency
+  }
+
+  /** Connects without retrying, and measures the offset of the server's clock. */
+  async open(): Promise<void> {
+    const connection = await this.connection()
+    let shortestMs = Infinity
+    for (let sample = 0; sample < 3; sample++) {
+      const sentMs = Date.now()
+      const { rows } = await connection.query("SELECT now() FROM system.local")
+      const elapsedMs = Date.now() - sentMs
+      if (elapsedMs >= shortestMs) continue
+      shortestMs = elapsedMs
+      this.#clockOffsetMs = timeUuidMs(rows[0]?.[0] as Buffer) - (sentMs + elapsedMs / 2)
+    }
+  }
+
+  /** The time on the server's clock, which is the clock that its TTLs count by. */
+  nowSeconds(): number {
+    return Math.floor((Date.now() + this.#clockOffsetMs) / 1000)
+  }
+
+  get protocolVersion(): number {
+    return this.#connection?.protocolVersion ?? 0
+  }
+
+  /** Repeats `attempt`, which must be idempotent, while it fails with temporary errors. */
+  async retry<T>(attempt: (failures: number) => Promise<T>): Promise<T> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await attempt(failures)
+      } catch (error) {
+        if (!isTransient(error) || this.#isClosed) throw error
+        const pauseMs = BACKOFF_MS[failures]
+        if (pauseMs === undefined)
+          throw new RetriesExhaustedError(`The ${this.side} keeps failing: ${(error as Error).message}`)
+        await sleep(pauseMs)
+      }
+    }
+  }
+
+  /** Prepares a SELECT. */
+  async prepare(text: string): Promise<Prepared> {
+    checkIsRead(text)
+    return this.retry(() => this.prepared(text))
+  }
+
+  /** Makes one attempt to run a SELECT as a prepared statement. */
+  async select(text: string, options: RequestOptions): Promise<Result> {
+    checkIsRead(text)
+    const prepared = await this.prepared(text)
+    return (await this.connection()).execute(prepared, { consistency: this.consistency, ...options })
+  }
+
+  /** Reads all pages of a small result, such as a system table. Rows are objects, with values as SELECT JSON has them. */
+  async objects<T>(text: string): Promise<T[]> {
+    checkIsRead(text)
+    const objects: T[] = []
+    for (let paging = {}; ;) {
+      const options = { consistency: CONSISTENCY.one, pageSize: 1000, ...paging }
+      const { columns, rows, pagingState } = await this.retry(async () =>
+        (await this.connection()).query(text, options),
+      )
+      for (const row of rows) {
+        const entries = columns.map(({ name, type }, at) => [name, JSON.parse(jsonText(type, row[at] ?? null))])
+        objects.push(Object.fromEntries(entries) as T)
+      }
+      if (pagingState === null) return objects
+      paging = { pagingState }
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#connection?.close()
+  }
+
+  protected async prepared(text: string): Promise<Prepared> {
+    const prepared = this.#prepared.get(text) ?? (await (await this.connection()).prepare(text))
+    this.#prepared.set(text, prepared)
+    return prepared
+  }
+
+  protected async connection(): Promise<Connection> {
+    if (this.#connection?.isClosed === false) return this.#connection
+    if (this.#isClosed) throw new ConnectionError("the connection was closed")
+    // Concurrent requests wait for the same attempt.
+    this.#opening ??= Connection.open(this.options).finally(() => (this.#opening = null))
+    this.#connection = await this.#opening
+    if (this.#isClosed) this.#connection.close()
+    return this.#connection
+  }
+}
+
+export class Writer extends Reader {
+  /** Makes one attempt to run a statement that has no values. */
+  async attempt(text: string): Promise<Result> {
+    return (await this.connection()).query(text)
+  }
+
+  /** Makes one attempt to apply statements on one partition, atomically. */
+  async write(statements: readonly Statement[], options: RequestOptions): Promise<void> {
+    const bound: BoundStatement[] = []
+    for (const { text, values } of statements) bound.push({ prepared: await this.prepared(text), values })
+    const connection = await this.connection()
+    const [only] = bound
+    if (only !== undefined && bound.length === 1)
+      await connection.execute(only.prepared, { ...options, values: only.values })
+    else await connection.batch(BATCH_TYPE.unlogged, bound, options)
+  }
+}
+
+function checkIsRead(text: string): void {
+  if (!/^(SELECT|DESCRIBE|LIST) /.test(text)) throw new Error(`Refusing to send a statement that is not a read: ${text}`)
+}
+
+function timeUuidMs(uuid: Buffer): number {
+  const high = (BigInt(uuid.readUInt16BE(6) & 0x0fff) << 16n) | BigInt(uuid.readUInt16BE(4))
+  return Number((((high << 32n) | BigInt(uuid.readUInt32BE(0))) - UUID_EPOCH_STEPS) / 10_000n)
+}
