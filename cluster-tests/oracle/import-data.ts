@@ -1,0 +1,155 @@
+// The data for tests of `belvedere import`, and a comparison of two clusters that shares no code with the import: it
+// uses the Node.js driver and SELECT JSON.
+import { deepStrictEqual, ok } from "node:assert/strict"
+import { type Client, types } from "cassandra-driver"
+
+/** A column for every type, with two literals. The second is an extreme or an empty value where there is one. */
+const COLUMNS: readonly (readonly [name: string, type: string, ordinary: string, unusual: string])[] = [
+  ["a", "ascii", "'abc'", "''"],
+  ["bi", "bigint", "42", "-9223372036854775808"],
+  ["bl", "blob", "0xcafe", "0x"],
+  ["bo", "boolean", "true", "blobAsBoolean(0x)"],
+  ["da", "date", "'2024-02-29'", "'1600-01-01'"],
+  ["de", "decimal", "1.50", "-123456789012345678901234567890.000001"],
+  ["db", "double", "19.9", "-0.0"],
+  ["du", "duration", "1mo2d3h", "-5ns"],
+  ["fl", "float", "19.9", "1.5e30"],
+  ["ip", "inet", "'10.0.0.1'", "'2001:db8::1'"],
+  ["i", "int", "7", "blobAsInt(0x)"],
+  ["si", "smallint", "3", "-32768"],
+  ['"Te ""x"" t"', "text", "'it''s'", "'日本語 😀'"],
+  ["ti", "time", "'12:34:56.000000789'", "'23:59:59.999999999'"],
+  ["ts", "timestamp", "'2024-01-01 00:00:00.123+0000'", "-1"],
+  ["tu", "timeuuid", "50554d6e-29bb-11e5-b345-feff819cdc9f", "00000000-0000-1000-8080-808080808080"],
+  ["ty", "tinyint", "1", "-128"],
+  ["u", "uuid", "123e4567-e89b-42d3-a456-426614174000", "00000000-0000-0000-0000-000000000000"],
+  ["vi", "varint", "5", "-123456789012345678901234567890"],
+  ["l", "list<text>", "['b', 'a', 'b']", "['']"],
+  ["s", "set<int>", "{3, 1}", "{-1}"],
+  ["m", "map<timestamp, blob>", "{0: 0x01, 5: 0x}", "{-5: 0xff}"],
+  ["fz", "frozen<map<text, frozen<list<int>>>>", "{'a': [1, 1]}", "{}"],
+  ["tp", "tuple<int, text>", "(1, 'x')", "(null, '')"],
+  ["ad", "address", "{street: 'Main', zip: 1, at: {x: 1, y: 2}}", "{zip: 2}"],
+  ["fa", "frozen<address>", "{street: 'High', at: {x: 3}}", "{street: null}"],
+  ["la", "list<frozen<zpoint>>", "[{x: 1}, {x: 1}]", "[{y: 2}]"],
+  ["ve", "vector<float, 2>", "[1.5, 2.5]", "[0.0, -1.0]"],
+]
+
+export function schemaStatements(ks: string): string[] {
+  return [
+    `CREATE KEYSPACE ${ks} WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}`,
+    `CREATE TYPE ${ks}.zpoint (x int, y int)`,
+    `CREATE TYPE ${ks}.address (street text, zip int, at frozen<zpoint>)`,
+    `CREATE FUNCTION ${ks}.plus(a int, b int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a + b + "''".length() - 1;'`,
+    `CREATE AGGREGATE ${ks}.total(int) SFUNC plus STYPE int INITCOND 0`,
+    `CREATE TABLE ${ks}.every (k int, c int, st text static, sl list<int> static, ${COLUMNS.map(([name, type]) => `${name} ${type}`).join(", ")},
+      PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC) AND comment = 'it''s all' AND gc_grace_seconds = 3600`,
+    `CREATE TABLE ${ks}.counts (k int, c int, n counter, o counter, s counter static, PRIMARY KEY (k, c))`,
+    `CREATE TABLE ${ks}."Expiring" (a int, b text, v int, w int, PRIMARY KEY ((a, b))) WITH default_time_to_live = 50000`,
+    `CREATE TABLE ${ks}.dense (k int, a int, b int, v text, PRIMARY KEY (k, a, b)) WITH COMPACT STORAGE`,
+    `CREATE TABLE ${ks}.sparse (k int PRIMARY KEY, v text, w int) WITH COMPACT STORAGE`,
+    `CREATE TABLE ${ks}.bare (k int, c int, PRIMARY KEY (k, c)) WITH COMPACT STORAGE`,
+    `CREATE INDEX by_element ON ${ks}.every (s)`,
+    `CREATE CUSTOM INDEX by_text ON ${ks}.every (a) USING 'StorageAttachedIndex' WITH OPTIONS = {'case_sensitive': 'false'}`,
+    `CREATE MATERIALIZED VIEW ${ks}.by_v AS SELECT a, b, v FROM ${ks}."Expiring"
+      WHERE a IS NOT NULL AND b IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, a, b)`,
+  ]
+}
+
+/** Returns writes for about `count` rows in each of `every` and `counts`. Half of them are in one partition. */
+export function rowStatements(ks: string, count: number): string[] {
+  const statements: string[] = []
+  let step = 0
+  const using = (): string => {
+    step++
+    return `USING TIMESTAMP ${1_600_000_000_000_000 + step} AND TTL ${[0, 0, 40_000, 0, 90_000][step % 5]}`
+  }
+  for (let c = 0; c < count; c++) {
+    const k = c % 2 === 0 ? 0 : c
+    const update = (set: string): number =>
+      statements.push(`UPDATE ${ks}.every ${using()} SET ${set} WHERE k = ${k} AND c = ${c}`)
+    const values = COLUMNS.map(([, , ordinary, unusual], at) => [ordinary, unusual, "null"][(c + at * (c % 4)) % 3])
+    const names = COLUMNS.map(([name]) => name).join(", ")
+    statements.push(`INSERT INTO ${ks}.every (k, c, ${names}) VALUES (${k}, ${c}, ${values.join(", ")}) ${using()}`)
+    const [name, , literal] = COLUMNS[c % COLUMNS.length]!
+    update(`${name} = ${literal}, ${name === "s" ? "i = 1" : `s = s + {${c}}`}`)
+    update(`l = l + ['b', 'z'], m = m + {${c}: 0x00}, ad.zip = ${c}`)
+    if (c % 3 === 0) update("l = ['first'] + l, ad.street = 'New'")
+    if (c % 7 === 0) statements.push(`UPDATE ${ks}.every ${using()} SET st = 's${c}', sl = sl + [${c}] WHERE k = ${k}`)
+    const counters = `n = n + ${c}${c % 3 === 0 ? ", o = o - 9223372036854775807" : ""}${c % 5 === 0 ? ", s = s + 1" : ""}`
+    statements.push(`UPDATE ${ks}.counts SET ${counters} WHERE k = ${k} AND c = ${c}`)
+  }
+  return [
+    ...statements,
+    `INSERT INTO ${ks}.every (k, c) VALUES (-1, 0)`,
+    `INSERT INTO ${ks}.every (k, st) VALUES (-2, 'only static') ${using()}`,
+    `INSERT INTO ${ks}.every (k, c, i, l) VALUES (-3, blobAsInt(0x), 1, [''])  USING TIMESTAMP -5`,
+    `UPDATE ${ks}.counts SET s = s + 5 WHERE k = -2`,
+    `INSERT INTO ${ks}."Expiring" (a, b, v, w) VALUES (1, '', 1, 1)`,
+    `INSERT INTO ${ks}."Expiring" (a, b, v) VALUES (2, 'permanent', 2) USING TTL 0`,
+    `UPDATE ${ks}."Expiring" USING TTL 70000 SET w = 3 WHERE a = 2 AND b = 'permanent'`,
+    `INSERT INTO ${ks}.dense (k, a, b, v) VALUES (1, 1, 1, 'full') ${using()}`,
+    `INSERT INTO ${ks}.dense (k, a, v) VALUES (1, 1, 'prefix') ${using()}`,
+    `INSERT INTO ${ks}.sparse (k, v) VALUES (1, 'v') ${using()}`,
+    `UPDATE ${ks}.sparse ${using()} SET w = 2 WHERE k = 1`,
+    `INSERT INTO ${ks}.bare (k, c) VALUES (1, 2)`,
+  ]
+}
+
+export async function load(client: Client, ks: string, count: number): Promise<void> {
+  for (const text of [...schemaStatements(ks), ...rowStatements(ks, count)]) await client.execute(text)
+}
+
+/** The columns of each table whose write times and TTLs are compared. */
+const TIMED: Readonly<Record<string, readonly string[]>> = {
+  every: ["st", "sl", ...COLUMNS.map(([name]) => name)],
+  counts: [],
+  '"Expiring"': ["v", "w"],
+  dense: ["v"],
+  sparse: ["v", "w"],
+  bare: [],
+  by_v: [],
+}
+const OTHER_QUERIES = [
+  "SELECT JSON k, c FROM KS.every WHERE k = 0 AND s CONTAINS 3",
+  "SELECT JSON k, c FROM KS.every WHERE k = 0 AND a = 'ABC'",
+  "SELECT JSON KS.total(c) AS total FROM KS.every WHERE k = 0",
+  "SELECT JSON table_name, column_name, kind, position, clustering_order, type FROM system_schema.columns WHERE keyspace_name = 'KS'",
+  "SELECT JSON table_name, flags, comment, gc_grace_seconds, default_time_to_live, compaction, compression FROM system_schema.tables WHERE keyspace_name = 'KS'",
+]
+
+/** Throws unless both clusters have the same data. Resolves with the number of rows and of expiring cells. */
+export async function assertEqualData(source: Client, target: Client, ks: string): Promise<[number, number]> {
+  const read = async (client: Client, text: string): Promise<string[]> => {
+    const options = { fetchSize: 1_000_000, consistency: types.consistencies.one }
+    return (await client.execute(text, [], options)).rows.map((row) => row["[json]"] as string)
+  }
+  const compare = async (text: string): Promise<number> => {
+    const [expected, found] = await Promise.all([read(source, text), read(target, text)])
+    ok(expected.length > 0, `no rows: ${text}`)
+    for (const [at, row] of expected.entries()) deepStrictEqual(found[at], row)
+    deepStrictEqual(found.length, expected.length, text)
+    return expected.length
+  }
+  let [rows, expiring] = [0, 0]
+  for (const [table, columns] of Object.entries(TIMED)) {
+    rows += await compare(`SELECT JSON * FROM ${ks}.${table}`)
+    if (columns.length === 0) continue
+    const select = (call: string): string =>
+      `SELECT JSON ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`
+    await compare(select("writetime"))
+    const startMs = performance.now()
+    const [expected, found] = (await Promise.all([read(source, select("ttl")), read(target, select("ttl"))])).map(
+      (texts) => texts.flatMap((text) => Object.values(JSON.parse(text) as Record<string, unknown>).flat()),
+    ) as [(number | null)[], (number | null)[]]
+    const toleranceSeconds = 2 + (performance.now() - startMs) / 1000
+    deepStrictEqual(found.length, expected.length)
+    for (const [at, ttl] of expected.entries()) {
+      const isClose = ttl === null ? found[at] === null : Math.abs(ttl - found[at]!) <= toleranceSeconds
+      ok(isClose, `${table}: TTL ${found[at]} instead of ${ttl}`)
+      if (ttl !== null) expiring++
+    }
+  }
+  for (const text of OTHER_QUERIES) await compare(text.replaceAll("KS", ks))
+  return [rows, expiring]
+}
