@@ -34,10 +34,12 @@ export async function launch(
   data: string,
   firstAddress = FIRST_ADDRESS,
   options: readonly string[] = EMPTY,
+  nodeOptions: readonly string[] = [],
 ): Promise<Launched> {
   const [program, args] =
     how === "npm start" ? ["npm", ["start", "--silent", "--"]] : [process.execPath, [LAUNCHER, "start"]]
-  const child = spawn(program, [...args, "--json", ...options, "--first-address", firstAddress, "--data", data], {
+  const last = ["--first-address", firstAddress, "--data", data, ...(nodeOptions.length > 0 ? ["--"] : [])]
+  const child = spawn(program, [...args, "--json", ...options, ...last, ...nodeOptions], {
     cwd: ROOT,
     stdio: ["ignore", "pipe", "pipe"],
   })

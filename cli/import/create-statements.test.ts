@@ -1,0 +1,137 @@
+// Translates schema rows in the form that Cassandra 3.11 and ScyllaDB give them. The rows are written for this test.
+import { expect, test } from "vitest"
+import { ERROR_CODE } from "../../cql/errors.ts"
+import { ServerError } from "../client/response.ts"
+import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
+import { readKeyspace } from "./read-schema.ts"
+import { fitReplication } from "./replication.ts"
+import { Reader } from "./session.ts"
+import { translateOptions } from "./table-options.ts"
+
+const UNUSED = { host: "127.0.0.1", port: 0, connectTimeoutMs: 1, requestTimeoutMs: 1 }
+const SIMPLE = { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: "1" }
+
+/** A server without DESCRIBE, virtual tables or column masks. */
+class OldServer extends Reader {
+  readonly #tables: Readonly<Record<string, readonly object[]>>
+
+  constructor(tables: Readonly<Record<string, readonly object[]>>) {
+    super("source", UNUSED, 1)
+    const keyspaces = [{ replication: SIMPLE, durable_writes: true }]
+    this.#tables = { keyspaces, types: [], functions: [], aggregates: [], indexes: [], views: [], ...tables }
+  }
+  override async objects<T>(text: string): Promise<T[]> {
+    return (this.#tables[/^SELECT \* FROM system_schema\.(\w+)/.exec(text)?.[1] ?? ""] ?? (await this.prepare())) as T[]
+  }
+  override prepare(): Promise<never> {
+    return Promise.reject(new ServerError(ERROR_CODE.invalid, "unconfigured table", Buffer.alloc(0)))
+  }
+}
+
+function column(table: string, name: string, kind: string, type = "int"): object {
+  const position = kind === "partition_key" || kind === "clustering" ? 0 : -1
+  return { table_name: table, column_name: name, kind, position, clustering_order: "none", type }
+}
+
+async function creations(tables: Readonly<Record<string, readonly object[]>>): Promise<Creation[]> {
+  const keyspace = (await readKeyspace(new OldServer(tables), "old"))!
+  return [...baseCreations(keyspace, new Map([["dc", 1]]), undefined), ...derivedCreations(keyspace)].slice(1)
+}
+
+test("the default options of Cassandra 3.11 are kept, except for one that no longer exists", () => {
+  const { clauses, notes } = translateOptions({
+    table_name: "t",
+    bloom_filter_fp_chance: 0.01,
+    caching: { keys: "ALL", rows_per_partition: "NONE" },
+    cdc: null,
+    comment: "",
+    compaction: { class: "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy", max_threshold: "32" },
+    compression: { chunk_length_in_kb: "64", class: "org.apache.cassandra.io.compress.LZ4Compressor" },
+    crc_check_chance: 1,
+    dclocal_read_repair_chance: 0.1,
+    default_time_to_live: 0,
+    extensions: {},
+    gc_grace_seconds: 864_000,
+    max_index_interval: 2048,
+    memtable_flush_period_in_ms: 0,
+    min_index_interval: 128,
+    read_repair_chance: 0,
+    speculative_retry: "99PERCENTILE",
+  })
+  expect(notes).toEqual(["dropped dclocal_read_repair_chance = 0.1"])
+  expect(clauses).toHaveLength(12)
+  expect(clauses).toContain("speculative_retry = '99PERCENTILE'")
+})
+
+test("the options of ScyllaDB and removed classes are translated or reported", () => {
+  expect(
+    translateOptions({
+      caching: { enabled: "true", keys: "ALL", rows_per_partition: "ALL" },
+      compaction: { base_time_seconds: "60", class: "DateTieredCompactionStrategy", min_threshold: "3" },
+      compression: { chunk_length_kb: "4", sstable_compression: "org.apache.cassandra.io.compress.LZ4Compressor" },
+      extensions: { tombstone_gc: "0x00" },
+      max_index_interval: 64,
+      memtable: "trie",
+      min_index_interval: 32,
+    }),
+  ).toEqual({
+    clauses: [
+      "caching = {'keys': 'ALL', 'rows_per_partition': 'ALL'}",
+      "compaction = {'class': 'TimeWindowCompactionStrategy', 'min_threshold': '3'}",
+      "compression = {'chunk_length_in_kb': '4', 'class': 'org.apache.cassandra.io.compress.LZ4Compressor'}",
+      "min_index_interval = 32",
+      "max_index_interval = 64",
+    ],
+    notes: [
+      "replaced DateTieredCompactionStrategy with TimeWindowCompactionStrategy",
+      "dropped 'base_time_seconds': '60' from compaction",
+      "dropped the extension 'tombstone_gc'",
+      "dropped memtable = 'trie'",
+    ],
+  })
+  expect(translateOptions({ compaction: { class: "com.example.Own" }, compression: {} })).toEqual({
+    clauses: ["compression = {'enabled': 'false'}"],
+    notes: ["dropped compaction = {'class': 'com.example.Own'}"],
+  })
+})
+
+test("hidden columns of compact tables and ScyllaDB's own tables and views are left out", async () => {
+  const made = await creations({
+    tables: [
+      { table_name: "t", flags: null },
+      { table_name: "t_scylla_cdc_log", flags: ["compound"] },
+    ],
+    columns: [
+      column("t", "column1", "clustering", "text"),
+      column("t", "k", "partition_key"),
+      column("t", "v", "static"),
+      column("t", "value", "regular", "blob"),
+      column("t_scylla_cdc_log", "cdc$stream_id", "partition_key", "blob"),
+    ],
+    indexes: [{ table_name: "t", index_name: "i", kind: "COMPOSITES", options: { target: '{"pk":["k"],"ck":["v"]}' } }],
+    views: [{ view_name: "i_index", base_table_name: "t" }],
+  })
+  expect(made.map(({ text }) => text)).toEqual([
+    'CREATE TABLE IF NOT EXISTS "old"."t" ("k" int, "v" int, PRIMARY KEY (("k"))) WITH COMPACT STORAGE',
+    'CREATE INDEX IF NOT EXISTS "i" ON "old"."t" ("v")',
+  ])
+})
+
+test.each([
+  [{ east: "3", west: "2" }, undefined, { a: "3", b: "2" }],
+  [{ a: "2", west: "3" }, undefined, { a: "2" }],
+  [{ a: "3/1", b: "3" }, undefined, { a: "3", b: "2" }],
+  [{ a: "1" }, 4, { a: "4" }],
+])("the replication %j is fitted to the target's data centres", (factors, factor, expected) => {
+  const dataCenters = new Map(Object.entries({ a: 5, b: 2 }))
+  const { replication, note } = fitReplication({ class: "NetworkTopologyStrategy", ...factors }, dataCenters, factor)
+  expect(replication).toEqual({ class: "NetworkTopologyStrategy", ...expected })
+  expect(note).toContain("replaced the replication")
+})
+
+test("the source's connection refuses anything but reads", async () => {
+  const source = new Reader("source", UNUSED, 1)
+  await expect(source.objects("TRUNCATE ks.t")).rejects.toThrow("not a read")
+  await expect(source.prepare("DROP TABLE ks.t")).rejects.toThrow("not a read")
+  await expect(source.select("DELETE FROM ks.t WHERE k = 1", {})).rejects.toThrow("not a read")
+})

@@ -1,0 +1,228 @@
+// `belvedere import` between two one-node clusters. The source requires a login, and allows TLS.
+// @module-tag bulk
+import { once } from "node:events"
+import { writeFileSync } from "node:fs"
+import { type AddressInfo, connect, createServer } from "node:net"
+import { join } from "node:path"
+import { Client } from "cassandra-driver"
+import { afterAll, beforeAll, expect, test, vi } from "vitest"
+import { type Prepared, ServerError } from "../../cli/client/response.ts"
+import { type ImportOptions, runImport } from "../../cli/import/run-import.ts"
+import { Reader, Writer } from "../../cli/import/session.ts"
+import { RateLimiter } from "../../cli/import/throttle.ts"
+import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { makeCertificates } from "../../runtime/testdata/certificates.ts"
+import { assertEqualData, load } from "../oracle/import-data.ts"
+import { killImport } from "../oracle/import-kill.ts"
+import { FIRST_ADDRESS } from "./cluster.ts"
+import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"
+
+const [FROM, TO] = [FIRST_ADDRESS, FIRST_ADDRESS.replace(/1$/, "2")]
+const LOGIN = { username: "cassandra", password: "cassandra" }
+const TIMEOUTS = { connectTimeoutMs: 30_000, requestTimeoutMs: 60_000 }
+const directory = temporaryDirectory()
+const certificates = makeCertificates()
+const source = new Client({ contactPoints: [FROM], localDataCenter: "datacenter1", credentials: LOGIN })
+const target = new Client({ contactPoints: [TO], localDataCenter: "datacenter1" })
+let clusters: Launched[] = []
+
+beforeAll(async () => {
+  const options = ["--empty", "--nodes", "1"]
+  const start = (address: string, ...nodeOptions: string[]): Promise<Launched> => {
+    const data = join(directory.path, address)
+    return launch("belvedere start", data, address, options, ["--dynamic-data-masking", ...nodeOptions])
+  }
+  const security = ["--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer"]
+  const tls = ["--client-encryption-options", `{enabled: true, optional: true, keystore: ${certificates.server}}`]
+  clusters = await Promise.all([start(FROM, ...security, "--default-superuser", ...tls), start(TO)])
+}, 120_000)
+afterAll(async () => {
+  await Promise.all([source.shutdown(), target.shutdown()])
+  for (const cluster of clusters) cluster.process.kill()
+  await Promise.all(clusters.map(({ exit }) => exit))
+  directory.remove()
+  certificates.remove()
+})
+
+const statePath = (ks: string): string => join(directory.path, `${ks}.json`)
+const argsOf = (ks: string): string[] => [
+  ...["--from", FROM, "--from-user", "cassandra", "--to", TO],
+  ...["--keyspace", ks, "--state", statePath(ks)],
+]
+vi.stubEnv("BELVEDERE_FROM_PASSWORD", "cassandra")
+
+async function create(ks: string, ...statements: string[]): Promise<void> {
+  await source.execute(`CREATE KEYSPACE ${ks} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}`)
+  for (const text of statements) await source.execute(text)
+}
+
+async function json(client: Client, select: string): Promise<unknown[]> {
+  const { rows } = await client.execute(select.replace("SELECT", "SELECT JSON"))
+  return rows.map((row) => Object.values(JSON.parse(row["[json]"] as string) as object))
+}
+
+interface Setup extends Partial<ImportOptions> {
+  readonly SourceClass?: typeof Reader
+  readonly credentials?: typeof LOGIN
+  readonly proxyPort?: number
+  readonly maxRows?: number
+}
+
+/** Imports inside this process, which is cheaper than starting the command. */
+async function importHere(ks: string, setup: Setup = {}): Promise<{ code: number; out: string }> {
+  const { SourceClass = Reader, credentials = LOGIN, proxyPort = 9042, maxRows = Infinity } = setup
+  const from = new SourceClass("source", { host: FROM, port: 9042, credentials, ...TIMEOUTS }, CONSISTENCY.one)
+  const to = new Writer("target", { host: TO, port: proxyPort, ...TIMEOUTS }, CONSISTENCY.quorum)
+  let out = ""
+  const print = (line: string): void => void (out += `${line}\n`)
+  const report = { result: print, note: print, error: print, progress: () => undefined }
+  try {
+    await Promise.all([from.open(), to.open()])
+    const transfer = { source: from, target: to, report, limiter: new RateLimiter(Infinity), maxRows }
+    const code = await runImport(transfer, { keyspace: [ks], state: statePath(ks), ...setup })
+    return { code, out }
+  } finally {
+    from.close()
+    to.close()
+  }
+}
+
+test("every type keeps its values, write times and TTLs across a kill", { timeout: 180_000 }, async () => {
+  await load(source, "shop", 90)
+  await killImport([...argsOf("shop"), "--rate", "30"], statePath("shop"), target, "shop.every")
+  const tls = ["--from-ca", certificates.authority, "--from-skip-host-check"]
+  const { code, out, error } = await belvedere("import", ...argsOf("shop"), ...tls, "--verify")
+  expect(error).toBe("note: roles and permissions are not copied\n")
+  expect(out).toMatch(/counts: already copied 91 rows\n[^]*every: resuming after [^]*every: verified 93 rows, all equal/)
+  expect(code).toBe(0)
+  await assertEqualData(source, target, "shop")
+  // Copying everything again must neither add to a counter nor repeat a list's elements.
+  expect((await importHere("shop", { restart: true, merge: true })).out).toContain("every: copied 93 rows")
+  await assertEqualData(source, target, "shop")
+})
+
+test("counters and lists stay exact when acknowledgements are lost", { timeout: 120_000 }, async () => {
+  await create("lost", "CREATE TABLE lost.c (k int PRIMARY KEY, n counter)")
+  await source.execute("CREATE TABLE lost.l (k int PRIMARY KEY, l list<text>)")
+  await source.execute("UPDATE lost.c SET n = n + 1684107116 WHERE k = 1")
+  await source.execute("INSERT INTO lost.l (k, l) VALUES (1, ['lose this', 'x', 'x'])")
+  // The proxy cuts the connection instead of passing on the response to the first write of each of these values.
+  const values = new Set(["dall", "lose this"])
+  const proxy = createServer((client) => {
+    const server = connect(9042, TO)
+    let shouldCut = false
+    client.on("data", (bytes) => {
+      for (const value of values) if (bytes.includes(value)) shouldCut = values.delete(value)
+      server.write(bytes)
+    })
+    server.on("data", (bytes) => (shouldCut ? client.destroy() : client.write(bytes)))
+    client.on("close", () => server.destroy()).on("error", () => server.destroy())
+    server.on("error", () => client.destroy())
+  })
+  await once(proxy.listen(0, TO), "listening")
+  const { code } = await importHere("lost", { proxyPort: (proxy.address() as AddressInfo).port })
+  proxy.close()
+  expect([code, values.size]).toEqual([0, 0])
+  expect(await json(target, "SELECT n FROM lost.c")).toEqual([[1684107116]])
+  expect(await json(target, "SELECT l FROM lost.l")).toEqual([[["lose this", "x", "x"]]])
+})
+
+test("a sample is continued, existing rows need --merge, and differences are shown in both directions", async () => {
+  const inserts = [1, 2, 3, 4, 5].map((k) => `INSERT INTO d.t (k, v) VALUES (${k}, 'v') USING TIMESTAMP 10`)
+  await create("d", "CREATE TABLE d.t (k int PRIMARY KEY, v text)", ...inserts)
+  expect((await importHere("d", { maxRows: 2, verify: true })).out).toContain("verified 2 rows, all equal")
+  expect(await json(target, "SELECT count(*) FROM d.t")).toEqual([[2]])
+  expect((await importHere("d")).out).toMatch(/resuming after 2 rows\nd.t: copied 5 rows/)
+  await expect(importHere("d", { restart: true })).rejects.toThrow("The target already has rows in d.t")
+  await target.execute(`BEGIN BATCH DELETE FROM d.t USING TIMESTAMP 11 WHERE k = 1
+    UPDATE d.t USING TIMESTAMP 11 SET v = 'w' WHERE k = 2 UPDATE d.t USING TIMESTAMP 11 SET v = 'v' WHERE k = 3
+    UPDATE d.t USING TIMESTAMP 10 AND TTL 9000 SET v = 'v' WHERE k = 4 INSERT INTO d.t (k) VALUES (6) APPLY BATCH`)
+  const { code, out } = await belvedere("import", ...argsOf("d"), "--verify-only")
+  expect(code).toBe(1)
+  expect(out.trim().split("\n").sort()).toEqual([
+    "d.t (k = 1): missing from the target",
+    'd.t (k = 2): v is "v" on the source and "w" on the target',
+    "d.t (k = 3): the write time of v is 10 on the source and 11 on the target",
+    expect.stringContaining("d.t (k = 4): the expiry of v is never on the source and 2"),
+    "d.t (k = 6): only on the target",
+    "d.t: verified 5 rows, 4 missing or different, 1 only on the target",
+  ])
+  await target.execute("ALTER TABLE d.t DROP v")
+  await expect(importHere("d", { merge: true })).rejects.toThrow("differs in the column v")
+})
+
+test("without element times, a collection gets its row's; a row expires with its last cell", async () => {
+  class Cassandra3 extends Reader {
+    override prepare(text: string): Promise<Prepared> {
+      if (!/writetime\("s"\)|view_status/.test(text)) return super.prepare(text)
+      return Promise.reject(new ServerError(ERROR_CODE.invalid, "not in this version", Buffer.alloc(0)))
+    }
+  }
+  await create(
+    "old",
+    "CREATE TABLE old.t (k int PRIMARY KEY, v int, w int, s set<int>)",
+    "CREATE MATERIALIZED VIEW old.v AS SELECT k, v FROM old.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+    "UPDATE old.t USING TIMESTAMP 5 AND TTL 9000 SET v = 1, s = {1} WHERE k = 1",
+    "UPDATE old.t USING TIMESTAMP 7 AND TTL 5000 SET w = 1 WHERE k = 1",
+  )
+  const { code, out } = await importHere("old", { SourceClass: Cassandra3, verify: true })
+  expect(out).toContain("the source hides the write times and TTLs of s")
+  expect(code).toBe(0)
+  expect(await json(target, "SELECT writetime(s) FROM old.t")).toEqual([[[7]]])
+  expect(await json(target, "SELECT * FROM old.v")).toEqual([[1, 1]])
+  const reader = new Reader("target", { host: TO, port: 9042, ...TIMEOUTS }, CONSISTENCY.one)
+  const rowsAfter = async (seconds: number): Promise<unknown> =>
+    (await reader.select("SELECT k, s FROM old.t", { nowSeconds: reader.nowSeconds() + seconds })).rows
+  expect([await rowsAfter(6000), await rowsAfter(9100)]).toEqual([[[expect.any(Buffer), expect.any(Buffer)]], []])
+  reader.close()
+})
+
+test("large rows, and views with Belvedere's extensions", { timeout: 120_000 }, async () => {
+  await create(
+    "big",
+    "CREATE TABLE big.t (k int PRIMARY KEY, g int, l list<text>, m map<int, text>)",
+    "CREATE MATERIALIZED VIEW big.z AS SELECT k, g FROM big.t WHERE k IS NOT NULL AND g > 0 PRIMARY KEY (g, k)",
+    "CREATE MATERIALIZED VIEW big.a AS SELECT g, count(*) AS n FROM big.z WHERE g IS NOT NULL GROUP BY g PRIMARY KEY (g)",
+  )
+  for (const part of [1, 2, 3]) {
+    const text = String(part).repeat(600_000)
+    await source.execute(`UPDATE big.t SET g = 4, l = l + ['${text}'], m[${part}] = '${text}' WHERE k = 1`)
+  }
+  for (const restart of [false, true]) expect((await importHere("big", { restart, merge: true })).code).toBe(0)
+  const select = "SELECT l, m, writetime(l), writetime(m) FROM big.t"
+  expect(JSON.stringify(await json(target, select)) === JSON.stringify(await json(source, select))).toBe(true)
+  expect(await json(target, "SELECT * FROM big.a")).toEqual([[4, 1]])
+})
+
+test("masked values are refused, and with UNMASK the values and the masks are copied", async () => {
+  await create(
+    "m",
+    "CREATE TABLE m.t (k int PRIMARY KEY, v text MASKED WITH mask_replace('a), b'), w int)",
+    "INSERT INTO m.t (k, v) VALUES (1, 'secret')",
+    "CREATE ROLE reader WITH LOGIN = true AND PASSWORD = 'p'",
+    "GRANT SELECT ON KEYSPACE m TO reader",
+  )
+  const credentials = { username: "reader", password: "p" }
+  await expect(importHere("m", { credentials })).rejects.toThrow("Grant UNMASK on the table to reader")
+  await source.execute("GRANT UNMASK ON KEYSPACE m TO reader")
+  expect((await importHere("m", { credentials })).code).toBe(0)
+  expect(await json(target, "SELECT v FROM m.t")).toEqual([["secret"]])
+  const masks = "SELECT column_name, function_argument_values FROM system_schema.column_masks"
+  expect(await json(target, masks)).toEqual([["v", ["a), b"]]])
+})
+
+test("mistakes are refused with their cause", { timeout: 120_000 }, async () => {
+  await create("x")
+  await expect(importHere("nope")).rejects.toThrow("The source has no user keyspace nope")
+  writeFileSync(statePath("x"), "{")
+  await expect(importHere("x")).rejects.toThrow("is not the state file of an import")
+  const tables = { "x.t": { identity: "", position: "AA==", rows: 1, isComplete: false } }
+  writeFileSync(statePath("x"), JSON.stringify({ version: 1, startedAtSeconds: 1, source: [], target: [], tables }))
+  await expect(importHere("x")).rejects.toThrow("belongs to an unfinished import between other clusters")
+  for (const [args, message] of [
+    [["--from", TO, "--to", TO], "are the same cluster"],
+    [["--from", FROM, "--to", TO], "requires authentication. Check --from-user"],
+    [[...argsOf("x"), "--from-ca", certificates.authority], "does not match certificate"],
+  ] as const)
+    expect(await belvedere("import", ...args)).toMatchObject({ code: 2, error: expect.stringContaining(message) })
+})
