@@ -1,8 +1,8 @@
 // The options that say how to reach the source (--from…) and the target (--to…).
 import { readFileSync } from "node:fs"
-import { isIPv6 } from "node:net"
 import type { ConnectionOptions as TlsOptions } from "node:tls"
 import { type Command, Option } from "commander"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
 import type { ConnectionOptions } from "../client/connection.ts"
 import type { Side } from "./session.ts"
 
@@ -46,20 +46,13 @@ export function connectionOptions(options: Readonly<Record<string, unknown>>, si
     ...(cert === undefined ? {} : { cert, key: key ?? cert }),
     ...(options[`${prefix}SkipHostCheck`] === true ? { checkServerIdentity: () => undefined } : {}),
   }
+  const { address: host, port } = parseEndpoint(text("") as string, DEFAULT_PORT)
   return {
-    ...parseHost(text("") as string, `--${prefix}`),
+    host,
+    port,
     credentials: username === undefined || password === undefined ? undefined : { username, password },
     tls: options[`${prefix}Ssl`] === true || Object.keys(tls).length > 0 ? tls : undefined,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     requestTimeoutMs: REQUEST_TIMEOUT_MS,
   }
-}
-
-function parseHost(text: string, flag: string): { host: string; port: number } {
-  if (isIPv6(text)) return { host: text, port: DEFAULT_PORT }
-  const match = /^(?:\[(.+)\]|([^\s:,/]+))(?::(\d+))?$/.exec(text.trim())
-  const port = Number(match?.[3] ?? DEFAULT_PORT)
-  if (match === null || port < 1 || port > 65535)
-    throw new Error(`${flag} expects one HOST or HOST:PORT, not "${text}"`)
-  return { host: (match[1] ?? match[2]) as string, port }
 }

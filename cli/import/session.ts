@@ -1,7 +1,7 @@
 // The connections of an import. The source gets a Reader, which refuses every statement that is not a read, and the
 // target gets a Writer. Both reconnect when their connection is lost.
 import { setTimeout as sleep } from "node:timers/promises"
-import { CONSISTENCY } from "../../cql/errors.ts"
+import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { jsonText } from "../../cql/values/value-text.ts"
 import {
   BATCH_TYPE,
@@ -23,13 +23,17 @@ export interface Statement {
 
 /** The pauses between attempts, which add up to about a minute. */
 const BACKOFF_MS = [100, 200, 400, 800, 1600, 3200, 6400, 10_000, 10_000, 10_000, 10_000]
+const UNAVAILABLE_ADVICE = {
+  source: "--from-consistency ONE needs fewer replicas",
+  target: "counters and lists need every replica, and other rows need a quorum",
+} as const
 /** The 100 ns steps from the start of the Gregorian calendar, where a timeuuid counts from, to 1970. */
 const UUID_EPOCH_STEPS = 0x01b2_1dd2_1381_4000n
 
 /** A request kept failing with errors that are usually temporary. */
 export class RetriesExhaustedError extends Error {}
 
-export function isTransient(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (error instanceof ServerError) return error.isTransient
   return error instanceof ConnectionError || error instanceof ClientTimeoutError
 }
@@ -88,8 +92,11 @@ export class Reader {
       } catch (error) {
         if (!isTransient(error) || this.#isClosed) throw error
         const pauseMs = BACKOFF_MS[failures]
-        if (pauseMs === undefined)
-          throw new RetriesExhaustedError(`The ${this.side} keeps failing: ${(error as Error).message}`)
+        if (pauseMs === undefined) {
+          const isUnavailable = error instanceof ServerError && error.code === ERROR_CODE.unavailable
+          const advice = isUnavailable ? ` (${UNAVAILABLE_ADVICE[this.side]})` : ""
+          throw new RetriesExhaustedError(`The ${this.side} keeps failing: ${(error as Error).message}${advice}`)
+        }
         await sleep(pauseMs)
       }
     }

@@ -104,9 +104,10 @@ test("every type keeps its values, write times and TTLs across a kill", { timeou
 test("counters and lists stay exact when acknowledgements are lost", { timeout: 120_000 }, async () => {
   await create("lost", "CREATE TABLE lost.c (k int PRIMARY KEY, n counter)")
   await source.execute("CREATE TABLE lost.l (k int PRIMARY KEY, l list<text>)")
-  await source.execute("UPDATE lost.c SET n = n + 1684107116 WHERE k = 1")
+  await source.execute("UPDATE lost.c SET n = n + 1684106348 WHERE k = 1")
   await source.execute("INSERT INTO lost.l (k, l) VALUES (1, ['lose this', 'x', 'x'])")
   // The proxy cuts the connection instead of passing on the response to the first write of each of these values.
+  // The counter's value, 1684106348, has the bytes of "dall".
   const values = new Set(["dall", "lose this"])
   const proxy = createServer((client) => {
     const server = connect(9042, TO)
@@ -123,7 +124,7 @@ test("counters and lists stay exact when acknowledgements are lost", { timeout: 
   const { code } = await importHere("lost", { proxyPort: (proxy.address() as AddressInfo).port })
   proxy.close()
   expect([code, values.size]).toEqual([0, 0])
-  expect(await json(target, "SELECT n FROM lost.c")).toEqual([[1684107116]])
+  expect(await json(target, "SELECT n FROM lost.c")).toEqual([[1684106348]])
   expect(await json(target, "SELECT l FROM lost.l")).toEqual([[["lose this", "x", "x"]]])
 })
 
