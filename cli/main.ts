@@ -117,6 +117,14 @@ function addTestingCommands(program: Command): void {
 function addDataCommands(program: Command): void {
   addPassThroughCommand(
     program,
+    "import",
+    "copy keyspaces from a Cassandra, ScyllaDB or Belvedere cluster: import --help",
+    async (args: string[]) => {
+      await (await import("./import/import-command.ts")).runImportCommand(args)
+    },
+  )
+  addPassThroughCommand(
+    program,
     "backup",
     "take a point-in-time backup of a whole cluster: backup --help",
     async (args: string[]) => {

@@ -114,7 +114,9 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
   }
   const indexes = await rowsOf<IndexRow>("indexes")
   type Described = { type: string; name: string; create_statement: string }
-  const described = (await isBelvedere(reader)) ? await reader.objects<Described>(`DESCRIBE KEYSPACE ${quoted(name)}`) : null
+  const described = (await isBelvedere(reader))
+    ? await reader.objects<Described>(`DESCRIBE KEYSPACE ${quoted(name)}`)
+    : null
   const views = (await rowsOf<OptionsRow>("views")).map((row) =>
     tableOf(name, row["view_name"] as string, row, columns),
   )

@@ -174,7 +174,8 @@ export class Writer extends Reader {
 }
 
 function checkIsRead(text: string): void {
-  if (!/^(SELECT|DESCRIBE|LIST) /.test(text)) throw new Error(`Refusing to send a statement that is not a read: ${text}`)
+  if (!/^(SELECT|DESCRIBE|LIST) /.test(text))
+    throw new Error(`Refusing to send a statement that is not a read: ${text}`)
 }
 
 function timeUuidMs(uuid: Buffer): number {

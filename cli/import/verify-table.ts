@@ -47,8 +47,7 @@ class Verification {
       })
     }
     const { source, target } = this.#differences
-    const outcome =
-      source + target === 0 ? "all equal" : `${source} missing or different, ${target} only on the target`
+    const outcome = source + target === 0 ? "all equal" : `${source} missing or different, ${target} only on the target`
     this.#transfer.report.result(`${this.#pair.source.name}: verified ${rowsText(count)}, ${outcome}`)
     return source + target === 0
   }

@@ -110,6 +110,10 @@ const TIMED: Readonly<Record<string, readonly string[]>> = {
   bare: [],
   by_v: [],
 }
+/** Native values are compared as bytes, which is exact, and works for the empty values that Cassandra's JSON fails on. */
+const EVERY_VALUE = [["k", "int"], ["c", "int"], ["st", "text"], ["sl", "list<int>"], ...COLUMNS].map(
+  ([name, type], at) => `${/<|blob|address/.test(type!) ? name : `${type}AsBlob(${name})`} AS v${at}`,
+)
 const OTHER_QUERIES = [
   "SELECT JSON k, c FROM KS.every WHERE k = 0 AND s CONTAINS 3",
   "SELECT JSON k, c FROM KS.every WHERE k = 0 AND a = 'ABC'",
@@ -133,7 +137,7 @@ export async function assertEqualData(source: Client, target: Client, ks: string
   }
   let [rows, expiring] = [0, 0]
   for (const [table, columns] of Object.entries(TIMED)) {
-    rows += await compare(`SELECT JSON * FROM ${ks}.${table}`)
+    rows += await compare(`SELECT JSON ${table === "every" ? EVERY_VALUE.join(", ") : "*"} FROM ${ks}.${table}`)
     if (columns.length === 0) continue
     const select = (call: string): string =>
       `SELECT JSON ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`

@@ -93,7 +93,9 @@ test("every type keeps its values, write times and TTLs across a kill", { timeou
   const tls = ["--from-ca", certificates.authority, "--from-skip-host-check"]
   const { code, out, error } = await belvedere("import", ...argsOf("shop"), ...tls, "--verify")
   expect(error).toBe("note: roles and permissions are not copied\n")
-  expect(out).toMatch(/counts: already copied 91 rows\n[^]*every: resuming after [^]*every: verified 93 rows, all equal/)
+  expect(out).toMatch(
+    /counts: already copied 91 rows\n[^]*every: resuming after [^]*every: verified 93 rows, all equal/,
+  )
   expect(code).toBe(0)
   await assertEqualData(source, target, "shop")
   // Copying everything again must neither add to a counter nor repeat a list's elements.
