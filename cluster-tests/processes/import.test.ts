@@ -11,6 +11,7 @@ import { type ImportOptions, runImport } from "../../cli/import/run-import.ts"
 import { Reader, Writer } from "../../cli/import/session.ts"
 import { RateLimiter } from "../../cli/import/throttle.ts"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { takeLockFile } from "../../runtime/real/lock-file.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { assertEqualData, load } from "../oracle/import-data.ts"
 import { killImport } from "../oracle/import-kill.ts"
@@ -33,7 +34,8 @@ beforeAll(async () => {
     return launch("belvedere start", data, address, options, ["--dynamic-data-masking", ...nodeOptions])
   }
   const security = ["--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer"]
-  const tls = ["--client-encryption-options", `{enabled: true, optional: true, keystore: ${certificates.server}}`]
+  const stores = `keystore: ${certificates.server}, truststore: ${certificates.authority}`
+  const tls = ["--client-encryption-options", `{enabled: true, optional: true, require_client_auth: true, ${stores}}`]
   clusters = await Promise.all([start(FROM, ...security, "--default-superuser", ...tls), start(TO)])
 }, 120_000)
 afterAll(async () => {
@@ -45,10 +47,8 @@ afterAll(async () => {
 })
 
 const statePath = (ks: string): string => join(directory.path, `${ks}.json`)
-const argsOf = (ks: string): string[] => [
-  ...["--from", FROM, "--from-user", "cassandra", "--to", TO],
-  ...["--keyspace", ks, "--state", statePath(ks)],
-]
+const ENDPOINTS = ["--from", FROM, "--from-user", "cassandra", "--to", TO]
+const argsOf = (ks: string): string[] => [...ENDPOINTS, "--keyspace", ks, "--state", statePath(ks)]
 vi.stubEnv("BELVEDERE_FROM_PASSWORD", "cassandra")
 
 async function create(ks: string, ...statements: string[]): Promise<void> {
@@ -90,7 +90,7 @@ async function importHere(ks: string, setup: Setup = {}): Promise<{ code: number
 test("every type keeps its values, write times and TTLs across a kill", { timeout: 180_000 }, async () => {
   await load(source, "shop", 90)
   await killImport([...argsOf("shop"), "--rate", "30"], statePath("shop"), target, "shop.every")
-  const tls = ["--from-ca", certificates.authority, "--from-skip-host-check"]
+  const tls = ["--from-ca", certificates.authority, "--from-cert", certificates.client, "--from-skip-host-check"]
   const { code, out, error } = await belvedere("import", ...argsOf("shop"), ...tls, "--verify")
   expect(error).toBe("note: roles and permissions are not copied\n")
   expect(out).toMatch(
@@ -154,8 +154,13 @@ test("a sample is continued, existing rows need --merge, and differences are sho
   await expect(importHere("d", { merge: true })).rejects.toThrow("differs in the column v")
 })
 
-test("without element times, a collection gets its row's; a row expires with its last cell", async () => {
+test("from Cassandra 3.11, options are translated, and a collection gets its row's times", async () => {
   class Cassandra3 extends Reader {
+    override async objects<T>(text: string): Promise<T[]> {
+      const rows = await super.objects<T>(text)
+      const options = { dclocal_read_repair_chance: 0.1, speculative_retry: "95PERCENTILE" }
+      return /system_schema\.(tables|views)/.test(text) ? rows.map((row) => ({ ...row, ...options })) : rows
+    }
     override prepare(text: string): Promise<Prepared> {
       if (!/writetime\("s"\)|view_status/.test(text)) return super.prepare(text)
       return Promise.reject(new ServerError(ERROR_CODE.invalid, "not in this version", Buffer.alloc(0)))
@@ -169,6 +174,9 @@ test("without element times, a collection gets its row's; a row expires with its
     "UPDATE old.t USING TIMESTAMP 7 AND TTL 5000 SET w = 1 WHERE k = 1",
   )
   const { code, out } = await importHere("old", { SourceClass: Cassandra3, verify: true })
+  expect(out).toContain("table old.t: dropped dclocal_read_repair_chance = 0.1")
+  const speculation = "SELECT speculative_retry FROM system_schema.tables WHERE keyspace_name = 'old'"
+  expect(await json(target, speculation)).toEqual([["95p"]])
   expect(out).toContain("the source hides the write times and TTLs of s")
   expect(code).toBe(0)
   expect(await json(target, "SELECT writetime(s) FROM old.t")).toEqual([[[7]]])
@@ -217,6 +225,9 @@ test("masked values are refused, and with UNMASK the values and the masks are co
 test("mistakes are refused with their cause", { timeout: 120_000 }, async () => {
   await create("x")
   await expect(importHere("nope")).rejects.toThrow("The source has no user keyspace nope")
+  const lock = takeLockFile(`${statePath("x")}.lock`)
+  await expect(importHere("x")).rejects.toThrow("Another import is using")
+  lock.release()
   writeFileSync(statePath("x"), "{")
   await expect(importHere("x")).rejects.toThrow("is not the state file of an import")
   const tables = { "x.t": { identity: "", position: "AA==", rows: 1, isComplete: false } }
