@@ -1,6 +1,6 @@
 // The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
 import { existsSync } from "node:fs"
-import { Command, InvalidArgumentError } from "commander"
+import { Command, InvalidArgumentError, Option } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
@@ -169,13 +169,17 @@ function addPassThroughCommand(
 function addStart(program: Command): void {
   program
     .command("start")
-    .description("start a local cluster in the foreground, and load a sample data set unless --empty is given")
+    .description(
+      "start a local cluster in the foreground, and load a sample data set unless --empty or --init is given",
+    )
     .argument("[options...]", "options of `belvedere node` for every node, given after --", collectNodeArg)
     .option("--nodes <count>", "number of nodes", integer(1, 100), 3)
     .option("--data-centers <count>", "assign nodes round-robin to datacenter1, datacenter2 …", integer(1, 100))
     .option("--racks <count>", "assign the nodes of each data centre round-robin to rack1, rack2 …", integer(1, 100))
     .option("--data <directory>", "directory for the nodes' data", directoryPath, ".belvedere")
     .option("--empty", "do not load the sample data set", false)
+    .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
+    .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))
     .option("--json", "print one JSON object when the cluster is ready, and nothing else", false)
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
     .option("--listen-port <port>", "internode port", integer(1, 65535), DEFAULTS.listenPort)

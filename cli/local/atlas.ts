@@ -135,7 +135,7 @@ async function insertWithRetry(client: Client, cities: readonly City[], consiste
 export async function createViews(
   client: Client,
   nodes: () => number,
-  progress: (building: readonly string[]) => void,
+  progress: (building: readonly string[]) => Promise<void> | void,
 ): Promise<void> {
   for (const view of VIEWS) await client.execute(view.text)
   for (;;) {
@@ -149,7 +149,7 @@ export async function createViews(
       if (status.rows.filter((row) => row["status"] === "SUCCESS").length < nodes()) building.push(view.name)
     }
     if (building.length === 0) return
-    progress(building)
+    await progress(building)
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }

@@ -90,7 +90,8 @@ interface ForkOptions {
 }
 
 async function fork(name: string, { data, into, firstAddress }: ForkOptions): Promise<void> {
-  const { copySnapshot, findFreeAddresses } = await import("./cluster-copies.ts")
+  const { copySnapshot } = await import("./cluster-copies.ts")
+  const { findFreeAddresses } = await import("./free-addresses.ts")
   const target = resolve(into ?? `${resolve(data)}-${name}`)
   const numbers = await copySnapshot(resolve(data), name, target)
   const addresses = await findFreeAddresses(maxOf(numbers))

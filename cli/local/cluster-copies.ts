@@ -15,8 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { IS_WINDOWS, retryWhileBusy, windowsNameFault } from "../../runtime/real/windows-files.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
-import { DEFAULTS } from "../../node/settings/config.ts"
-import { addressAfter, canBind, nodesIn } from "../../node/local/local-cluster.ts"
+import { nodesIn } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { readMembership, writeMembership } from "../../node/members/membership.ts"
 
@@ -131,38 +130,4 @@ function copy(from: string, to: string): void {
   // Skip lock files, which belong to the running processes. Use copy-on-write clones if the file system supports them.
   const filter = (path: string): boolean => path === from || !/(^|[/\\.])lock(\.takeover)?$/.test(path)
   cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter })
-}
-
-export interface ClusterAddresses {
-  readonly firstAddress: string
-  readonly nativePort: number
-  readonly listenPort: number
-  readonly adminPort: number
-}
-
-/**
- * Finds addresses and ports for a cluster of `nodes` nodes that do not clash with running clusters. It tries the next
- * blocks of loopback addresses, or of ports if only 127.0.0.1 exists.
- */
-export async function findFreeAddresses(nodes: number): Promise<ClusterAddresses> {
-  const { nativePort, listenPort, adminPort } = DEFAULTS
-  const hasOwnAddresses = await canBind("127.0.0.11")
-  for (let step = 1; step < 20; step++) {
-    const shift = hasOwnAddresses ? 0 : 100 * step
-    const firstAddress = hasOwnAddresses ? addressAfter("127.0.0.1", 10 * step) : "127.0.0.1"
-    const candidate = {
-      firstAddress,
-      nativePort: nativePort + shift,
-      listenPort: listenPort + shift,
-      adminPort: adminPort + shift,
-    }
-    const ports = [candidate.nativePort, candidate.listenPort, candidate.adminPort]
-    const wanted = Array.from({ length: nodes }, (_, node) =>
-      ports.map((port) =>
-        hasOwnAddresses ? ([addressAfter(firstAddress, node), port] as const) : ([firstAddress, port + node] as const),
-      ),
-    ).flat()
-    if ((await Promise.all(wanted.map(([address, port]) => canBind(address, port)))).every(Boolean)) return candidate
-  }
-  throw new Error("no free addresses or ports for another cluster: choose an address with --first-address")
 }

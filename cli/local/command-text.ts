@@ -6,16 +6,19 @@ export const DEFAULT_DATA = ".belvedere"
  * Returns how to invoke a command: through npm scripts in a checkout, or through npx in an installed package. Arguments
  * can be appended.
  */
-export function commandText(command: "cluster" | "cqlsh"): string {
+export function commandText(command: "cluster" | "cqlsh" | "start"): string {
   if (!import.meta.url.endsWith(".ts")) return `npx belvedere ${command}`
-  return command === "cqlsh" ? "npm run cqlsh --" : `npm run belvedere -- ${command}`
+  return { cluster: "npm run belvedere -- cluster", cqlsh: "npm run cqlsh --", start: "npm start --" }[command]
 }
 
 /** Returns the command line that runs `belvedere cluster` with `args` against the cluster in `directory`. */
 export function clusterCommandText(args: string, directory: string): string {
-  const data =
-    directory === resolve(DEFAULT_DATA)
-      ? ""
-      : ` --data ${/^[\w./-]+$/.test(directory) ? directory : JSON.stringify(directory)}`
+  const data = directory === resolve(DEFAULT_DATA) ? "" : ` --data ${shellWord(directory)}`
   return `${commandText("cluster")} ${args}${data}`
+}
+
+/** Quotes `text` if a shell would otherwise split or expand it. */
+export function shellWord(text: string): string {
+  if (/^[\w./:=,-]+$/.test(text)) return text
+  return process.platform === "win32" ? `"${text.replaceAll('"', '""')}"` : `'${text.replaceAll("'", "'\\''")}'`
 }

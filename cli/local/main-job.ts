@@ -1,21 +1,21 @@
 // The "main job" is the demo that `npm start` runs on its cluster: it loads a data set of cities, creates views and
 // shows sample queries.
 import { Client, types } from "cassandra-driver"
-import { Presets, SingleBar } from "cli-progress"
 import { KEYSPACE, createAtlas, createViews, isLoaded, loadCities, readCities } from "./atlas.ts"
-import { SUPERUSER } from "../../node/settings/security-settings.ts"
+import { Connection } from "../client/connection.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { commandText } from "./command-text.ts"
+import { connectionOptions, superuserCredentials } from "./local-connection.ts"
+import { Progress } from "./progress.ts"
+import { builtFraction, runningBuilds } from "./view-builds.ts"
 
 const CONCURRENCY = 256
 
 /** Creates a cassandra-driver client for a local cluster. */
 export function connect(cluster: LocalCluster): Client {
-  // If the nodes require a password, they read it from the same environment variable.
-  const password = process.env["CASSANDRA_SUPERUSER_PASSWORD"] ?? ""
   return new Client({
-    ...(password === "" ? {} : { credentials: { username: SUPERUSER, password } }),
+    credentials: superuserCredentials(),
     contactPoints: cluster.nodes.map((node) => `${node.address}:${node.nativePort}`),
     localDataCenter: "datacenter1",
     pooling: { maxRequestsPerConnection: 2048 },
@@ -23,13 +23,13 @@ export function connect(cluster: LocalCluster): Client {
   })
 }
 
-export async function runMainJob(cluster: LocalCluster, print: (line: string) => void): Promise<void> {
+export async function runMainJob(cluster: LocalCluster, print: (line: string) => void, hasBar = false): Promise<void> {
   const client = connect(cluster)
   try {
     await client.connect()
     if (await isLoaded(client)) print(`The data set is already loaded: keyspace ${KEYSPACE}.`)
-    else await load(client, cluster.nodes.length, print)
-    await createViewsWithTiming(client, cluster, print)
+    else await load(client, cluster.nodes.length, print, hasBar)
+    await createViewsWithTiming(client, cluster, print, hasBar)
     await showQueries(client, print)
     const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
     print(
@@ -43,24 +43,20 @@ export async function runMainJob(cluster: LocalCluster, print: (line: string) =>
   }
 }
 
-async function load(client: Client, nodes: number, print: (line: string) => void): Promise<void> {
+async function load(client: Client, nodes: number, print: (line: string) => void, hasBar: boolean): Promise<void> {
   await createAtlas(client, Math.min(3, nodes))
   const cities = readCities()
   const startedMs = performance.now()
-  const bar = process.stdout.isTTY
-    ? new SingleBar(
-        { format: "Loading cities |{bar}| {value}/{total} {eta_formatted}", hideCursor: true },
-        Presets.shades_classic,
-      )
-    : null
-  if (bar === null) print(`Loading ${cities.length} cities`)
-  bar?.start(cities.length, 0)
-  await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) => bar?.update(done))
-  bar?.stop()
-  const seconds = (performance.now() - startedMs) / 1000
-  print(
-    `Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} rows/s`,
-  )
+  const progress = new Progress(`Loading ${cities.length} cities`, print, hasBar)
+  try {
+    await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) =>
+      progress.update(done / cities.length),
+    )
+  } finally {
+    progress.stop()
+  }
+  const rate = Math.round((1000 * cities.length) / (performance.now() - startedMs))
+  print(`Loaded ${cities.length} cities at QUORUM in ${progress.elapsed}: ${rate} rows/s`)
 }
 
 function isRunning({ state }: LocalNode): boolean {
@@ -71,20 +67,30 @@ async function createViewsWithTiming(
   client: Client,
   cluster: LocalCluster,
   print: (line: string) => void,
+  hasBar: boolean,
 ): Promise<void> {
   // Wait only for running nodes. A node that failed to start or has exited builds its ranges when it is back.
   const running = (): number => cluster.nodes.filter(isRunning).length
   const startedMs = performance.now()
-  let waited = false
-  await createViews(client, running, (building) => {
-    if (!waited) print(`Building ${building.join(", ")}`)
-    waited = true
-  })
-  const nodes = running()
-  if (waited)
-    print(
-      `Views built on ${nodes} node${nodes === 1 ? "" : "s"} in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`,
-    )
+  const connection = await Connection.open(connectionOptions(cluster))
+  let build: { readonly names: readonly string[]; readonly progress: Progress } | undefined
+  try {
+    await createViews(client, running, async (building) => {
+      build ??= {
+        names: building.map((name) => `${KEYSPACE}.${name}`),
+        progress: new Progress(`Building ${building.length} view${building.length === 1 ? "" : "s"}`, print, hasBar),
+      }
+      // Progress is only for display, so the build continues if the node that reports it has stopped.
+      const builds = await runningBuilds(connection).catch(() => null)
+      if (builds !== null) build.progress.update(builtFraction(build.names, builds))
+    })
+  } finally {
+    build?.progress.stop()
+    connection.close()
+  }
+  if (build === undefined) return
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
+  print(`Views built on ${running()} node${running() === 1 ? "" : "s"} in ${seconds} s: ${build.names.join(", ")}`)
 }
 
 async function showQueries(client: Client, print: (line: string) => void): Promise<void> {

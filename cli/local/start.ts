@@ -1,12 +1,13 @@
-// `npm start`: runs a local cluster in the foreground, and loads the sample data set unless --empty is given.
+// `npm start`: runs a local cluster in the foreground, and loads the sample data set unless --empty or --init is given.
 //
 // This process supervises the nodes. It reports a node that exits, but does not restart it; other terminals control the
 // nodes through local-control.ts. It keeps running even when no node does, because the user may have stopped all nodes
 // in order to start them again.
 //
 // Ctrl-C, SIGTERM and SIGHUP drain and stop the cluster. With --exit-on-node-failure, so does a node that exits without
-// having been stopped or killed by a command.
+// having been stopped or killed by a command. With --shell, so does leaving the shell.
 import { mkdirSync } from "node:fs"
+import { devNull } from "node:os"
 import { resolve } from "node:path"
 import { takeLockFile } from "../../runtime/real/lock-file.ts"
 import { Journal } from "./journal.ts"
@@ -16,6 +17,9 @@ import { type LocalNode, type NodeEnd, endText } from "../../node/local/local-no
 import { type Layout, resolveLayout } from "../../node/members/local-layout.ts"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { clusterCommandText } from "./command-text.ts"
+import { InitScripts, hasPendingScripts } from "./init-scripts.ts"
+import { connectionOptions } from "./local-connection.ts"
+import { portAdvice } from "./port-advice.ts"
 
 export interface StartOptions extends Partial<Layout> {
   readonly nodes: number
@@ -28,6 +32,10 @@ export interface StartOptions extends Partial<Layout> {
   readonly firstAddress: string
   readonly verbose: boolean
   readonly exitOnNodeFailure?: boolean
+  /** A script, or a directory of scripts, to run on a new cluster. */
+  readonly init?: string
+  /** Whether to open the CQL shell once the cluster is ready. */
+  readonly shell?: boolean
   /** Additional arguments for every node's command line. */
   readonly nodeArguments: readonly string[]
 }
@@ -42,6 +50,7 @@ interface Run {
   readonly cluster: LocalCluster
   readonly directory: string
   readonly options: StartOptions
+  readonly scripts: InitScripts | null
   readonly print: Printer
   readonly printError: Printer
   /** True once the first attempt to start every node has finished. */
@@ -52,7 +61,8 @@ interface Run {
 
 /**
  * Runs the cluster until it is stopped, and resolves with the process's exit code. The code is 1 if nothing could be
- * started, or if a node failure stopped the cluster under --exit-on-node-failure.
+ * started, if an --init script failed, or if a node failure stopped the cluster under --exit-on-node-failure. If the
+ * shell ends the cluster, the code is the shell's.
  */
 export async function start(options: StartOptions): Promise<number> {
   // Keep the cluster running if the reader of its output has closed the pipe.
@@ -63,7 +73,9 @@ export async function start(options: StartOptions): Promise<number> {
   const lock = lockDirectory(directory, printError)
   if (lock === null) return 1
   let layout: Layout
+  let scripts: InitScripts | null
   try {
+    scripts = options.init === undefined ? null : new InitScripts(options.init, directory)
     layout = resolveLayout(directory, options, membersIn(directory).length === 0)
   } catch (error) {
     printError((error as Error).message)
@@ -98,7 +110,16 @@ export async function start(options: StartOptions): Promise<number> {
     cluster.retire()
     setExitCode(exitCode)
   }
-  const run: Run = { cluster, directory, options, print, printError, isInitialStartDone: false, fail: () => stop(1) }
+  const run: Run = {
+    cluster,
+    directory,
+    options,
+    scripts,
+    print,
+    printError,
+    isInitialStartDone: false,
+    fail: () => stop(1),
+  }
   onStopSignal(
     () => stop(0),
     () => void Promise.all(cluster.nodes.map((node) => node.kill())),
@@ -107,7 +128,8 @@ export async function start(options: StartOptions): Promise<number> {
   try {
     print(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
     const outcome = await Promise.race([stopped, bringUp(run, stopping.signal)])
-    if (outcome === "nothing started") return 1
+    if (outcome === "failed") return 1
+    if (options.shell === true && !stopping.signal.aborted) void openShell(run).then(stop)
     const exitCode = await stopped
     print("Draining and stopping all nodes")
     return exitCode
@@ -143,40 +165,72 @@ function lockDirectory(directory: string, printError: Printer): ReturnType<typeo
 }
 
 /** Starts the nodes and loads the data set. Prints nothing further once `stopping` is aborted. */
-async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing started"> {
+async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"> {
   const { cluster, directory, options, print, printError } = run
-  const startedMs = performance.now()
   // In a new cluster, the other nodes cannot join without node1. Whether the cluster is new is judged by their data
   // alone, because an earlier, failed start may have left data on node1 only.
   const needFirst = isNew(cluster.nodes.slice(1))
   await startNodes(cluster, needFirst, printError)
   if (stopping.aborted) return "up"
   const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
+  const advice = await portAdvice(cluster, options)
+  if (advice !== null) printError(advice)
   if (stopped.length === cluster.nodes.length) {
     printError(
       `No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster cannot start without node1." : ""}`,
     )
-    return "nothing started"
+    return "failed"
   }
   run.isInitialStartDone = true
   if (stopped.length > 0) printError(restartHint(run, stopped))
   const members = membersIn(directory).length
   if (members > options.nodes)
     printError(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
-  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
-  if (!options.empty) {
-    await (await import("./main-job.ts")).runMainJob(cluster, print).catch((error: unknown) => {
-      if (!stopping.aborted) printError(`The data set is not complete: ${(error as Error).message}`)
-    })
-  }
+  const isLoaded = await loadData(run, stopping)
   if (stopping.aborted) return "up"
+  if (!isLoaded) return "failed"
   if (options.json) process.stdout.write(JSON.stringify(describe(cluster)) + "\n")
   else {
-    print(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
+    const end = options.shell === true ? "Leaving the shell" : "Ctrl-C"
+    print(
+      `Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${process.uptime().toFixed(1)} s). ${end} stops it.`,
+    )
     const { address, adminPort } = cluster.nodes[0] as LocalNode
     print(`Watch it and inject faults: http://${address}:${adminPort}/`)
   }
   return "up"
+}
+
+/** Runs the --init scripts or loads the sample data set. Resolves with false if a script failed. */
+async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
+  const { cluster, directory, options, scripts, print } = run
+  const printError: Printer = (line) => void (stopping.aborted || run.printError(line))
+  const hasBar = process.stdout.isTTY && !options.json
+  try {
+    if (scripts !== null) {
+      if (!(await scripts.run(cluster, { print, printError }))) return false
+      await (await import("./view-builds.ts")).waitForViewBuilds(cluster, print, hasBar)
+      return true
+    }
+    if (hasPendingScripts(directory))
+      printError("This cluster's --init scripts have not finished: pass --init to continue them.")
+    if (!options.empty) await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
+    return true
+  } catch (error) {
+    printError(`The data set is not complete: ${(error as Error).message}`)
+    return scripts === null
+  }
+}
+
+/** Resolves with the shell's exit code. The user's cqlshrc is not read, because it may describe another cluster. */
+async function openShell({ cluster, printError }: Run): Promise<number> {
+  try {
+    const { host, port, credentials } = connectionOptions(cluster)
+    return await (await import("../shell/shell.ts")).runShell(["--cqlshrc", devNull, host, String(port)], credentials)
+  } catch (error) {
+    printError((error as Error).message)
+    return 1
+  }
 }
 
 /** Resolves when every node accepts clients or has failed to start. Nodes that exit are reported by reportEnd. */
@@ -196,11 +250,6 @@ async function startNodes(cluster: LocalCluster, needFirst: boolean, printError:
 function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   const { cluster, printError } = run
   printError(`${node.name} exited unexpectedly${endText(end)}`)
-  if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
-    printError(
-      "Its port is in use, perhaps by another cluster. --first-address 127.0.0.11 runs this cluster on other addresses; `start --help` lists the ports.",
-    )
-  }
   if (run.options.exitOnNodeFailure === true) {
     printError("Stopping the other nodes (--exit-on-node-failure)")
     return run.fail()

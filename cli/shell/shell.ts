@@ -19,16 +19,15 @@ import { Session } from "./session.ts"
 import { type Arguments, parseArguments } from "./settings/arguments.ts"
 import { Cqlshrc } from "./settings/cqlshrc.ts"
 import { expandHome } from "./settings/ini-file.ts"
-import { findLogin } from "./settings/security.ts"
+import { type Login, findLogin } from "./settings/security.ts"
 import { type ShellSettings, connectionOptions, shellSettings } from "./settings/shell-settings.ts"
 
 /**
  * Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. It removes its listeners and
- * restores the terminal's mode, so the calling process can continue.
- */
-export async function runShell(args: readonly string[]): Promise<number> {
+ * restores the terminal's mode, so the calling process can continue. `login` overrides the configured one. */
+export async function runShell(args: readonly string[], login?: Login): Promise<number> {
   const output = new StandardOutput()
-  const code = await run(args, output).catch((error: unknown) => {
+  const code = await run(args, output, login).catch((error: unknown) => {
     if (error instanceof CommanderError) return error.exitCode
     output.printError(`${(error as Error).message}\n`)
     return error instanceof InterruptError ? 130 : 1
@@ -36,7 +35,7 @@ export async function runShell(args: readonly string[]): Promise<number> {
   return (await output.close()) ? code : code || 1
 }
 
-async function run(argv: readonly string[], output: Output): Promise<number> {
+async function run(argv: readonly string[], output: Output, login?: Login): Promise<number> {
   const warn = (text: string): void => output.printError(`${text}\n`)
   const args = parseArguments(argv)
   const rc = new Cqlshrc(args.cqlshrc, warn)
@@ -45,7 +44,7 @@ async function run(argv: readonly string[], output: Output): Promise<number> {
   const isInteractive = script === null && (args.tty ?? rc.boolean("ui", "tty") ?? process.stdin.isTTY === true)
   const showPrompt = isInteractive ? (prompt: string): void => output.print(prompt) : undefined
   const stdin = new StreamLines(() => process.stdin, settings.encoding, showPrompt)
-  const session = await connect(args, rc, settings, output, stdin)
+  const session = await connect(args, rc, settings, output, stdin, login ?? findLogin(args, rc, warn))
   const interrupt = (): void => session.interrupt.abort()
   process.on("SIGINT", interrupt)
   try {
@@ -83,9 +82,9 @@ async function connect(
   settings: ShellSettings,
   output: Output,
   stdin: LineSource,
+  login: Login | undefined,
 ): Promise<Session> {
   const target = connectionOptions(args, rc)
-  const login = findLogin(args, rc, (text) => output.printError(`${text}\n`))
   const credentials = login && { username: login.username, password: login.password ?? (await askPassword(stdin)) }
   const options = { ...target, credentials }
   if (settings.isDebug)

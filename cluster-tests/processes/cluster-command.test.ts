@@ -135,7 +135,7 @@ test("the cluster starts although one node fails to, and exits with code 1 only 
     // No cluster is running, so the message must not suggest restarting the node. It suggests another address instead.
     const { error } = await belvedere("start", ...args)
     expect(error).not.toContain("again with")
-    expect(error).toContain("--first-address 127.0.0.11 runs this cluster on other addresses")
+    expect(error).toMatch(/use these free addresses:\n {2}npm start -- --(first-address|native-port) /)
     await free()
     await take(addressAfter(address, 1))
     const second = await launch("belvedere start", other.path, address)

@@ -1,0 +1,91 @@
+// `belvedere start` with --init and --shell, and its advice when a port is in use.
+// @module-tag bulk
+import { spawn } from "node:child_process"
+import { mkdirSync, writeFileSync } from "node:fs"
+import { type AddressInfo, createServer } from "node:net"
+import { join } from "node:path"
+import { text } from "node:stream/consumers"
+import { gzipSync } from "node:zlib"
+import { expect, onTestFinished, test } from "vitest"
+import { FIRST_ADDRESS } from "./cluster.ts"
+import { LAUNCHER, temporaryDirectory } from "./launcher.ts"
+
+const KEYSPACE = "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3};\n"
+
+function directory(): string {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  return path
+}
+
+async function run(program: string, args: readonly string[], input: string, env = {}) {
+  const child = spawn(program, args, { cwd: join(LAUNCHER, "../.."), env: { ...process.env, ...env } })
+  onTestFinished(() => void child.kill())
+  child.stdin.on("error", () => undefined).end(input)
+  const code = new Promise((done) => child.once("exit", done))
+  return { out: await text(child.stdout), error: await text(child.stderr), code: await code }
+}
+
+function start(args: readonly string[], input: string, env = {}) {
+  const fixed = ["start", "--nodes", "1", "--first-address", FIRST_ADDRESS, "--shell"]
+  return run(process.execPath, [LAUNCHER, ...fixed, ...args], input, env)
+}
+
+test("--init runs scripts once and in order, and continues with the one that failed", async () => {
+  const root = directory()
+  const args = ["--data", join(root, "data"), "--init", join(root, "db")]
+  mkdirSync(join(root, "db"))
+  expect(await start(args, "")).toMatchObject({ code: 1, error: expect.stringContaining("has no *.cql") })
+  const write = (name: string, content: string | Buffer) => writeFileSync(join(root, "db", name), content)
+  write(
+    "1-schema.cql",
+    `${KEYSPACE}CREATE TABLE ks.c (k int PRIMARY KEY, n counter);\nCREATE TABLE ks.t (k int PRIMARY KEY, v text);`,
+  )
+  write("2-seed.cql.gz", gzipSync("UPDATE ks.c SET n = n + 41 WHERE k = 1; INSERT INTO ks.t (k, v) VALUES (7, 'Zoë');"))
+  write("10-view.cql", "\nCREATE MATERIALIZED VIEW ks.by_v;\nDROP KEYSPACE ks;")
+  write("README.md", "not a script")
+  const failed = await start(args, "")
+  expect(failed).toMatchObject({ code: 1, error: expect.stringMatching(/10-view\.cql:2:[^]*runs it again/) })
+  expect(failed.out).not.toContain("Cluster is ready")
+
+  write(
+    "10-view.cql",
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k);",
+  )
+  const queries =
+    "SELECT n FROM ks.c;\nSELECT k FROM ks.by_v WHERE v = 'Zoë';\nSELECT view_name FROM system.built_views;\n"
+  const results = /Cluster is ready[^]*\n 41\n[^]*\n 7\n[^]* by_v\n[^]*Draining/
+  const continued = await start(args, queries)
+  expect(continued).toMatchObject({ code: 0, error: "", out: expect.stringMatching(results) })
+  expect(continued.out.match(/^Running .*/gm)).toEqual([`Running ${join(root, "db/10-view.cql")}`])
+
+  const again = await start(args, `${queries}SELECT * FROM atlas.cities;\n`)
+  expect(again).toMatchObject({ code: 2, out: expect.stringMatching(results), error: expect.stringContaining("atlas") })
+  expect(again.out).toContain("the cluster is not new")
+})
+
+test("--init and --shell log in as the superuser", async () => {
+  const root = directory()
+  writeFileSync(join(root, "roles.cql"), "CREATE ROLE reader;")
+  const args = ["--data", root, "--init", join(root, "roles.cql"), "--", "--authenticator", "PasswordAuthenticator"]
+  expect(await start(args, "LIST ROLES;\n", { CASSANDRA_SUPERUSER_PASSWORD: "a secret" })).toMatchObject({
+    code: 0,
+    out: expect.stringContaining(" reader |"),
+  })
+})
+
+test("the command that is suggested for a port in use starts the cluster with its data and options", async () => {
+  const data = join(directory(), "it's $HOME")
+  expect(await start(["--empty", "--data", data], KEYSPACE)).toMatchObject({ code: 0 })
+  const taken = createServer()
+  await new Promise<void>((done) => taken.listen(0, FIRST_ADDRESS, done))
+  onTestFinished(() => void taken.close())
+  const port = String((taken.address() as AddressInfo).port)
+  const failed = await start(["--empty", "--data", data, "--native-port", port, "--", "--log-level", "WARN"], "")
+  const command = /use these free addresses:\n {2}(.*)/.exec(failed.error)?.[1] ?? ""
+  expect([failed.code, command]).toEqual([1, expect.stringMatching(/^npm start -- .* -- --log-level WARN$/)])
+  expect(await run("sh", ["-c", command], "DESCRIBE ks;\n")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("CREATE KEYSPACE ks"),
+  })
+})
