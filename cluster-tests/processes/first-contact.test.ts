@@ -82,6 +82,7 @@ test("the command that is suggested for a port in use starts the cluster with it
   onTestFinished(() => void taken.close())
   const port = String((taken.address() as AddressInfo).port)
   const failed = await start(["--empty", "--data", data, "--native-port", port, "--", "--log-level", "WARN"], "")
+  expect(failed.error).toContain(`Port ${port} is in use. Stop the program that listens on it, or choose another port with --native-port.`)
   const command = /use these free addresses:\n {2}(.*)/.exec(failed.error)?.[1] ?? ""
   expect([failed.code, command]).toEqual([1, expect.stringMatching(/^npm start -- .* -- --log-level WARN$/)])
   expect(await run("sh", ["-c", command], "DESCRIBE ks;\n")).toMatchObject({

@@ -36,9 +36,16 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
     process.send?.({ ready: true } satisfies NodeIpcMessage)
   } catch (error) {
     log.error(`Exception encountered during startup: ${(error as Error).message}`)
+    if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") log.error(portAdvice(error as { port?: number }, given))
     log.debug((error as Error).stack ?? "")
     process.exit(1)
   }
+}
+
+/** Names the option that sets the port which a failed `listen` reports. */
+function portAdvice({ port }: { readonly port?: number }, { nativePort, adminPort }: NodeConfig): string {
+  const option = port === nativePort ? "--native-port" : port === adminPort ? "--admin-port" : "--listen-port"
+  return `Port ${port} is in use. Stop the program that listens on it, or choose another port with ${option}.`
 }
 
 function stopOnSignals(node: ClusterNode): void {
