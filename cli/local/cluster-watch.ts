@@ -186,6 +186,7 @@ export async function findReplicas(cluster: LocalCluster, table: string, key: st
   if (base.views.length === 0) return [base.found]
   const { Client, types } = await import("cassandra-driver")
   const client = new Client({
+    protocolOptions: { port: node.nativePort },
     contactPoints: [`${node.address}:${node.nativePort}`],
     localDataCenter: "datacenter1",
     queryOptions: { consistency: types.consistencies.one },

@@ -17,6 +17,8 @@ export function connect(cluster: LocalCluster): Client {
   return new Client({
     credentials: superuserCredentials(),
     contactPoints: cluster.nodes.map((node) => `${node.address}:${node.nativePort}`),
+    // The driver learns only the addresses of peers, and would otherwise contact them on port 9042.
+    protocolOptions: { port: connectionOptions(cluster).port },
     localDataCenter: "datacenter1",
     pooling: { maxRequestsPerConnection: 2048 },
     socketOptions: { readTimeout: 30_000 },

@@ -7,6 +7,8 @@ import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { gzipSync } from "node:zlib"
 import { expect, onTestFinished, test } from "vitest"
+import { connect } from "../../cli/local/main-job.ts"
+import { LocalCluster } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { LAUNCHER, temporaryDirectory } from "./launcher.ts"
 
@@ -82,11 +84,28 @@ test("the command that is suggested for a port in use starts the cluster with it
   onTestFinished(() => void taken.close())
   const port = String((taken.address() as AddressInfo).port)
   const failed = await start(["--empty", "--data", data, "--native-port", port, "--", "--log-level", "WARN"], "")
-  expect(failed.error).toContain(`Port ${port} is in use. Stop the program that listens on it, or choose another port with --native-port.`)
+  expect(failed.error).toContain(
+    `Port ${port} is in use. Stop the program that listens on it, or choose another port with --native-port.`,
+  )
   const command = /use these free addresses:\n {2}(.*)/.exec(failed.error)?.[1] ?? ""
   expect([failed.code, command]).toEqual([1, expect.stringMatching(/^npm start -- .* -- --log-level WARN$/)])
   expect(await run("sh", ["-c", command], "DESCRIBE ks;\n")).toMatchObject({
     code: 0,
     out: expect.stringContaining("CREATE KEYSPACE ks"),
   })
+})
+
+test("the sample data goes only to the cluster's own port, and never to a program on the default port", async () => {
+  const cluster = await LocalCluster.create({
+    nodes: 2,
+    directory: directory(),
+    firstAddress: FIRST_ADDRESS,
+    nativePort: 9142,
+  })
+  onTestFinished(() => cluster.stop())
+  await cluster.start()
+  const client = connect(cluster)
+  onTestFinished(() => client.shutdown())
+  await client.connect()
+  expect(client.hosts.keys().toSorted()).toEqual(cluster.nodes.map(({ address }) => `${address}:9142`))
 })
