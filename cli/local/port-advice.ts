@@ -5,7 +5,7 @@ import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { DEFAULT_DATA, commandText, shellWord } from "./command-text.ts"
 import { findFreeAddresses } from "./free-addresses.ts"
-import type { StartOptions } from "./start.ts"
+import type { StartOptions } from "./start-options.ts"
 
 /** Returns advice with a command line whose addresses are free now, or null if no node failed because of its port. */
 export async function portAdvice(cluster: LocalCluster, options: StartOptions): Promise<string | null> {

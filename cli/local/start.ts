@@ -20,25 +20,7 @@ import { clusterCommandText } from "./command-text.ts"
 import { InitScripts, hasPendingScripts } from "./init-scripts.ts"
 import { connectionOptions } from "./local-connection.ts"
 import { portAdvice } from "./port-advice.ts"
-
-export interface StartOptions extends Partial<Layout> {
-  readonly nodes: number
-  readonly data: string
-  readonly empty: boolean
-  readonly json: boolean
-  readonly nativePort: number
-  readonly listenPort: number
-  readonly adminPort: number
-  readonly firstAddress: string
-  readonly verbose: boolean
-  readonly exitOnNodeFailure?: boolean
-  /** A script, or a directory of scripts, to run on a new cluster. */
-  readonly init?: string
-  /** Whether to open the CQL shell once the cluster is ready. */
-  readonly shell?: boolean
-  /** Additional arguments for every node's command line. */
-  readonly nodeArguments: readonly string[]
-}
+import type { StartOptions } from "./start-options.ts"
 
 /** The number of log lines kept for `belvedere cluster logs`, across all nodes. */
 const LOG_LINES = 2000
@@ -72,16 +54,12 @@ export async function start(options: StartOptions): Promise<number> {
   const directory = resolve(options.data)
   const lock = lockDirectory(directory, printError)
   if (lock === null) return 1
-  let layout: Layout
-  let scripts: InitScripts | null
-  try {
-    scripts = options.init === undefined ? null : new InitScripts(options.init, directory)
-    layout = resolveLayout(directory, options, membersIn(directory).length === 0)
-  } catch (error) {
-    printError((error as Error).message)
+  const prepared = prepareDirectory(directory, options, printError)
+  if (prepared === null) {
     lock.release()
     return 1
   }
+  const { layout, scripts } = prepared
   const logs = new Journal(LOG_LINES)
   const events = new Journal(EVENTS)
   const cluster = await LocalCluster.create({
@@ -110,16 +88,8 @@ export async function start(options: StartOptions): Promise<number> {
     cluster.retire()
     setExitCode(exitCode)
   }
-  const run: Run = {
-    cluster,
-    directory,
-    options,
-    scripts,
-    print,
-    printError,
-    isInitialStartDone: false,
-    fail: () => stop(1),
-  }
+  const fail = (): void => stop(1)
+  const run: Run = { cluster, directory, options, scripts, print, printError, isInitialStartDone: false, fail }
   onStopSignal(
     () => stop(0),
     () => void Promise.all(cluster.nodes.map((node) => node.kill())),
@@ -160,6 +130,21 @@ function lockDirectory(directory: string, printError: Printer): ReturnType<typeo
     if (code === "EBUSY")
       printError(`A cluster is already running in ${directory}: ${clusterCommandText("status", directory)}`)
     else printError(`The data directory cannot be used: ${message}`)
+    return null
+  }
+}
+
+/** Records the layout and the pending scripts in the data directory. If that fails, prints the reason and returns null. */
+function prepareDirectory(
+  directory: string,
+  options: StartOptions,
+  printError: Printer,
+): { layout: Layout; scripts: InitScripts | null } | null {
+  try {
+    const scripts = options.init === undefined ? null : new InitScripts(options.init, directory)
+    return { scripts, layout: resolveLayout(directory, options, membersIn(directory).length === 0) }
+  } catch (error) {
+    printError((error as Error).message)
     return null
   }
 }
