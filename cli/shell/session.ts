@@ -8,6 +8,7 @@ import type { DisplayOptions } from "./display/display-options.ts"
 import type { Endpoint } from "./error-text.ts"
 import { interruptible } from "./interrupt.ts"
 import type { Output } from "./output.ts"
+import { SchemaAgreement } from "./schema-agreement.ts"
 import type { ShellSettings } from "./settings/shell-settings.ts"
 
 export const DEFAULT_PAGE_SIZE = 100
@@ -23,6 +24,7 @@ export class Session {
   readonly settings: ShellSettings
   readonly output: Output
   readonly node: NodeInfo
+  readonly schemaAgreement = new SchemaAgreement((text) => this.query(text))
   keyspace: string | null = null
   consistency: Consistency = CONSISTENCY.one
   serialConsistency: Consistency = CONSISTENCY.serial

@@ -4,6 +4,7 @@
 // cqlsh, a failed statement does not stop the remaining ones. Ctrl-C ends a script with 130.
 import { CommanderError } from "commander"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { Connection, type ConnectionOptions, LoginRequiredError } from "../client/connection.ts"
 import { hostText, versionText } from "./commands/show.ts"
 import { connectionErrorText, errorText } from "./error-text.ts"
 import { complete } from "./input/completion.ts"
@@ -85,7 +86,10 @@ async function connect(
   login: Login | undefined,
 ): Promise<Session> {
   const target = connectionOptions(args, rc)
-  const credentials = login && { username: login.username, password: login.password ?? (await askPassword(stdin)) }
+  const credentials = login && {
+    username: login.username,
+    password: login.password ?? ((await requiresLogin(target)) ? await askPassword(stdin) : ""),
+  }
   const options = { ...target, credentials }
   if (settings.isDebug)
     output.printError(
@@ -101,6 +105,17 @@ async function connect(
   } catch (error) {
     session.close()
     throw new Error(`Connection error: ${errorText(error, session.endpoint)}`)
+  }
+}
+
+/** A needless password prompt would block a script, or take its first line. The real connection reports other errors. */
+async function requiresLogin(target: ConnectionOptions): Promise<boolean> {
+  try {
+    const connection = await Connection.open(target)
+    connection.close()
+    return false
+  } catch (error) {
+    return error instanceof LoginRequiredError
   }
 }
 

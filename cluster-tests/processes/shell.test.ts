@@ -6,6 +6,7 @@ import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import { gzipSync } from "node:zlib"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { outputOf, spawnShell } from "../clients/built-in-shell.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 
 const LAUNCHER = resolve(import.meta.dirname, "../../node/launch.mjs")
@@ -103,4 +104,19 @@ test("a script that sources itself ends with an error", async () => {
   const { code, error } = await shell("-f", file)
   expect(code).toBe(2)
   expect(error).toContain("is nested more than 100 levels deep")
+})
+
+test("a user name without a password does not consume a piped statement if the node needs no login", async () => {
+  const { address, nativePort } = cluster.local.node(1)
+  const child = spawnShell(["-u", "app", address, String(nativePort)], { HOME: folder })
+  const output = await outputOf(child, "SELECT rack FROM system.local;\n")
+  expect(output).toEqual({ code: 0, stdout: expect.stringContaining("(1 rows)"), stderr: "" })
+})
+
+test("an encoding that only Python knows does not stop a UTF-8 script, and other bytes are refused", async () => {
+  const file = join(folder, "cp850.cql")
+  writeFileSync(file, "SELECT rack FROM system.local;\n")
+  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({ code: 0, error: expect.stringContaining("cp850") })
+  writeFileSync(file, Buffer.from("-- Zo\x89\n", "latin1"))
+  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({ code: 1, error: expect.stringContaining("cp850.cql:1:") })
 })

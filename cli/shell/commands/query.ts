@@ -10,6 +10,8 @@ import { printTrace } from "./trace.ts"
 const IS_WRITE = /^(insert|update|delete|begin)\b/i
 /** This statement has its own timeout, which is longer than a request's. */
 const IS_WAIT = /^wait\s+for\b/i
+const SCHEMA_MISMATCH =
+  "Warning: schema version mismatch detected; check the schema versions of your nodes in system.local and system.peers.\n"
 
 export async function runQuery(context: CommandContext): Promise<void> {
   const { session, statement } = context
@@ -33,6 +35,7 @@ export async function runQuery(context: CommandContext): Promise<void> {
     return result
   }
   const first = await fetchPage(null)
+  if (first.kind === "schema" && !(await session.schemaAgreement.wait())) session.output.printError(SCHEMA_MISMATCH)
   if (first.kind === "rows") await printRows(context, first, fetchPage)
   if (warnings.size > 0) session.printResult(`\nWarnings :\n${[...warnings].join("\n\n")}\n\n`)
   for (const id of traceIds) await printTrace(context, id, true)

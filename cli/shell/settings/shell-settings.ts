@@ -42,11 +42,21 @@ export function shellSettings(args: Arguments, rc: Cqlshrc, warn: (text: string)
         knownTimeZone(rc.text("ui", "timezone"), "specified in cqlshrc", warn) ??
         DEFAULT_DISPLAY.timeZone,
     },
-    encoding: encodingOf(new Uint8Array(), args.encoding ?? rc.text("ui", "encoding")),
+    encoding: knownEncoding(args.encoding ?? rc.text("ui", "encoding"), warn),
     config: rc.sections,
     maxTraceWaitMs: (rc.number("tracing", "max_trace_wait") ?? 10) * 1000,
     allowsFiles: args.fileIo,
     isDebug: args.debug === true,
+  }
+}
+
+/** cqlsh accepts all of Python's encodings. Input that is not UTF-8 is still refused if its encoding is unknown here. */
+function knownEncoding(name: string | undefined, warn: (text: string) => void): string {
+  try {
+    return encodingOf(new Uint8Array(), name)
+  } catch {
+    warn(`Warning: the encoding '${name}' is not supported: using UTF-8`)
+    return DEFAULT_SETTINGS.encoding
   }
 }
 
