@@ -25,6 +25,7 @@ import type { StartOptions } from "./start-options.ts"
 /** The number of log lines kept for `belvedere cluster logs`, across all nodes. */
 const LOG_LINES = 2000
 const EVENTS = 500
+const UNFINISHED_SCRIPTS = "This cluster's --init scripts have not finished: pass --init to continue them."
 
 type Printer = (line: string) => void
 
@@ -101,6 +102,7 @@ export async function start(options: StartOptions): Promise<number> {
     if (outcome === "failed") return 1
     if (options.shell === true && !stopping.signal.aborted) void openShell(run).then(stop)
     const exitCode = await stopped
+    if (scripts !== null && hasPendingScripts(directory)) printError(UNFINISHED_SCRIPTS)
     print("Draining and stopping all nodes")
     return exitCode
   } finally {
@@ -197,8 +199,7 @@ async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
       await (await import("./view-builds.ts")).waitForViewBuilds(cluster, print, hasBar)
       return true
     }
-    if (hasPendingScripts(directory))
-      printError("This cluster's --init scripts have not finished: pass --init to continue them.")
+    if (hasPendingScripts(directory)) printError(UNFINISHED_SCRIPTS)
     if (!options.empty) await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
     return true
   } catch (error) {

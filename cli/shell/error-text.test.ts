@@ -15,10 +15,22 @@ const FAILURES = "'failures': 1, 'error_code_map': {'127.0.0.1': '0x0000'}"
 const TIMED_OUT = "[Coordinator node timed out waiting for replica nodes' responses]"
 
 test.each([
-  ["writeTimeout", COUNTS + SIMPLE, `WriteTimeout: Error from server: code=1100 ${TIMED_OUT} ${INFO}, 'write_type': 'SIMPLE'}`],
+  [
+    "writeTimeout",
+    COUNTS + SIMPLE,
+    `WriteTimeout: Error from server: code=1100 ${TIMED_OUT} ${INFO}, 'write_type': 'SIMPLE'}`,
+  ],
   ["readTimeout", `${COUNTS} 00`, `ReadTimeout: Error from server: code=1200 ${TIMED_OUT} ${INFO}}`],
-  ["writeFailure", COUNTS + REASONS + SIMPLE, `WriteFailure: Error from server: code=1500 [Replica(s) failed to execute write] ${INFO}, ${FAILURES}}`],
-  ["readFailure", `${COUNTS}${REASONS} 00`, `ReadFailure: Error from server: code=1300 [Replica(s) failed to execute read] ${INFO}, ${FAILURES}}`],
+  [
+    "writeFailure",
+    COUNTS + REASONS + SIMPLE,
+    `WriteFailure: Error from server: code=1500 [Replica(s) failed to execute write] ${INFO}, ${FAILURES}}`,
+  ],
+  [
+    "readFailure",
+    `${COUNTS}${REASONS} 00`,
+    `ReadFailure: Error from server: code=1300 [Replica(s) failed to execute read] ${INFO}, ${FAILURES}}`,
+  ],
 ] as const)("%s is worded as in cqlsh", (name, fields, text) => {
   const error = new ServerError(ERROR_CODE[name], "m", Buffer.from(fields.replaceAll(" ", ""), "hex"))
   expect(errorText(error, ENDPOINT)).toBe(text)

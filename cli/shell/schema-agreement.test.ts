@@ -10,11 +10,21 @@ function agreementOf(peers: (string | null)[][], timeoutMs: number): SchemaAgree
 }
 
 test("waits until every peer with a schema has the local version", async () => {
-  const peers = [["new", "old", null], ["new", "new", null]]
+  const peers = [
+    ["new", "old", null],
+    ["new", "new", null],
+  ]
   expect([await agreementOf(peers, Infinity).wait(), peers]).toEqual([true, []])
 })
 
 test("a peer that stays behind causes one timeout, and other peers are still checked", async () => {
-  const agreement = agreementOf([["down", "new"], ["down", "new"], ["down", "old"]], 0)
+  const agreement = agreementOf(
+    [
+      ["down", "new"],
+      ["down", "new"],
+      ["down", "old"],
+    ],
+    0,
+  )
   expect([await agreement.wait(), await agreement.wait(), await agreement.wait()]).toEqual([false, true, false])
 })

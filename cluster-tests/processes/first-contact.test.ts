@@ -66,6 +66,20 @@ test("--init runs scripts once and in order, and continues with the one that fai
   expect(again.out).toContain("the cluster is not new")
 })
 
+test("a signal during --init reports that the scripts have not finished", async () => {
+  const root = directory()
+  const script = join(root, "long.cql")
+  writeFileSync(script, `SHOW HOST\n${"USE system;\n".repeat(1_000_000)}`)
+  const args = ["start", "--nodes", "1", "--first-address", FIRST_ADDRESS, "--data", root, "--init", script]
+  const child = spawn(process.execPath, [LAUNCHER, ...args])
+  onTestFinished(() => void child.kill())
+  let out = ""
+  child.stdout.on("data", (chunk: Buffer) => {
+    if (!child.killed && (out += String(chunk)).includes("Connected to")) child.kill("SIGINT")
+  })
+  expect(await text(child.stderr)).toMatch(/^This cluster's --init scripts have not finished[^\n]*\n$/)
+})
+
 test("--init and --shell log in as the superuser", async () => {
   const root = directory()
   writeFileSync(join(root, "roles.cql"), "CREATE ROLE reader;")

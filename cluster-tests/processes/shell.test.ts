@@ -116,7 +116,13 @@ test("a user name without a password does not consume a piped statement if the n
 test("an encoding that only Python knows does not stop a UTF-8 script, and other bytes are refused", async () => {
   const file = join(folder, "cp850.cql")
   writeFileSync(file, "SELECT rack FROM system.local;\n")
-  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({ code: 0, error: expect.stringContaining("cp850") })
+  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({
+    code: 0,
+    error: expect.stringContaining("cp850"),
+  })
   writeFileSync(file, Buffer.from("-- Zo\x89\n", "latin1"))
-  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({ code: 1, error: expect.stringContaining("cp850.cql:1:") })
+  expect(await shell("--encoding", "cp850", "-f", file)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("cp850.cql:1:"),
+  })
 })
