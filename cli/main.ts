@@ -5,7 +5,13 @@ import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-sett
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
 import { translateJvmOptions } from "./options/jvm-options.ts"
-import { type ConfigFileOptions, listIgnoredSettings, settingWarnings, withConfig } from "./options/config-file.ts"
+import {
+  type ConfigFileOptions,
+  listIgnoredSettings,
+  settingErrors,
+  settingWarnings,
+  withConfig,
+} from "./options/config-file.ts"
 import { addNodeOptions } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
@@ -299,6 +305,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     tokensPerNode: options.tokens,
     joinRing: options.joinRing,
     settingWarnings: settingWarnings(options),
+    settingErrors: settingErrors(options),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
     timeouts: { readMs: options.readTimeout, rangeMs: options.rangeTimeout, writeMs: options.writeTimeout },
     slowQueryMs: options.slowQueryTimeout,

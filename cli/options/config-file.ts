@@ -1,4 +1,5 @@
 // The option --config of `belvedere node`, and the warnings about settings that the node does not follow.
+import { existsSync } from "node:fs"
 import { type Command, Option } from "commander"
 import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
@@ -9,6 +10,7 @@ export interface ConfigFileOptions {
   readonly listIgnoredSettings?: boolean
   readonly ignoredSettings?: string
   readonly configWarning?: readonly string[]
+  readonly configError?: readonly string[]
 }
 
 /** The warning names up to this many ignored settings, and only counts more. */
@@ -21,9 +23,8 @@ export function addConfigFileOptions(command: Command): void {
     .option("--endpoint-snitch <class>", "override endpoint_snitch of --config")
     .option("--list-ignored-settings", "print the settings of --config that have no effect, and exit")
     .addOption(new Option("--ignored-settings <names>").hideHelp())
-    .addOption(
-      new Option("--config-warning <text>").argParser((text, before: string[] = []) => [...before, text]).hideHelp(),
-    )
+  for (const flags of ["--config-warning <text>", "--config-error <text>"])
+    command.addOption(new Option(flags).argParser((text, before: string[] = []) => [...before, text]).hideHelp())
 }
 
 /**
@@ -38,7 +39,7 @@ export async function withConfig(argv: readonly string[]): Promise<string[]> {
   if (path === undefined) return [...argv]
   try {
     const { readCassandraYaml } = await import("../../node/settings/cassandra-yaml.ts")
-    const { args: settings, ignored, warnings } = readCassandraYaml(path, args)
+    const { args: settings, ignored, warnings, blocking } = readCassandraYaml(path, args)
     return [
       runtime,
       script,
@@ -46,6 +47,7 @@ export async function withConfig(argv: readonly string[]): Promise<string[]> {
       ...settings,
       ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
       ...warnings.flatMap((warning) => ["--config-warning", warning]),
+      ...blocking.flatMap((fault) => ["--config-error", fault]),
       ...args,
     ]
   } catch (error) {
@@ -64,11 +66,23 @@ export function settingWarnings(options: ConfigFileOptions & SecurityOptions): s
   return [...(names.length === 0 ? [] : [summary]), ...individualWarnings(options)]
 }
 
+/** Returns the errors to log at startup. Throws them instead if the node is new (node/settings/yaml-faults.ts). */
+export function settingErrors({ configError, data }: ConfigFileOptions & { readonly data: string }): string[] {
+  const faults = [...new Set(configError)]
+  // A node that is replacing its stale data has only the file `superseded`.
+  const hasData = (): boolean =>
+    ["metadata", "superseded", "node1/metadata"].some((name) => existsSync(`${data}/${name}`))
+  if (faults.length > 0 && !hasData()) throw new Error(faults.join("\n"))
+  return faults.map((fault) => `${fault}. This node starts anyway because it has data; a new node would not`)
+}
+
 /** Implements --list-ignored-settings: one name per line on standard output, and the warnings on standard error. */
 export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions): void {
   if (options.config === undefined) throw new Error("--list-ignored-settings requires --config")
   for (const name of options.ignoredSettings?.split(", ") ?? []) process.stdout.write(`${name}\n`)
   for (const warning of individualWarnings(options)) process.stderr.write(`warning: ${warning}\n`)
+  for (const fault of options.configError ?? []) process.stderr.write(`error: ${fault}\n`)
+  if (options.configError !== undefined) process.exitCode = 1
 }
 
 function individualWarnings(options: ConfigFileOptions & SecurityOptions): string[] {

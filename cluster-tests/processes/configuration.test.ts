@@ -85,6 +85,23 @@ test("a node keeps its data centre when the snitch changes, also for ACCESS TO D
   expect(log).toContain("This node stays in data centre dc1, rack rack1, although its settings give datacenter1")
 })
 
+test("a missing protection stops a new node, but a node with data logs an error and starts", async () => {
+  const unmet = "transparent_data_encryption_options: {enabled: true}\nauthenticater: PasswordAuthenticator\n"
+  const conf = confWith(unmet)
+  await expect(runNode(conf, async () => undefined)).rejects.toThrow(/at rest is not supported[^]*did you mean/)
+  writeFileSync(join(conf, "cassandra.yaml"), "hinted_handoff_enabled: false\n")
+  await runNode(conf, async () => {
+    const args = [LAUNCHER, "nodetool", "-h", FIRST_ADDRESS, "statushandoff"]
+    expect((await promisify(execFile)(process.execPath, args)).stdout).toContain("Hinted handoff is not running")
+  })
+  writeFileSync(join(conf, "cassandra.yaml"), unmet)
+  const log = await runNode(conf, async () => undefined)
+  expect(log.match(/^ERROR.*/gm)).toEqual([
+    expect.stringContaining("encryption at rest is not supported"),
+    expect.stringContaining("did you mean authenticator?"),
+  ])
+})
+
 const SIZES = `commitlog_segment_size commitlog_total_space memtable_heap_space file_cache_size vector_cache_size
   max_hints_size_per_host max_view_backlog_size cdc_total_space native_transport_max_frame_size
   native_transport_max_request_data_in_flight compaction_throughput stream_throughput_outbound`

@@ -74,6 +74,14 @@ test("an old copy is noticed after its peers have restarted", async () => {
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(["1 1"])
 })
 
+test("a node that replaces its stale data keeps its data centre and rack", async () => {
+  const { cluster, start } = await withOldCopy()
+  const { dataCenter, rack } = cluster.state.nodes[2]!
+  await cluster.wait(start(3, { dataCenter: "other", rack: "other" }))
+  await untilMembers(cluster, 3)
+  expect(cluster.state.nodes[2]).toMatchObject({ node: 4, dataCenter, rack })
+})
+
 test("a peer that is down still counts as upgraded after a restart", async () => {
   const { cluster, start } = await startOperated()
   await cluster.sleep(12_000)

@@ -26,6 +26,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   // The parent may exit before this node does. A failed write to its pipe must not end the node.
   process.stdout.on("error", () => undefined)
   for (const warning of given.settingWarnings ?? []) log.warn(warning)
+  for (const error of given.settingErrors ?? []) log.error(error)
   // PID 1 in a container ignores signals that it has no handler for, and startup may wait for seeds indefinitely.
   const endAtOnce = (): never => process.exit(143)
   if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)

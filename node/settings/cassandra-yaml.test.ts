@@ -64,6 +64,7 @@ auto_snapshot: false
     ],
     ignored: [],
     warnings: [],
+    blocking: [],
   })
 })
 
@@ -103,6 +104,7 @@ native_transport_max_requests_per_second: 10
     ],
     ignored: [],
     warnings: [],
+    blocking: [],
   })
 })
 
@@ -113,6 +115,7 @@ test("setting names from before Cassandra 4.1 include their unit", () => {
     args: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"],
     ignored: [],
     warnings: [],
+    blocking: [],
   })
 })
 
@@ -124,9 +127,10 @@ test("settings that match the built-in behaviour pass silently; ignored ones are
   ).toEqual({
     args: [],
     ignored: ["materialized_views_enabled", "frobnicate"],
+    blocking: [],
     warnings: [expect.stringContaining("ignoring unknown settings: frobnicate")],
   })
-  expect(read("")).toEqual({ args: [], ignored: [], warnings: [] })
+  expect(read("")).toEqual({ args: [], ignored: [], warnings: [], blocking: [] })
 })
 
 test.each([
@@ -140,23 +144,10 @@ test.each([
   ["read_request_timeout_in_ms: -5", "read_request_timeout_in_ms must not be negative"],
   ["commitlog_sync: sometimes", "commitlog_sync must be one of periodic, batch, group"],
   ["tables_warn_threshold: few", "tables_warn_threshold must be a whole number"],
-  ["listen_interface: missing0", 'Configured listen_interface "missing0" could not be found'],
-  ["rpc_address: ::1\nrpc_interface: lo", "Set rpc_address OR rpc_interface, not both"],
   ["audit_logging_options:\n\tenabled: true", "Tabs are not allowed as indentation at line 2"],
   ["# password\naudit_logging_options:\n\tenabled: true", "line 3, column 1 (tab as indent)"],
-  ["audit_logging_options:\n\u00a0\u00a0enabled: true", "such as a no-break space"],
-  ["audit_logging_options:\nenabled: true", "enabled belongs to a section and must be indented"],
-  ["audit_logging_options: true", "must be followed by indented names and values"],
-  ["audit_logging_options: {enabled: true, included_categories: ERROR}", "leave nothing to log"],
-  ["authenticater: PasswordAuthenticator", "did you mean authenticator?"],
-  ["Client_Encryption_Option: {enabled: true}", "did you mean client_encryption_options?"],
   ["client_encryption_options: {enable: true}", "unknown setting enable"],
   ["authenticator: com.scylladb.auth.TransitionalAuthenticator", "TransitionalAuthenticator is not supported"],
-  ["role_manager: com.example.LdapRoleManager", "com.example.LdapRoleManager is not supported"],
-  ["internode_authenticator: {class_name: MutualTlsInternodeAuthenticator}", "is not supported"],
-  ["transparent_data_encryption_options: {enabled: yes}", "encryption at rest is not supported"],
-  ["user_info_encryption: {enabled: true}", "encryption at rest is not supported"],
-  ["start_native_transport: false", "the client port always opens"],
   ["seed_provider: []", "seed_provider has no seeds"],
   ["- a list", "expected names and values"],
   ["a: [", "Flow sequence"],
@@ -166,12 +157,34 @@ test.each([
 })
 
 test.each([
+  ["listen_interface: missing0", 'Configured listen_interface "missing0" could not be found'],
+  ["audit_logging_options:\n\u00a0\u00a0enabled: true", "such as a no-break space"],
+  ["audit_logging_options:\nenabled: true", "enabled belongs to a section and must be indented"],
+  ["audit_logging_options: true", "must be followed by indented names and values"],
+  ["audit_logging_options: {enabled: true, included_categories: ERROR}", "leave nothing to log"],
+  ["authenticater: PasswordAuthenticator", "did you mean authenticator?"],
+  ["Client_Encryption_Option: {enabled: true}", "did you mean client_encryption_options?"],
+  ["internode_authenticator: {class_name: MutualTlsInternodeAuthenticator}", "is not supported"],
+  ["transparent_data_encryption_options: {enabled: yes}", "encryption at rest is not supported"],
+  ["user_info_encryption: {enabled: true}", "encryption at rest is not supported"],
+  ["start_native_transport: false", "the client port always opens"],
+  ["audit_logging_options: {enabled: y}", "must be true or false"],
+  ["enable_user_defined_functions: 0", "must be true or false"],
+  ["endpoint_snitch: {}", "must name a class"],
+])("%j, which earlier releases ignored, stops only a new node", (text, message) => {
+  const { args, blocking } = read(`${text}\nnum_tokens: 4`)
+  expect([args, blocking]).toEqual([["--tokens", "4"], [expect.stringContaining(message)]])
+})
+
+test.each([
   ["auto_snapshot: no", "--no-auto-snapshot"],
   ["auto_snapshot: OFF", "--no-auto-snapshot"],
   ["auto_snapshot: 'false'", "--no-auto-snapshot"],
   ["auto_snapshot: true\nauto_snapshot: false", "--no-auto-snapshot"],
   ["auto_snapshot: false\nauto_snapshot:", ""],
   ["auto_snapshot: ~\nlisten_address: ''\ndata_file_directories: []", ""],
+  ["hinted_handoff_enabled: no", "--no-hinted-handoff"],
+  ["seed_provider: [{parameters: [{seeds: ''}]}]", "--seeds "],
   ["cluster_name: no", "--cluster-name no"],
   ["cluster_name: 1.10", "--cluster-name 1.10"],
   ["num_tokens: '8'", "--tokens 8"],
@@ -203,7 +216,7 @@ test.each([
   ["compaction_tombstone_warning_threshold: 9", "--guardrail partition_tombstones_warn_threshold=9"],
 ])("%j gives %j", (text, args) => {
   expect(argsOf(text)).toBe(args)
-  expect(read(text)).toMatchObject({ ignored: [], warnings: [] })
+  expect(read(text)).toMatchObject({ ignored: [], warnings: [], blocking: [] })
 })
 
 test.each([
@@ -230,11 +243,17 @@ test.each([
   ["server_encryption_options: {enabled: true}", "", "because internode_encryption is none"],
   ["native_transport_port_ssl: 9142", "", "ignoring native_transport_port_ssl"],
   ["enable_scripted_user_defined_functions: false", "", "only user_defined_functions_enabled: false disables"],
+  ["rpc_address: ::1\nrpc_interface: lo", "--native-address ::1", "Set rpc_address OR rpc_interface, not both"],
+  ["role_manager: com.example.LdapRoleManager", "", "com.example.LdapRoleManager is not supported"],
+  ["stream_throughput_outbound: 200", "", "is not a number with a unit"],
+  ["table_count_warn_threshold: many", "", "many is not a number"],
+  ["\u00a0num_tokens: 4", "", "ignoring unknown settings"],
+  ["client_encryption_options: {enabled: false, require_client_auth: required}", "", "ignoring require_client_auth"],
   ["partition_denylist_enabled: true", "", "no partition is denied"],
   ["crypto_provider: [{class_name: com.example.Fips}]", "", "ignoring crypto_provider"],
 ])("%j gives %j and a warning", (text, args, warning) => {
   expect(argsOf(text)).toBe(args)
-  expect(read(text).warnings).toEqual([expect.stringContaining(warning)])
+  expect(read(text)).toMatchObject({ warnings: [expect.stringContaining(warning)], blocking: [] })
 })
 
 test("an interface gives its address", () => {
@@ -255,11 +274,18 @@ test.each([
   ["UTF-16BE without a mark", Buffer.from(CLEAN, "utf16le").swap16()],
   ["Latin-1 in a comment", Buffer.concat([Buffer.from("# é\n", "latin1"), Buffer.from(CLEAN)])],
 ])("a file with %s gives the same settings", (_, content) => {
-  expect(read(content)).toEqual({ args: ["--cluster-name", "Café", "--audit-log", "DDL"], ignored: [], warnings: [] })
+  expect(read(content)).toEqual({
+    args: ["--cluster-name", "Café", "--audit-log", "DDL"],
+    ignored: [],
+    warnings: [],
+    blocking: [],
+  })
 })
 
 test("a value in Latin-1 is refused by name", () => {
-  expect(() => read(Buffer.from(CLEAN, "latin1"))).toThrow("cluster_name is not valid UTF-8")
+  expect(read(Buffer.from(CLEAN, "latin1")).blocking).toEqual([
+    expect.stringContaining("cluster_name is not valid UTF-8"),
+  ])
 })
 
 const PLACES = {
@@ -281,6 +307,11 @@ test.each([
 ])("the snitch %j with %j gives %j", (snitch, commandLine, args) => {
   const result = read(`endpoint_snitch: ${snitch}`, PLACES, commandLine)
   expect([result.args.join(" "), result.warnings]).toEqual([args, []])
+})
+
+test("initial_location_provider decides like the snitch that it replaces", () => {
+  expect(argsOf("initial_location_provider: SimpleLocationProvider", PLACES)).toBe("")
+  expect(argsOf("initial_location_provider: TopologyFileLocationProvider", PLACES)).toBe("--data-center west --rack c")
 })
 
 test("a cloud snitch falls back to cassandra-rackdc.properties, with a warning", () => {

@@ -2,15 +2,16 @@
 // arguments. They are placed before the user's own arguments, which therefore override them.
 //
 // Users mount complete files written for Cassandra or ScyllaDB into containers, so a setting without effect does not
-// prevent the node from starting. An invalid value does, and so does a protection that the node cannot provide
-// (yaml-security.ts).
+// prevent the node from starting. An invalid value may, and so may a protection that the node cannot provide
+// (yaml-faults.ts).
 import { dirname } from "node:path"
 import { pushAll } from "../../data/arrays.ts"
 import { ownValue } from "../../data/own-value.ts"
 import { parseYaml } from "./parse-yaml.ts"
 import { assertDecoded, readSettingsFile } from "./settings-file.ts"
-import { snitchArgs } from "./snitch.ts"
+import { snitchArgs, snitchOfProvider } from "./snitch.ts"
 import type { Convert } from "./yaml-converters.ts"
+import { severityOf } from "./yaml-faults.ts"
 import { KNOWN_NAMES } from "./yaml-known-names.ts"
 import { toCurrentSetting } from "./yaml-old-names.ts"
 import { SECURITY_SETTINGS } from "./yaml-security.ts"
@@ -23,6 +24,8 @@ export interface YamlArgs {
   readonly ignored: readonly string[]
   /** Messages that each get a line in the log. */
   readonly warnings: readonly string[]
+  /** The faults that stop a new node. A node that has data logs them as errors. */
+  readonly blocking: readonly string[]
 }
 
 interface Setting {
@@ -30,7 +33,10 @@ interface Setting {
   readonly value: unknown
 }
 
-type Warn = (message: string) => void
+interface Report {
+  readonly warn: (message: string) => void
+  readonly block: (message: string) => void
+}
 
 const CONVERTERS: Readonly<Record<string, Convert>> = { ...SETTINGS, ...SECURITY_SETTINGS }
 /** The switches of security sections. At the top level, they have lost their indentation. */
@@ -45,41 +51,68 @@ export function readCassandraYaml(path: string, commandLine: readonly string[] =
   const ignored: string[] = []
   const unknown: string[] = []
   const warnings: string[] = []
-  const warn: Warn = (message) => void warnings.push(`${path}: ${message}`)
+  const blocking: string[] = []
+  const report: Report = {
+    warn: (message) => void warnings.push(`${path}: ${message}`),
+    block: (message) => void blocking.push(`${path}: ${message}`),
+  }
+  const { warn, block } = report
   try {
-    const settings = byCurrentName(readTopLevel(path, warn), warn)
+    const settings = byCurrentName(readTopLevel(path, warn), report)
     const file = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
     for (const [name, { nameInFile: setting, value }] of settings) {
       const convert = ownValue(CONVERTERS, name)
       const ignore = (): void => void ignored.push(setting)
-      if (convert !== undefined) pushAll(args, convert(value, { setting, file, warn, ignore }))
+      const context = { setting, file, warn, block, ignore }
+      if (convert !== undefined) orBlock(() => assertDecoded(setting, value), block)
+      if (convert !== undefined) pushAll(args, attempt(setting, value, report, () => convert(value, context)) ?? [])
       else if (KNOWN_NAMES.has(name)) ignore()
       else unknown.push(name)
     }
-    for (const name of unknown) refuseIfMeantForSecurity(name)
+    for (const name of unknown) orBlock(() => refuseIfMeantForSecurity(name), block)
     if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
-    const snitchClass = lastValue(commandLine, "--endpoint-snitch") ?? file["endpoint_snitch"]
-    const snitch = snitchClass === undefined ? null : classOf(snitchClass, "endpoint_snitch").name
-    const address = broadcastAddressOf([...args, ...commandLine])
-    pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
+    orBlock(() => {
+      const snitchClass =
+        lastValue(commandLine, "--endpoint-snitch") ?? file["endpoint_snitch"] ?? snitchOfProvider(file)
+      const snitch = snitchClass === undefined ? null : classOf(snitchClass, "endpoint_snitch").name
+      const address = broadcastAddressOf([...args, ...commandLine])
+      pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
+    }, block)
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`)
   }
-  return { args, ignored: [...ignored, ...unknown], warnings }
+  return { args, ignored: [...ignored, ...unknown], warnings, blocking }
+}
+
+/** Runs a step that reads one setting. If it fails and the fault is not fatal, reports it and returns null. */
+function attempt<T>(nameInFile: string, value: unknown, { warn, block }: Report, step: () => T): T | null {
+  try {
+    return step()
+  } catch (error) {
+    const severity = severityOf(nameInFile, value)
+    if (severity === "fatal") throw error
+    if (severity === "blocking") block((error as Error).message)
+    else warn(`${(error as Error).message}; ignoring the setting`)
+    return null
+  }
+}
+
+function orBlock(step: () => void, block: Report["block"]): void {
+  try {
+    step()
+  } catch (error) {
+    block((error as Error).message)
+  }
 }
 
 /** Returns the settings of the file. As in Cassandra, `section.key: value` sets one key of a section. */
-function readTopLevel(path: string, warn: Warn): Map<string, unknown> {
+function readTopLevel(path: string, warn: Report["warn"]): Map<string, unknown> {
   const parsed = parseYaml(readSettingsFile(path), (name) => {
     if (Object.hasOwn(SECURITY_SETTINGS, name)) warn(`${name} is repeated; only the last one counts`)
   })
   if (parsed !== null && !isSection(parsed)) throw new Error("expected names and values, as in `num_tokens: 16`")
   const settings = new Map<string, unknown>()
   for (const [key, value] of Object.entries(parsed ?? {})) {
-    assertDecoded(key, value)
-    // Text that is copied from a web page may be indented with no-break spaces, which YAML takes for part of the name.
-    if (/[^\x20-\x7e]/.test(key))
-      throw new Error(`the name ${key.trim()} contains a character that is not ASCII, such as a no-break space`)
     const [name = "", ...keys] = key.split(".")
     settings.set(name, withNested(settings.get(name), keys, value))
   }
@@ -94,14 +127,17 @@ function withNested(before: unknown, [key, ...rest]: readonly string[], value: u
 }
 
 /** Renames old settings, and drops those without a value, which means the default. */
-function byCurrentName(given: ReadonlyMap<string, unknown>, warn: Warn): Map<string, Setting> {
+function byCurrentName(given: ReadonlyMap<string, unknown>, report: Report): Map<string, Setting> {
+  const isRead = (name: string): boolean => Object.hasOwn(CONVERTERS, name)
   const settings = new Map<string, Setting>()
   for (const [nameInFile, valueInFile] of given) {
     if (valueInFile === null || valueInFile === "") continue
-    const [name, value] = toCurrentSetting(nameInFile, valueInFile, (each) => Object.hasOwn(CONVERTERS, each))
-    if (value === null) continue
+    const current = attempt(nameInFile, valueInFile, report, () => toCurrentSetting(nameInFile, valueInFile, isRead))
+    if (current === null || current[1] === null) continue
+    const [name, value] = current
     const earlier = settings.get(name)
-    if (earlier !== undefined) warn(`${nameInFile} overrides ${earlier.nameInFile}, another name of the same setting`)
+    if (earlier !== undefined)
+      report.warn(`${nameInFile} overrides ${earlier.nameInFile}, another name of the same setting`)
     settings.set(name, { nameInFile, value })
   }
   return settings
@@ -109,6 +145,10 @@ function byCurrentName(given: ReadonlyMap<string, unknown>, warn: Warn): Map<str
 
 /** Throws if an unknown name looks like a mistyped security setting. */
 function refuseIfMeantForSecurity(name: string): void {
+  // Text that is copied from a web page may be indented with no-break spaces, which YAML takes for part of the name.
+  const ascii = name.replace(/[^\x21-\x7e]/g, "")
+  if (/[^\x20-\x7e]/.test(name) && (NESTED_SWITCHES.includes(ascii) || Object.hasOwn(SECURITY_SETTINGS, ascii)))
+    throw new Error(`the name ${ascii} contains a character that is not ASCII, such as a no-break space`)
   if (NESTED_SWITCHES.includes(name)) throw new Error(`${name} belongs to a section and must be indented`)
   const typed = name.toLowerCase().replaceAll("-", "_")
   const meant = Object.keys(SECURITY_SETTINGS).find((known) => differsSlightly(typed, known))

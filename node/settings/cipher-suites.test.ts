@@ -7,6 +7,7 @@ import { connect, createServer, getCiphers } from "node:tls"
 import { afterAll, expect, test } from "vitest"
 import { cipherSuites } from "../../runtime/real/cipher-suites.ts"
 import { TlsFiles } from "../../runtime/real/tls-files.ts"
+import { canShakeHands } from "../../runtime/real/trial-handshake.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { type EncryptionSettings, encryptionSettings } from "./encryption-settings.ts"
 
@@ -43,5 +44,20 @@ test.each([
     socket.destroy()
     server.close()
     files.stop()
+  }
+})
+
+test("suites that do not fit the certificate are reported when the files are loaded", async () => {
+  const filesWith = (suite: string, log: (line: string) => void): TlsFiles => {
+    const keys = `certificate: ${certificates.path("server.crt")}, keyfile: ${certificates.path("server.key")}`
+    const settings = encryptionSettings("client", `{enabled: true, ${keys}, cipher_suites: [${suite}]}`)
+    return new TlsFiles((settings as EncryptionSettings).files, log)
+  }
+  const line = await new Promise((resolve) => filesWith(ECDSA.replace("ECDSA", "RSA"), resolve).stop())
+  expect(line).toContain("none of the cipher_suites can be used with the key in")
+  for (const suite of [ECDSA, "TLS_AES_128_GCM_SHA256"]) {
+    const files = filesWith(suite, () => undefined)
+    files.stop()
+    expect(await canShakeHands(files.current)).toBe(true)
   }
 })

@@ -96,7 +96,7 @@ export function encryptionWarnings(side: Side, text: string | undefined): string
   if (!isEncrypted(side, options)) {
     const cause = side === "client" ? "enabled is false" : "internode_encryption is none"
     const idle = ["enabled", "optional", "require_client_auth", "require_endpoint_verification"].filter(
-      (key) => options[key] === "optional" || isOn(options, key, name),
+      (key) => !/^(false|no|off)$/i.test(String(options[key] ?? "false")),
     )
     if (idle.length > 0) warn(`ignoring ${idle.join(", ")}: there is no TLS, because ${cause}`)
     return warnings

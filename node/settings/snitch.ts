@@ -3,6 +3,7 @@
 import { isIPv4 } from "node:net"
 import { join } from "node:path"
 import { readProperties } from "./settings-file.ts"
+import { type Section, classOf } from "./yaml-values.ts"
 
 export interface SnitchInput {
   /** The class name without Cassandra's package, or null if the file sets no snitch. */
@@ -18,6 +19,19 @@ type Placement = readonly [dataCenter?: string | undefined, rack?: string | unde
 
 const RACK_DC_FILE = "cassandra-rackdc.properties"
 const TOPOLOGY_FILE = "cassandra-topology.properties"
+
+const SNITCH_OF_PROVIDER: ReadonlyMap<string, string> = new Map([
+  ["SimpleLocationProvider", "SimpleSnitch"],
+  ["RackDCFileLocationProvider", "GossipingPropertyFileSnitch"],
+  ["TopologyFileLocationProvider", "PropertyFileSnitch"],
+])
+
+/** Returns the snitch that corresponds to `initial_location_provider`, which replaces it after Cassandra 5.0. */
+export function snitchOfProvider({ initial_location_provider: provider }: Section): string | undefined {
+  if (provider === undefined) return undefined
+  const { name } = classOf(provider, "initial_location_provider")
+  return SNITCH_OF_PROVIDER.get(name) ?? name
+}
 
 /** Returns the arguments --data-center and --rack, as far as the snitch decides them. */
 export function snitchArgs(input: SnitchInput): string[] {

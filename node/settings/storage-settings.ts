@@ -31,6 +31,8 @@ export interface StorageSettings {
   readonly compactionThroughputBytes: number | null
   /** The limit on outbound streaming, in bytes per second. 0 means no limit. */
   readonly streamThroughputBytes: number
+  /** Whether the node stores hints when it starts. `nodetool enablehandoff` and `disablehandoff` override it. */
+  readonly hintedHandoffEnabled: boolean
   /**
    * No more hints are stored for a node that has been down for longer than this, or whose hints exceed
    * `maxHintsBytesPerHost`. For the latter, 0 means no limit.
@@ -78,6 +80,7 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   concurrentCompactors: DEFAULT_STORE_OPTIONS.concurrentCompactors,
   compactionThroughputBytes: DEFAULT_STORE_OPTIONS.compactionThroughputBytes,
   streamThroughputBytes: 64 * MEBIBYTE,
+  hintedHandoffEnabled: true,
   maxHintWindowMs: 3 * 3_600_000,
   maxHintsBytesPerHost: 1024 * MEBIBYTE,
   maxViewBacklogBytes: 1024 * MEBIBYTE,
@@ -102,6 +105,7 @@ export interface StorageOptions {
   readonly concurrentCompactors: number
   readonly compactionThroughput?: number
   readonly streamThroughputOutbound: number
+  readonly hintedHandoff: boolean
   readonly maxHintWindow: number
   readonly maxHintsSizePerHost: number
   readonly maxViewBacklogSize: number
@@ -206,6 +210,7 @@ function addReplicationOptions(command: Command, integer: IntegerParserFactory):
       integer(0, 1_048_576),
       defaults.streamThroughputBytes / MEBIBYTE,
     )
+    .option("--no-hinted-handoff", "store no hints until `nodetool enablehandoff`")
     .option(
       "--max-hint-window <ms>",
       "stop storing hints for a node that has been down this long",
@@ -266,6 +271,7 @@ export function storageSettings(options: StorageOptions): StorageSettings {
     compactionThroughputBytes:
       options.compactionThroughput === undefined ? null : options.compactionThroughput * MEBIBYTE,
     streamThroughputBytes: options.streamThroughputOutbound * MEBIBYTE,
+    hintedHandoffEnabled: options.hintedHandoff,
     maxHintWindowMs: options.maxHintWindow,
     maxHintsBytesPerHost: options.maxHintsSizePerHost * MEBIBYTE,
     maxPendingViewUpdates: options.maxPendingViewUpdates,

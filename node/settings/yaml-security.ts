@@ -1,5 +1,6 @@
 // The security settings of cassandra.yaml. None is ignored silently. If the node would be less protected than the file
-// says, it refuses to start. If it only works differently, or is stricter, the setting gets a warning of its own.
+// says, a new node refuses to start (yaml-faults.ts). If it only works differently, or is stricter, the setting gets a
+// warning of its own.
 import { chosenCategories } from "../../coordinator/statements/audit.ts"
 import { encryptionSettings, encryptionWarnings, isEncrypted } from "./encryption-settings.ts"
 import { type Context, type Convert, count, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
@@ -147,12 +148,14 @@ function scyllaAuditLog(value: unknown, context: Context): string[] {
   )
 }
 
-function auditArgs(included: readonly string[], excluded: readonly string[], { setting, warn }: Context): string[] {
+function auditArgs(included: readonly string[], excluded: readonly string[], context: Context): string[] {
+  const { setting, warn, block } = context
   const categories = chosenCategories(included.join(), excluded.join())
   const unlogged = included.filter((name) => chosenCategories(name, "").length === 0)
   if (unlogged.length > 0) warn(`${setting}: nothing is logged for ${unlogged.join(", ")}`)
-  if (categories.length === 0) throw new Error(`${setting}: the categories leave nothing to log`)
-  return ["--audit-log", categories.join(",")]
+  if (categories.length > 0) return ["--audit-log", categories.join(",")]
+  block(`${setting}: the categories leave nothing to log`)
+  return []
 }
 
 function warnAlways(reason: string): Convert {

@@ -26,9 +26,9 @@ const CLUSTER: Readonly<Record<string, Convert>> = {
   storage_port: port("--listen-port"),
   native_transport_port: port("--native-port"),
   seed_provider: (value, { setting }) => {
-    const seeds = listOf(parametersOf(value, setting)["seeds"] ?? [], "seeds")
-    if (seeds.length === 0) throw new Error("seed_provider has no seeds")
-    return ["--seeds", seeds.join(",")]
+    const { seeds } = parametersOf(value, setting)
+    if (seeds === undefined) throw new Error("seed_provider has no seeds")
+    return ["--seeds", listOf(seeds, "seeds").join(",")]
   },
   // ScyllaDB has settings for what is a system property in Cassandra.
   replace_address: text("--replace"),
@@ -36,6 +36,7 @@ const CLUSTER: Readonly<Record<string, Convert>> = {
   replace_node_first_boot: text("--replace"),
   // The snitch is applied last (snitch.ts), because it may need the node's address.
   endpoint_snitch: () => [],
+  initial_location_provider: () => [],
   partitioner: (value, { setting, warn }) => {
     const { name } = classOf(value, setting)
     if (name !== "Murmur3Partitioner") warn(`ignoring partitioner ${name}: tokens are those of Murmur3Partitioner`)
@@ -91,13 +92,15 @@ export const SETTINGS: Readonly<Record<string, Convert>> = {
   ...CLUSTER,
   ...STORAGE,
   ...REQUESTS,
-  hinted_handoff_enabled: alwaysOn,
+  // ScyllaDB also allows a list of data centres, which has no effect here.
+  hinted_handoff_enabled: (value, context) =>
+    /^(false|no|off)$/i.test(String(value)) ? ["--no-hinted-handoff"] : alwaysOn(value, context),
   materialized_views_enabled: alwaysOn,
   sasi_indexes_enabled: alwaysOn,
   auto_bootstrap: alwaysOn,
 }
 
-/** Converts the switch of a feature that cannot be disabled. ScyllaDB also allows a list of data centres for hints. */
+/** Converts the switch of a feature that cannot be disabled. */
 function alwaysOn(value: unknown, { ignore }: Parameters<Convert>[1]): string[] {
   if (!/^(true|yes|on)$/i.test(String(value))) ignore()
   return []
@@ -112,8 +115,11 @@ function address(option: string): Convert {
 
 /** Converts the name of a network interface to its first address of the preferred family, or else of the other. */
 function interfaceAddress(option: string, prefix: "listen" | "rpc"): Convert {
-  return (value, { setting, file }) => {
-    if (file[`${prefix}_address`] !== undefined) throw new Error(`Set ${prefix}_address OR ${setting}, not both`)
+  return (value, { setting, file, warn }) => {
+    if (file[`${prefix}_address`] !== undefined) {
+      warn(`Set ${prefix}_address OR ${setting}, not both; ignoring ${setting}`)
+      return []
+    }
     const name = textOf(value, setting)
     const family = isOn(file, `${setting}_prefer_ipv6`, setting) ? "IPv6" : "IPv4"
     // Other hosts cannot use a link-local address without knowing their own interface to it.

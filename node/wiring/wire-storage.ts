@@ -183,7 +183,7 @@ function wireHints(
 ): Hints {
   const { ports, config, log } = base
   const { clock, disk } = ports
-  return new Hints({
+  const hints = new Hints({
     disk,
     clock,
     directory: `${config.dataDirectory}/hints`,
@@ -197,6 +197,8 @@ function wireHints(
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
     sizes: base.sizes,
   })
+  hints.isEnabled = config.storage.hintedHandoffEnabled
+  return hints
 }
 
 /**

@@ -3,6 +3,7 @@
 // are invalid or do not match, the error is logged once and the old certificates stay in use.
 import { existsSync, readFileSync, statSync } from "node:fs"
 import { type SecureContextOptions, createSecureContext } from "node:tls"
+import { canShakeHands } from "./trial-handshake.ts"
 
 export interface TlsFilesOptions {
   /** The path of the file that holds this side's certificates and private key. */
@@ -36,6 +37,7 @@ export class TlsFiles {
     this.#log = log
     this.#stamp = this.#newStamp()
     this.#current = load(options)
+    void this.#checkCiphers()
     this.#timer = setInterval(() => this.#check(), checkMs).unref()
   }
 
@@ -62,6 +64,13 @@ export class TlsFiles {
     }
     for (const subscriber of this.#subscribers) subscriber(this.#current)
     this.#log(`Certificates of ${this.#options.keystore} were reloaded`)
+    void this.#checkCiphers()
+  }
+
+  async #checkCiphers(): Promise<void> {
+    const { ciphers, keystore } = this.#options
+    if (ciphers === undefined || (await canShakeHands(this.#current).catch(() => false))) return
+    this.#log(`Every TLS handshake will fail: none of the cipher_suites can be used with the key in ${keystore}`)
   }
 
   #newStamp(): string {
