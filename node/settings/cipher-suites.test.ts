@@ -7,7 +7,7 @@ import { connect, createServer, getCiphers } from "node:tls"
 import { afterAll, expect, test } from "vitest"
 import { cipherSuites } from "../../runtime/real/cipher-suites.ts"
 import { TlsFiles } from "../../runtime/real/tls-files.ts"
-import { canShakeHands } from "../../runtime/real/trial-handshake.ts"
+import { canShakeHands } from "../../runtime/real/handshake-check.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { type EncryptionSettings, encryptionSettings } from "./encryption-settings.ts"
 

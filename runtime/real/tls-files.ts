@@ -3,7 +3,7 @@
 // are invalid or do not match, the error is logged once and the old certificates stay in use.
 import { existsSync, readFileSync, statSync } from "node:fs"
 import { type SecureContextOptions, createSecureContext } from "node:tls"
-import { canShakeHands } from "./trial-handshake.ts"
+import { canShakeHands } from "./handshake-check.ts"
 
 export interface TlsFilesOptions {
   /** The path of the file that holds this side's certificates and private key. */
