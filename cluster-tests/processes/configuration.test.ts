@@ -102,6 +102,15 @@ test("a missing protection stops a new node, but a node with data logs an error 
   ])
 })
 
+test("a node starts with the cluster name that an earlier release read as a number", async () => {
+  const conf = confWith("cluster_name: 2024.10\n")
+  await runNode(conf, async () => undefined, "--cluster-name", "2024.1")
+  await runNode(conf, async () => {
+    const rows = await execute("dc1", "cassandra", "SELECT cluster_name FROM system.local")
+    expect(rows).toMatchObject([{ cluster_name: "2024.1" }])
+  })
+})
+
 const SIZES = `commitlog_segment_size commitlog_total_space memtable_heap_space file_cache_size vector_cache_size
   max_hints_size_per_host max_view_backlog_size cdc_total_space native_transport_max_frame_size
   native_transport_max_request_data_in_flight compaction_throughput stream_throughput_outbound`

@@ -68,6 +68,18 @@ export async function openIdentity(
   return identity
 }
 
+/**
+ * Returns the cluster name to start with. Earlier releases read an unquoted name in cassandra.yaml, such as 1.10 or
+ * True, as a number or boolean, and saved it as 1.1 or true. A directory with such a name keeps it.
+ */
+export function clusterNameFor(disk: Disk, directory: string, configured: string): string {
+  const isBoolean = /^(true|false)$/i.test(configured)
+  const converted = isBoolean ? configured.toLowerCase() : String(Number(configured))
+  if (converted === "NaN" || converted === configured) return configured
+  const saved = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
+  return saved?.clusterName === converted ? converted : configured
+}
+
 /** Makes older releases refuse the directory. Resolves once that is durable. */
 export async function closeToOlderReleases(disk: Disk, directory: string, identity: Identity): Promise<void> {
   if (identity.formatVersion === FORMAT_VERSION) return

@@ -18,7 +18,7 @@ import { BugLog } from "../support/bug-log.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { EXIT_CODE, FailurePolicy } from "./failure-policy.ts"
 import { findMembership } from "../members/find-cluster.ts"
-import { openIdentity } from "../support/identity.ts"
+import { clusterNameFor, openIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import { putSupersededAside } from "../members/self-replacement.ts"
 import { type Membership, openMembership } from "../members/membership.ts"
@@ -66,7 +66,8 @@ export async function wireNode(
   const startedMicros = clock.nowMicros()
   await makeDurableDirectory(disk, initialConfig.dataDirectory)
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
-  const given = await putSupersededAside(disk, initialConfig, log)
+  const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
+  const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
   const identity = await openIdentity(
     disk,
     given.dataDirectory,
