@@ -1,7 +1,24 @@
 // The data for tests of `belvedere import`, and a comparison of two clusters that shares no code with the import: it
-// uses the Node.js driver and SELECT JSON.
+// uses the Node.js driver.
 import { deepStrictEqual, ok } from "node:assert/strict"
-import { type Client, types } from "cassandra-driver"
+import driver, { type Client, types } from "cassandra-driver"
+
+// The lists that writetime() and ttl() return have null elements, which neither the driver nor Cassandra's JSON can
+// represent. This makes the driver decode them.
+type WireType = { readonly code: number; readonly info?: unknown }
+type Decoder = { decode(bytes: Buffer | null, type: WireType): unknown }
+const { prototype } = (driver as unknown as { Encoder: { prototype: Decoder } }).Encoder
+const { decode } = prototype
+prototype.decode = function (bytes, type) {
+  if (bytes === null || bytes.length === 0 || type.code !== types.dataTypes.list) return decode.call(this, bytes, type)
+  const elements: unknown[] = []
+  for (let at = 4; at < bytes.length;) {
+    const size = bytes.readInt32BE(at)
+    elements.push(size < 0 ? null : this.decode(bytes.subarray(at + 4, at + 4 + size), type.info as WireType))
+    at += 4 + Math.max(0, size)
+  }
+  return elements
+}
 
 /** A column for every type, with two literals. The second is an extreme or an empty value where there is one. */
 const COLUMNS: readonly (readonly [name: string, type: string, ordinary: string, unusual: string])[] = [
@@ -126,7 +143,7 @@ const OTHER_QUERIES = [
 export async function assertEqualData(source: Client, target: Client, ks: string): Promise<[number, number]> {
   const read = async (client: Client, text: string): Promise<string[]> => {
     const options = { fetchSize: 1_000_000, consistency: types.consistencies.one }
-    return (await client.execute(text, [], options)).rows.map((row) => row["[json]"] as string)
+    return (await client.execute(text, [], options)).rows.map((row) => JSON.stringify(row.values()))
   }
   const compare = async (text: string): Promise<number> => {
     const [expected, found] = await Promise.all([read(source, text), read(target, text)])
@@ -140,11 +157,11 @@ export async function assertEqualData(source: Client, target: Client, ks: string
     rows += await compare(`SELECT JSON ${table === "every" ? EVERY_VALUE.join(", ") : "*"} FROM ${ks}.${table}`)
     if (columns.length === 0) continue
     const select = (call: string): string =>
-      `SELECT JSON ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`
+      `SELECT ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`
     await compare(select("writetime"))
     const startMs = performance.now()
     const [expected, found] = (await Promise.all([read(source, select("ttl")), read(target, select("ttl"))])).map(
-      (texts) => texts.flatMap((text) => Object.values(JSON.parse(text) as Record<string, unknown>).flat()),
+      (texts) => texts.flatMap((text) => (JSON.parse(text) as unknown[]).flat()),
     ) as [(number | null)[], (number | null)[]]
     const toleranceSeconds = 2 + (performance.now() - startMs) / 1000
     deepStrictEqual(found.length, expected.length)
