@@ -3,6 +3,7 @@
 // memory of another.
 const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<unknown>>> = {
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
+  copy: async (args) => (await import("./copy.ts")).benchCopy(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
   growth: async (args) => (await import("./growth.ts")).benchGrowth(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),

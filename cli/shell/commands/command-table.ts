@@ -2,6 +2,7 @@
 import { connectionErrorText } from "../error-text.ts"
 import { columnize } from "./columnize.ts"
 import { type Command, type CommandContext, NAME, STRING, unquoteName, unquoteString } from "./command.ts"
+import { COPY } from "./copy.ts"
 import { DESCRIBE } from "./describe.ts"
 import { CAPTURE, SOURCE } from "./files.ts"
 import { runQuery } from "./query.ts"
@@ -73,6 +74,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["capture", CAPTURE],
   ["clear", CLEAR],
   ["consistency", CONSISTENCY_COMMAND],
+  ["copy", COPY],
   ["describe", DESCRIBE],
   ["elapsed", ELAPSED],
   ["exit", EXIT],

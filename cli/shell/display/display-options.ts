@@ -6,6 +6,8 @@ export interface DisplayOptions {
   /** The digits after the decimal point. As in cqlsh, this also applies to a double inside a collection. */
   readonly floatPrecision: number
   readonly doublePrecision: number
+  /** Values of these types get more digits if the precision would change them. */
+  readonly exactTypes?: readonly ("float" | "double")[]
   /** A strftime format. */
   readonly timestampFormat: string
   /** An IANA name that `isTimeZone` accepts. */

@@ -15,6 +15,23 @@ export function floatText(value: number, precision: number, options: DisplayOpti
   return withSeparators(sign + generalText(size, Math.min(Math.max(digits, 1), MAX_DIGITS)), options)
 }
 
+/** Like `floatText`, but adds digits until the text reads back as the same value of the type. */
+export function exactFloatText(
+  value: number,
+  type: "float" | "double",
+  precision: number,
+  options: DisplayOptions,
+): string {
+  const isExact = (text: string): boolean => (type === "float" ? Math.fround(Number(text)) : Number(text)) === value
+  const usual = floatText(value, precision, options)
+  const plain = usual.replaceAll(options.thousandsSeparator, "").replace(options.decimalSeparator, ".")
+  if (!Number.isFinite(value) || isExact(plain)) return usual
+  if (type === "double") return withSeparators(String(value), options)
+  let digits = 1
+  while (!isExact(value.toPrecision(digits))) digits++
+  return withSeparators(String(Number(value.toPrecision(digits))), options)
+}
+
 /** Applies the decimal and thousands separators to a number in CQL's notation. */
 export function withSeparators(text: string, { decimalSeparator, thousandsSeparator }: DisplayOptions): string {
   if (decimalSeparator === "." && thousandsSeparator === "") return text

@@ -20,7 +20,7 @@ import { COLOR, paint } from "./colors.ts"
 import type { DisplayOptions } from "./display-options.ts"
 import { inSetOrder, keysInMapOrder } from "./element-order.ts"
 import { inetText } from "./inet-text.ts"
-import { floatText, withSeparators } from "./number-text.ts"
+import { exactFloatText, floatText, withSeparators } from "./number-text.ts"
 import { dayText, timestampText } from "./timestamp-text.ts"
 
 /** Backslashes, control characters and the no-break space. */
@@ -109,7 +109,9 @@ export class ValuePrinter {
       return stringText(isNested ? quoted(text) : text, COLOR.yellow, options)
     }
     const text = scalarText(name, bytes, this.#precision, options)
-    return paint(isNested && (name === "timestamp" || name === "inet") ? quoted(text) : text, COLOR.green, options)
+    // In a file, a comma in a number must not be read as the end of the element.
+    const needsQuotes = name === "timestamp" || name === "inet" || (options.isExport && text.includes(","))
+    return paint(isNested && needsQuotes ? quoted(text) : text, COLOR.green, options)
   }
 
   #elements(brackets: string, type: CqlType, parts: readonly (Buffer | null)[]): string {
@@ -172,9 +174,11 @@ function scalarText(
     case "decimal":
       return withSeparators(decimalText(decodeDecimal(bytes)), options)
     case "float":
-      return floatText(bytes.readFloatBE(0), precision, options)
-    case "double":
-      return floatText(bytes.readDoubleBE(0), precision, options)
+    case "double": {
+      const value = name === "float" ? bytes.readFloatBE(0) : bytes.readDoubleBE(0)
+      const isExact = options.exactTypes?.includes(name) === true
+      return isExact ? exactFloatText(value, name, precision, options) : floatText(value, precision, options)
+    }
     case "boolean":
       return options.booleanStyles[bytes[0] === 0 ? 1 : 0]
     case "uuid":

@@ -1,0 +1,20 @@
+// Formats CSV records as cqlsh does. Its dialect escapes a quote without quoting the field, which no CSV library for
+// Node.js writes.
+import type { CopyOptions } from "./copy-options.ts"
+
+/** Returns a function that formats one record, including its CRLF. */
+export function recordFormatter(options: CopyOptions): (fields: readonly string[]) => string {
+  const [delimiter, quote, escape] = [options.delimiter ?? ",", options.quote, options.escape ?? "\\"]
+  const escaped = new RegExp(`[${inPattern(quote + escape)}]`, "g")
+  const quoted = new RegExp(`[\\r\\n${inPattern(escape === quote ? delimiter + quote : delimiter)}]`)
+  const format = (field: string): string => {
+    const text = field.replace(escaped, (character) => escape + character)
+    return quoted.test(field) ? quote + text + quote : text
+  }
+  return (fields) => `${fields.map(format).join(delimiter) || quote + quote}\r\n`
+}
+
+/** Escapes the characters for a regular expression, inside or outside a character class. */
+export function inPattern(characters: string): string {
+  return characters.replace(/[^]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
+}

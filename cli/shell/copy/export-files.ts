@@ -1,0 +1,80 @@
+// The files that COPY TO writes. With MAXOUTPUTSIZE they are NAME, NAME.1, NAME.2 and so on, each with the header.
+import { closeSync, openSync, writeFileSync } from "node:fs"
+import { encodingOf } from "../../../node/support/decode-text.ts"
+import { CopyError } from "./copy-context.ts"
+
+const MULTI_BYTE = /^(?:gb|big5|euc|shift|iso-2022)/
+
+export class ExportFiles {
+  count = 0
+  readonly #path: string
+  readonly #header: string
+  readonly #maxRows: number
+  readonly #byteOrderMark: string
+  readonly #encode: (text: string) => Buffer
+  #descriptor: number | null = null
+  #rows = 0
+
+  /** No file is touched before the first `write`, so a query that fails leaves an earlier export intact. */
+  constructor(path: string, header: string, maxRows: number, encoding: string) {
+    this.#path = path
+    this.#header = header
+    this.#maxRows = maxRows
+    this.#byteOrderMark = /^utf[-_]?(?:16|8[-_]sig)$/i.test(encoding) ? "\ufeff" : ""
+    this.#encode = encoderFor(encoding)
+  }
+
+  write(records: readonly string[]): void {
+    let descriptor = this.#descriptor ?? this.#openNext()
+    for (let at = 0; at < records.length;) {
+      if (this.#rows === this.#maxRows) descriptor = this.#openNext()
+      const part = records.slice(at, at + this.#maxRows - this.#rows)
+      writeFileSync(descriptor, this.#encode(part.join("")))
+      this.#rows += part.length
+      at += part.length
+    }
+  }
+
+  close(): void {
+    if (this.#descriptor !== null) closeSync(this.#descriptor)
+    this.#descriptor = null
+  }
+
+  #openNext(): number {
+    this.close()
+    const path = this.count === 0 ? this.#path : `${this.#path}.${this.count}`
+    try {
+      this.#descriptor = openSync(path, "w")
+    } catch (error) {
+      throw new CopyError(`Can't open '${path}' for writing: ${(error as Error).message}`)
+    }
+    this.count++
+    this.#rows = 0
+    writeFileSync(this.#descriptor, this.#encode(this.#byteOrderMark + this.#header))
+    return this.#descriptor
+  }
+}
+
+function encoderFor(name: string): (text: string) => Buffer {
+  const encoding = encodingOf(Buffer.alloc(0), name)
+  if (encoding === "utf-8") return (text) => Buffer.from(text)
+  if (encoding === "utf-16le") return (text) => Buffer.from(text, "utf16le")
+  if (encoding === "utf-16be") return (text) => Buffer.from(text, "utf16le").swap16()
+  if (MULTI_BYTE.test(encoding)) throw new CopyError(`COPY TO cannot write ${name}: use ENCODING = 'utf8'`)
+  // TextDecoder treats ASCII and Latin-1 as Windows-1252, which has more characters.
+  const bytes = Uint8Array.from({ length: /ascii/i.test(name) ? 128 : 256 }, (_, byte) => byte)
+  const characters = new TextDecoder(encoding).decode(bytes, { stream: true })
+  const codes = new Map(characters.split("").map((character, byte) => [character, byte]))
+  codes.delete("\ufffd")
+  if (encoding === "windows-1252" && !name.includes("1252"))
+    for (const character of characters.slice(0x80, 0xa0)) codes.delete(character)
+  return (text) =>
+    Buffer.from(
+      Array.from(text, (character) => {
+        const code = codes.get(character)
+        if (code === undefined)
+          throw new CopyError(`'${character}' cannot be written in ${name}: use ENCODING = 'utf8'`)
+        return code
+      }),
+    )
+}

@@ -1,0 +1,173 @@
+// Writes the rows of COPY FROM in small unlogged batches, many of which are in flight at once.
+//
+// Each row gets its own increasing timestamp. The last row for a key therefore wins whatever the order of execution,
+// and repeating a request changes nothing. Counter updates have no timestamp. They are sent one by one, and never
+// repeated if they may have been applied.
+import { setTimeout as sleep } from "node:timers/promises"
+import { isCounter } from "../../../cql/values/types.ts"
+import { writeInt32 } from "../../../data/bytes.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { BATCH_TYPE, type BoundStatement, type Connection } from "../../client/connection.ts"
+import { type Column, type Prepared, ServerError } from "../../client/response.ts"
+import { CopyError } from "./copy-context.ts"
+import type { CopyOptions } from "./copy-options.ts"
+import type { CopyTable } from "./copy-table.ts"
+import type { CsvRecord } from "./csv-reader.ts"
+import type { Origin } from "./rejects-file.ts"
+import type { RetryingConnection } from "./retrying-connection.ts"
+
+/** Below the size at which servers warn about a batch, with room for their overhead per cell. */
+const MAX_BATCH_BYTES = 4096
+const CELL_OVERHEAD_BYTES = 16
+const MAX_BYTES_IN_FLIGHT = 16 * 1024 * 1024
+
+/** The statement that writes one list of columns. */
+export interface WritePlan {
+  readonly prepared: Prepared
+  readonly isCounter: boolean
+  /** A list's cells get new positions in every attempt, so only a newer timestamp replaces those of an earlier one. */
+  readonly hasList: boolean
+  /** For each bind marker except the timestamp, the index of its value in a converted row. */
+  readonly indexes: readonly number[]
+}
+
+export interface PendingRow extends BoundStatement {
+  readonly values: (Buffer | null | undefined)[]
+  readonly plan: WritePlan
+  readonly origin: Origin
+  readonly record: CsvRecord
+}
+
+/** Receives the outcome of rows. `error` is null if they were written. It must not throw. */
+export type OnOutcome = (rows: readonly PendingRow[], error: Error | null) => void
+
+let lastTimestampMicros = 0
+
+export class RowWriter {
+  readonly #connection: RetryingConnection
+  readonly #options: CopyOptions
+  readonly #request: { readonly consistency: number; readonly timeoutMs: number }
+  readonly #onOutcome: OnOutcome
+  #hasUnset = true
+  #batch: PendingRow[] = []
+  #batchBytes = 0
+  #inFlight = 0
+  #bytesInFlight = 0
+  #wake: (() => void) | null = null
+  /** The time before which INGESTRATE allows no further batch. */
+  #resumeMs = 0
+
+  constructor(connection: RetryingConnection, consistency: number, options: CopyOptions, onOutcome: OnOutcome) {
+    this.#connection = connection
+    this.#options = options
+    this.#request = { consistency, timeoutMs: options.requestTimeoutMs }
+    this.#onOutcome = onOutcome
+  }
+
+  /** True if the caller must await `ready` before it adds another row. */
+  get isBusy(): boolean {
+    return this.#isFull || this.#resumeMs > 0
+  }
+
+  get #isFull(): boolean {
+    return this.#inFlight >= this.#options.maxInFlight || this.#bytesInFlight >= MAX_BYTES_IN_FLIGHT
+  }
+
+  /** Prepares the statement for rows of `columns`. It writes only the columns that `isWritten` accepts. */
+  async plan(table: CopyTable, columns: readonly Column[], isWritten: (name: string) => boolean): Promise<WritePlan> {
+    const written = columns.filter(({ name }) => isWritten(name))
+    const counters = written.filter(({ type }) => isCounter(type))
+    const keys = written.filter(({ type }) => !isCounter(type))
+    const names = (list: readonly Column[]): string[] => list.map(({ name }) => quoteIdentifier(name))
+    const { ttlSeconds } = this.#options
+    if (counters.length > 0 && ttlSeconds !== null) throw new CopyError("TTL cannot be used with counters")
+    const increments = names(counters).map((name) => `${name} = ${name} + ?`)
+    const text =
+      counters.length > 0
+        ? `UPDATE ${table.cqlName} SET ${increments.join(", ")} WHERE ${names(keys).join(" = ? AND ")} = ?`
+        : `INSERT INTO ${table.cqlName} (${names(keys).join(", ")}) VALUES (${keys.map(() => "?").join(", ")}) ` +
+          `USING TIMESTAMP ?${ttlSeconds === null ? "" : ` AND TTL ${ttlSeconds}`}`
+    const prepared = await this.#connection.run(true, (connection) => {
+      this.#hasUnset = connection.protocolVersion >= 4
+      return connection.prepare(text)
+    })
+    const indexes = counters.concat(keys).map((column) => columns.indexOf(column))
+    return { prepared, indexes, isCounter: counters.length > 0, hasList: keys.some(({ type }) => type.kind === "list") }
+  }
+
+  add(plan: WritePlan, converted: readonly (Buffer | null)[], origin: Origin, record: CsvRecord): void {
+    // A null counter is left as it is.
+    const absent = !plan.isCounter ? null : this.#hasUnset ? undefined : Buffer.alloc(8)
+    const values = plan.indexes.map((index) => converted[index] ?? absent)
+    let bytes = 0
+    for (const value of values) bytes += CELL_OVERHEAD_BYTES + (value?.length ?? 0)
+    if (!plan.isCounter) values.push(nextTimestamp())
+    if (this.#batchBytes + bytes > MAX_BATCH_BYTES) this.#flush()
+    this.#batch.push({ prepared: plan.prepared, values, plan, origin, record })
+    this.#batchBytes += bytes
+    if (plan.isCounter || this.#batch.length >= this.#options.maxBatchRows) this.#flush()
+  }
+
+  async ready(): Promise<void> {
+    while (this.#isFull) await new Promise<void>((resolve) => (this.#wake = resolve))
+    const waitMs = this.#resumeMs - performance.now()
+    if (waitMs > 0) await sleep(waitMs)
+  }
+
+  /** Resolves when the outcome of every row has been reported. */
+  async finish(): Promise<void> {
+    this.#flush()
+    while (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#wake = resolve))
+  }
+
+  #flush(): void {
+    const [rows, bytes] = [this.#batch, this.#batchBytes]
+    if (rows.length === 0) return
+    this.#batch = []
+    this.#batchBytes = 0
+    this.#inFlight++
+    this.#bytesInFlight += bytes
+    // The rate may catch up by 10 ms, because timers are too coarse to pause after every batch.
+    if (this.#options.rowsPerSecond !== Infinity)
+      this.#resumeMs =
+        Math.max(this.#resumeMs, performance.now() - 10) + (1000 * rows.length) / this.#options.rowsPerSecond
+    void this.#write(rows).then(() => {
+      this.#inFlight--
+      this.#bytesInFlight -= bytes
+      this.#wake?.()
+    })
+  }
+
+  async #write(rows: readonly PendingRow[], isRepeat = false): Promise<void> {
+    const isIdempotent = !(rows[0] as PendingRow).plan.isCounter
+    try {
+      await this.#connection.run(isIdempotent, (connection, attempt) =>
+        this.#send(connection, rows, isRepeat || attempt > 1),
+      )
+    } catch (error) {
+      if (rows.length === 1 || !(error instanceof ServerError) || error.isTransient)
+        return this.#onOutcome(rows, error as Error)
+      // One invalid row fails its whole batch.
+      for (const row of rows) await this.#write([row], true)
+      return
+    }
+    this.#onOutcome(rows, null)
+  }
+
+  #send(connection: Connection, rows: readonly PendingRow[], isRepeat: boolean): Promise<unknown> {
+    if (isRepeat)
+      for (const { plan, values } of rows)
+        if (plan.hasList && !plan.isCounter) values[values.length - 1] = nextTimestamp()
+    if (rows.length > 1) return connection.batch(BATCH_TYPE.unlogged, rows, this.#request)
+    const { prepared, values } = rows[0] as PendingRow
+    return connection.execute(prepared, { ...this.#request, values })
+  }
+}
+
+function nextTimestamp(): Buffer {
+  lastTimestampMicros = Math.max(lastTimestampMicros + 1, Date.now() * 1000)
+  const bytes = Buffer.allocUnsafe(8)
+  writeInt32(bytes, 0, Math.floor(lastTimestampMicros / 2 ** 32))
+  writeInt32(bytes, 4, lastTimestampMicros | 0)
+  return bytes
+}
