@@ -1,5 +1,6 @@
 // Copies the rows of one table, from the position in the state file.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import type { Layout } from "./layout.ts"
 import { type Report, rowsText } from "./report.ts"
 import { RowWriter } from "./row-writer.ts"
 import { scan } from "./scan.ts"
@@ -35,6 +36,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
   const writer = new RowWriter(target, pair.source, file.startedAtMicros)
   const [startMs, startRows] = [performance.now(), state.rows]
   let savedMs = startMs
+  let untimedRows = 0
   const pages = scan(source, pair.source, {
     pagingState: state.position === null ? null : Buffer.from(state.position, "base64"),
     maxRows: maxRows - state.rows,
@@ -44,6 +46,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
     for await (const { rows, count, pagingState, fraction } of pages) {
       await limiter.take(count)
       await forEachConcurrently(rows, (row) => writer.write(row))
+      for (const { cells } of rows) if (cells.every(({ timestamp }) => timestamp === null)) untimedRows++
       const position = pagingState?.toString("base64") ?? null
       state = { ...state, position, rows: state.rows + count, isComplete: position === null }
       const nowMs = performance.now()
@@ -56,8 +59,15 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
     }
   } finally {
     file.save(name, state)
+    if (untimedRows > 0 && !hasCounters) report.note(untimedRowsNote(pair.source, untimedRows))
   }
   report.result(`${name}: copied ${rowsText(state.rows)} in ${((performance.now() - startMs) / 1000).toFixed(1)} s`)
+}
+
+/** A verification cannot compare the expiry of these rows, so this note is the only sign that it may have changed. */
+function untimedRowsNote({ name, defaultTtlSeconds }: Layout, count: number): string {
+  const ttl = defaultTtlSeconds === 0 ? "no TTL" : `the default TTL of ${defaultTtlSeconds} s`
+  return `table ${name}: the source shows no write time or TTL for ${rowsText(count)}; using the start of the import and ${ttl}`
 }
 
 async function startingState(target: Reader, pair: TablePair, file: StateFile): Promise<TableState> {

@@ -85,10 +85,17 @@ async function open(session: Reader): Promise<void> {
     await session.open()
   } catch (error) {
     const { side, options } = session
-    const isLoginError =
-      error instanceof LoginRequiredError || (error instanceof ServerError && error.code === ERROR_CODE.badCredentials)
-    const advice = isLoginError ? `. Check --${FLAG_PREFIX[side]}-user and --${FLAG_PREFIX[side]}-password` : ""
+    const advice = connectionAdvice(error as Error, `--${FLAG_PREFIX[side]}`)
     const place = `${options.host} port ${options.port}`
     throw new Error(`Cannot connect to the ${side} at ${place}: ${(error as Error).message.trim()}${advice}`)
   }
+}
+
+/** Returns a sentence to append to the error's message, or an empty string. `flag` is --from or --to. */
+function connectionAdvice(error: Error, flag: string): string {
+  if (error instanceof LoginRequiredError || (error instanceof ServerError && error.code === ERROR_CODE.badCredentials))
+    return `. Check ${flag}-user and ${flag}-password`
+  if (/self.signed certificate|unable to (verify the first|get local issuer) certificate/.test(error.message))
+    return `. Name the certificate to trust with ${flag}-ca`
+  return error.message.includes("wrong version number") ? ". The port does not seem to use TLS" : ""
 }

@@ -82,7 +82,9 @@ class Import {
       if (table === undefined) continue
       const pair = await pairTables(source, table, target, existing)
       const { name } = pair.source
-      if (this.#options.merge !== true && file.table(name) === undefined && (await hasRows(target, pair.target)))
+      // Progress that was recorded for a dropped table says nothing about the rows of its successor.
+      const isResumed = file.table(name)?.identity === pair.identity
+      if (this.#options.merge !== true && !isResumed && (await hasRows(target, pair.target)))
         throw new Error(`The target already has rows in ${name}. Use --merge to add the source's rows to them`)
     }
   }

@@ -92,7 +92,9 @@ test("every type keeps its values, write times and TTLs across a kill", { timeou
   await killImport([...argsOf("shop"), "--rate", "30"], statePath("shop"), target, "shop.every")
   const tls = ["--from-ca", certificates.authority, "--from-cert", certificates.client, "--from-skip-host-check"]
   const { code, out, error } = await belvedere("import", ...argsOf("shop"), ...tls, "--verify")
-  expect(error).toBe("note: roles and permissions are not copied\n")
+  // The kill decides which run copies the row of shop.every that has only a key.
+  const notes = error.replace(/^note: table shop.every: the source shows no write time or TTL for 1 row;.*\n/, "")
+  expect(notes).toBe("note: roles and permissions are not copied\n")
   expect(out).toMatch(
     /counts: already copied 91 rows\n[^]*every: resuming after [^]*every: verified 93 rows, all equal/,
   )
@@ -152,6 +154,32 @@ test("a sample is continued, existing rows need --merge, and differences are sho
   ])
   await target.execute("ALTER TABLE d.t DROP v")
   await expect(importHere("d", { merge: true })).rejects.toThrow("differs in the column v")
+})
+
+test("the progress of a dropped table does not stand in for --merge", async () => {
+  const table = "CREATE TABLE again.c (k int PRIMARY KEY, n counter)"
+  await create("again", table, "UPDATE again.c SET n = n + 1 WHERE k = 1")
+  expect((await importHere("again")).code).toBe(0)
+  for (const text of ["DROP TABLE again.c", table, "UPDATE again.c SET n = n + 50 WHERE k = 1"])
+    await target.execute(text)
+  await expect(importHere("again")).rejects.toThrow("The target already has rows in again.c")
+  expect(await json(target, "SELECT n FROM again.c")).toEqual([[50]])
+})
+
+test("rows whose expiry CQL hides are reported", async () => {
+  await create(
+    "bare",
+    'CREATE TABLE bare."Seen" (k int PRIMARY KEY)',
+    "CREATE TABLE bare.t (k int PRIMARY KEY, v int) WITH default_time_to_live = 7000",
+    'INSERT INTO bare."Seen" (k) VALUES (1) USING TTL 900',
+    "INSERT INTO bare.t (k) VALUES (1) USING TTL 0",
+    "INSERT INTO bare.t (k, v) VALUES (2, 2)",
+  )
+  const { out } = await importHere("bare")
+  expect(out).toContain(
+    'bare."Seen": the source shows no write time or TTL for 1 row; using the start of the import and no',
+  )
+  expect(out).toMatch(/bare.t: the source shows no write time or TTL for 1 row; .* TTL of 7000 s/)
 })
 
 test("from Cassandra 3.11, options are translated, and a collection gets its row's times", async () => {
@@ -237,6 +265,8 @@ test("mistakes are refused with their cause", { timeout: 120_000 }, async () => 
     [["--from", TO, "--to", TO], "are the same cluster"],
     [["--from", FROM, "--to", TO], "requires authentication. Check --from-user"],
     [[...argsOf("x"), "--from-ca", certificates.authority], "does not match certificate"],
+    [[...argsOf("x"), "--to-ssl"], "The port does not seem to use TLS"],
+    [[...argsOf("x"), "--from-ssl"], "Name the certificate to trust with --from-ca"],
   ] as const)
     expect(await belvedere("import", ...args)).toMatchObject({ code: 2, error: expect.stringContaining(message) })
 })
