@@ -101,3 +101,30 @@ test("every value survives an export and an import", async () => {
   )
   for (const index of dialects.keys()) expect(await stored(`d${index}`)).toEqual(await stored("original"))
 })
+
+test("each tool loads the other's file", async () => {
+  // cqlsh cannot import durations, or dates that it exports as numbers. After a field with a line break, it waits for
+  // more rows until its timeout, because it counts lines.
+  const nested = ["list<text>", "set<uuid>", "map<int, blob>", "tuple<float, blob, text>", "vector<float, 3>"]
+  const types = NATIVE_TYPES.filter((type) => typeName(type) !== "duration").concat(
+    nested.map((text) => parseType(text, () => null)),
+    PLACE,
+  )
+  const isImportable = (type: CqlType, value: Buffer): boolean =>
+    typeName(type) === "date"
+      ? Math.abs(value.readUInt32BE() - 2 ** 31) < 300_000
+      : !/text|ascii|place/.test(typeName(type)) || !(value.includes(10) || value.includes(13))
+  await createTables(["source", "ours_ours", "ours_cqlsh", "cqlsh_ours", "cqlsh_cqlsh"], types, isImportable)
+  const options = "NULL = 'nil' AND HEADER = true AND MAXATTEMPTS = 1"
+  await run("ours", to("source", "ours", options))
+  await run(
+    "cqlsh",
+    to("source", "cqlsh", options) + from("ours_cqlsh", "ours", options) + from("cqlsh_cqlsh", "cqlsh", options),
+  )
+  await run("ours", from("cqlsh_ours", "cqlsh", options))
+  expect(readFileSync(join(directory, "ours"), "utf8").split("\r\n")[0]).toBe(
+    readFileSync(join(directory, "cqlsh"), "utf8").split("\r\n")[0],
+  )
+  expect.soft(await stored("cqlsh_ours")).toEqual(await stored("cqlsh_cqlsh"))
+  expect(await stored("ours_cqlsh")).toEqual(await stored("source"))
+})
