@@ -1,5 +1,5 @@
 // COPY of the built-in shell against a real node. The Node.js driver reads back what was stored.
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
+import { chmodSync, existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Client } from "cassandra-driver"
@@ -288,4 +288,39 @@ COPY t (k, a) TO STDOUT;
   expect([code, stderr]).toEqual([2, "<stdin>:6:Invalid column name nope\n"])
   expect(stdout).toMatch(/1 rows imported from 1 files[^]*\n1,ada\r\n2,it's; fine\r\n$/)
   expect(existsSync("import_ks_t.err")).toBe(false)
+})
+
+test("only a complete export replaces an earlier one, and files left from that one are named", async () => {
+  await load("t", "1,a,\n2,b,\n3,€,\n")
+  const path = file("kept.csv", "earlier")
+  chmodSync(path, 0o600)
+  const statement = `COPY t TO '${path}' WITH PAGESIZE = 1 AND MAXOUTPUTSIZE = 1`
+  expect(await copy(`${statement} AND ENCODING = 'ascii'`)).toMatchObject({ ok: false })
+  expect(readFileSync(path, "utf8")).toBe("earlier")
+  expect(readdirSync(directory).filter((name) => name.includes("kept"))).toEqual(["kept.csv"])
+  expect(await copy(statement)).toMatchObject({ ok: true })
+  expect([readFileSync(path, "utf8"), statSync(path).mode & 0o777]).toEqual(["1,a,\r\n", 0o600])
+  expect((await copy(`COPY t TO '${path}' WITH MAXOUTPUTSIZE = 2`)).out).toContain(`${path}.2 is not part of`)
+  await take("t")
+})
+
+test("an export that starts with U+FEFF loads unchanged", async () => {
+  await driver.execute("INSERT INTO ks.words (k) VALUES (?)", ["\ufeffa"])
+  const path = join(directory, "first.csv")
+  await copy(`COPY words TO '${path}'`)
+  await take("words")
+  await copy(`COPY words FROM '${path}'`)
+  expect(await take("words")).toEqual([["\ufeffa", null]])
+})
+
+test("a CR after an escaped quote is not taken for the file's line break", async () => {
+  await load("words", '"a\\"b\rc",\r\nz,\r\n')
+  expect((await take("words")).map(([k]) => k)).toEqual(['a"b\rc', "z"])
+})
+
+test("a row that a terminal sent in another encoding is rejected", async () => {
+  const lines = ["1,caf\ufffd,", "2,tea,", "\\."]
+  const { errors } = await copy("COPY t FROM STDIN", { isTerminal: true, readLine: async () => lines.shift() ?? null })
+  expect(await take("t")).toEqual([[2, "tea", null]])
+  expect(errors).toMatch(/<stdin>:1: .*UTF-8/)
 })

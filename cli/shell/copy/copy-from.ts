@@ -14,7 +14,7 @@ import { RowLayout } from "./row-layout.ts"
 import { RowSelector } from "./row-selector.ts"
 import { type PendingRow, RowWriter, type WritePlan } from "./row-writer.ts"
 import { sourceRecords } from "./source-records.ts"
-import type { Source } from "./sources.ts"
+import { InlineSource, type Source } from "./sources.ts"
 
 /** Further rejected rows appear only in the file. */
 const MAX_PRINTED_REJECTS = 10
@@ -137,6 +137,10 @@ export class CsvImport {
     let values: (Buffer | null)[]
     try {
       if (record.problem !== null) throw new Error(record.problem)
+      // Readline has already replaced the bytes that were not UTF-8.
+      const isTyped = this.#context.isTerminal && this.#sources[0] instanceof InlineSource
+      if (isTyped && record.fields.some((field) => field.includes("\ufffd")))
+        throw new Error("The text is not valid UTF-8: set the terminal to UTF-8")
       values = target.layout.convert(record.fields)
     } catch (error) {
       if (++this.#failed.parse > this.#options.maxParseErrors)

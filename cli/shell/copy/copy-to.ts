@@ -50,17 +50,21 @@ export async function copyTo(
       progress.add(rows.length)
       if (files === null && !(await context.flush())) break
     }
+    files?.commit()
   } catch (error) {
     progress.erase()
     if (progress.rows === 0 && (files?.count ?? 0) === 0) throw error
     throw new CopyError(`The export is incomplete after ${progress.rows} rows: ${(error as Error).message}`)
   } finally {
-    files?.close()
+    files?.discard()
   }
   progress.finish()
   if (files === null) return
   if (likeNull > 0)
-    context.print(`${likeNull} values equal the NULL marker '${options.nullText}' and would be imported as null.`)
+    context.print(
+      `${likeNull} values equal the NULL marker '${options.nullText}' and would be imported as null. To keep them, set another marker, as in WITH NULL = '<null>'.`,
+    )
+  if (files.leftover !== null) context.print(`${files.leftover} is not part of this export, and was left as it is.`)
   context.print(`${progress.rows} rows exported to ${files.count} files in ${progress.elapsedText}.`)
 }
 

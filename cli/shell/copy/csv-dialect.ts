@@ -50,8 +50,11 @@ export function declaredDelimiter(head: string): string | null {
 export function detectDialect(head: string, options: CopyOptions, fit: (fields: string[]) => number): Dialect {
   const sample = head.slice(0, SAMPLE_LENGTH)
   const { quote, escape } = options
-  const unquoted = sample.split(quote).filter((_, index) => index % 2 === 0)
-  const hasOnlyCr = !unquoted.some((part) => part.includes("\n")) && unquoted.some((part) => part.includes("\r"))
+  // It is not yet known whether backslashes escape quotes, so both readings must agree.
+  const hasOnlyCr = [sample, sample.replace(/\\./g, "")].every((text) => {
+    const unquoted = text.split(quote).filter((_, index) => index % 2 === 0)
+    return !unquoted.some((part) => part.includes("\n")) && unquoted.some((part) => part.includes("\r"))
+  })
   const dialectWith = (delimiter: string): Dialect => ({
     delimiter,
     quote,

@@ -6,7 +6,8 @@ import type { CopyOptions } from "./copy-options.ts"
 export function recordFormatter(options: CopyOptions): (fields: readonly string[]) => string {
   const [delimiter, quote, escape] = [options.delimiter ?? ",", options.quote, options.escape ?? "\\"]
   const escaped = new RegExp(`[${inPattern(quote + escape)}]`, "g")
-  const quoted = new RegExp(`[\\r\\n${inPattern(escape === quote ? delimiter + quote : delimiter)}]`)
+  // Without quotes, U+FEFF at the start of a file would be read as a byte order mark.
+  const quoted = new RegExp(`^\\ufeff|[\\r\\n${inPattern(escape === quote ? delimiter + quote : delimiter)}]`)
   const format = (field: string): string => {
     const text = field.replace(escaped, (character) => escape + character)
     return quoted.test(field) ? quote + text + quote : text

@@ -1,21 +1,21 @@
 // The files that COPY TO writes. With MAXOUTPUTSIZE they are NAME, NAME.1, NAME.2 and so on, each with the header.
-import { closeSync, openSync, writeFileSync } from "node:fs"
+import { existsSync } from "node:fs"
 import { encodingOf } from "../../../node/support/decode-text.ts"
 import { CopyError } from "./copy-context.ts"
+import { StagedFile } from "./staged-file.ts"
 
 const MULTI_BYTE = /^(?:gb|big5|euc|shift|iso-2022)/
 
 export class ExportFiles {
-  count = 0
   readonly #path: string
   readonly #header: string
   readonly #maxRows: number
   readonly #byteOrderMark: string
   readonly #encode: (text: string) => Buffer
-  #descriptor: number | null = null
+  readonly #files: StagedFile[] = []
   #rows = 0
 
-  /** No file is touched before the first `write`, so a query that fails leaves an earlier export intact. */
+  /** An earlier export stays intact until `commit`. The caller must call `discard` in the end. */
   constructor(path: string, header: string, maxRows: number, encoding: string) {
     this.#path = path
     this.#header = header
@@ -24,34 +24,51 @@ export class ExportFiles {
     this.#encode = encoderFor(encoding)
   }
 
+  get count(): number {
+    return this.#files.length
+  }
+
+  /** The next file of the series, if an earlier and longer export left one. A glob would import it too. */
+  get leftover(): string | null {
+    return existsSync(this.#nextPath) ? this.#nextPath : null
+  }
+
+  get #nextPath(): string {
+    return this.count === 0 ? this.#path : `${this.#path}.${this.count}`
+  }
+
   write(records: readonly string[]): void {
-    let descriptor = this.#descriptor ?? this.#openNext()
+    let file = this.#files.at(-1) ?? this.#openNext()
     for (let at = 0; at < records.length;) {
-      if (this.#rows === this.#maxRows) descriptor = this.#openNext()
+      if (this.#rows === this.#maxRows) file = this.#openNext()
       const part = records.slice(at, at + this.#maxRows - this.#rows)
-      writeFileSync(descriptor, this.#encode(part.join("")))
+      file.write(this.#encode(part.join("")))
       this.#rows += part.length
       at += part.length
     }
   }
 
-  close(): void {
-    if (this.#descriptor !== null) closeSync(this.#descriptor)
-    this.#descriptor = null
+  commit(): void {
+    for (const file of this.#files) file.commit()
   }
 
-  #openNext(): number {
-    this.close()
-    const path = this.count === 0 ? this.#path : `${this.#path}.${this.count}`
+  /** Removes what was not committed. */
+  discard(): void {
+    for (const file of this.#files) file.discard()
+  }
+
+  #openNext(): StagedFile {
+    this.#files.at(-1)?.close()
+    let file: StagedFile
     try {
-      this.#descriptor = openSync(path, "w")
+      file = new StagedFile(this.#nextPath)
     } catch (error) {
-      throw new CopyError(`Can't open '${path}' for writing: ${(error as Error).message}`)
+      throw new CopyError(`Can't open '${this.#nextPath}' for writing: ${(error as Error).message}`)
     }
-    this.count++
+    this.#files.push(file)
     this.#rows = 0
-    writeFileSync(this.#descriptor, this.#encode(this.#byteOrderMark + this.#header))
-    return this.#descriptor
+    file.write(this.#encode(this.#byteOrderMark + this.#header))
+    return file
   }
 }
 
