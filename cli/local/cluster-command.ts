@@ -9,7 +9,7 @@ import { ipv4 } from "../options/address-option.ts"
 import { directoryPath } from "../options/path-option.ts"
 import type { JournalLine } from "./journal.ts"
 import { type ControlEndpoint, readControlEndpoint } from "../../node/local/control-endpoint.ts"
-import type { NodeReport, NodeVerb } from "./local-control.ts"
+import type { NodeReport, NodeVerb } from "./control/node-actions.ts"
 import { DEFAULT_DATA } from "./command-text.ts"
 
 const STATUS_TIMEOUT_MS = 10_000

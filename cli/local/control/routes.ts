@@ -1,0 +1,9 @@
+// Every route of the control server. The public API is under /v1/. Routes under /console/ belong to the page and may
+// change with it.
+import type { Route } from "./route.ts"
+import { UNVERSIONED_ROUTES } from "./unversioned-routes.ts"
+
+export const ROUTES: readonly Route[] = [
+  // The first route that matches a request handles it.
+  ...UNVERSIONED_ROUTES,
+]
