@@ -58,9 +58,9 @@ async function runStep({ command, lines }: Step, directory: string): Promise<voi
   const isAskedAgain = /[ "]SELECT [^"]*"$| status$/.test(command) && !command.includes("CREATE")
   const deadlineMs = performance.now() + RETRY_TIMEOUT_MS
   let output = await type(command, directory)
-  // A command that could not connect had no effect, so it is safe to retry.
+  // A running node accepts connections even just after a partition, so a connection error is never retried.
   const isEarly = (): boolean =>
-    output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => containsLine(output, line)))
+    isAskedAgain && !output.startsWith("Connection error") && !lines.every((line) => containsLine(output, line))
   while (isEarly() && performance.now() < deadlineMs) output = await type(command, directory)
   expect(
     lines.filter((line) => !containsLine(output, line)),

@@ -144,11 +144,26 @@ export class MetadataLease {
     if (this.#isLeaderless && !this.#deps.isAnyPeerUp()) return false
     if (this.#running === null) return this.#startCatchUp()
     // The request in flight may have been answered before the change that the caller must see, so queue another round.
-    this.#next ??= this.#running.then(() => {
+    const next = (this.#next ??= this.#running.then(() => {
       this.#next = null
       return this.#startCatchUp()
+    }))
+    // The caller must not wait for two timeouts in a row. Drivers send two queries at once when they connect, and give
+    // up after five seconds.
+    const deadlineMs = this.#deps.clock.monotonicMs() + CATCH_UP_TIMEOUT_MS
+    return this.#running.then((isReached) => (isReached ? next : this.#failAt(deadlineMs, next)))
+  }
+
+  /** Resolves with the result of the round, or with false at the deadline. */
+  #failAt(deadlineMs: number, round: Promise<boolean>): Promise<boolean> {
+    const { clock } = this.#deps
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => resolve(false))
+      round.then((isReached) => {
+        clock.cancel(timer)
+        resolve(isReached)
+      }, reject)
     })
-    return this.#next
   }
 
   #startCatchUp(): Promise<boolean> {

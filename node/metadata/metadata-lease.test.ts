@@ -1,0 +1,40 @@
+import { expect, test } from "vitest"
+import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import { MetadataLease } from "./metadata-lease.ts"
+
+/** How long cqlsh waits for the two queries that its driver sends at once when it connects. */
+const CONNECT_TIMEOUT_MS = 5000
+
+/** A node that receives a peer's heartbeats, and is cut off from the leader until `healedAtMs` of simulated time. */
+function cutOffFromLeader(healedAtMs: number): { clock: SimulatedClock; lease: MetadataLease } {
+  const clock = new SimulatedClock()
+  const lease: MetadataLease = new MetadataLease({
+    clock,
+    epoch: () => 1,
+    leader: () => 2,
+    isOnlyMember: () => false,
+    isAnyPeerUp: () => true,
+    ask: (_, requestId) => {
+      if (clock.monotonicMs() >= healedAtMs) clock.after(1, () => lease.onResponse(requestId, 1))
+    },
+    waitFor: () => undefined,
+  })
+  clock.every(200, () => lease.onHeartbeat(1))
+  return { clock, lease }
+}
+
+test("concurrent requests stop waiting for an unreachable leader before a connecting driver gives up", async () => {
+  const { clock, lease } = cutOffFromLeader(Infinity)
+  const both = async (): Promise<boolean[]> =>
+    Promise.all([lease.catchUpToLatest(), lease.catchUpToLatest()].map(async (each) => each))
+  expect(await clock.run(both())).toEqual([false, false])
+  expect(clock.monotonicMs()).toBeLessThan(CONNECT_TIMEOUT_MS)
+  expect(lease.isInDoubt(clock.monotonicMs())).toBe(false)
+})
+
+test("a request that arrives late in a failing round still gets its whole timeout", async () => {
+  const { clock, lease } = cutOffFromLeader(7000)
+  const first = lease.catchUpToLatest()
+  expect(await clock.run(clock.sleep(3900).then(() => lease.catchUpToLatest()))).toBe(true)
+  expect(await first).toBe(false)
+})
