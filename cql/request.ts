@@ -42,6 +42,8 @@ export interface QueryOptions {
   readonly keyspace: string | null
   /** The current time according to the client (protocol v5), or -1 to use the server's clock. */
   readonly nowSeconds: number
+  /** Set only by fault injection; see `Completion.replicaLimit`. */
+  readonly replicaLimit?: number
 }
 
 /**
@@ -79,6 +81,8 @@ export interface ClientState {
   readonly acceptsResponses: boolean
   /** The client's knowledge of redefined prepared statements, by statement id. Absent if there are none. */
   definitions?: Map<string, KnownDefinition>
+  /** Closes the connection at once, for fault injection. Requests in flight must still be answered. */
+  disconnect?(): void
 }
 
 /**

@@ -113,11 +113,13 @@ export class BatchLog {
     const logNodes = this.#batchLogNodes()
     const name = batch.id.toString("latin1")
     this.#open.add(name)
+    const { replicaLimit } = completion
     const written: Completion = {
+      replicaLimit,
       done: (error) => {
         this.#open.delete(name)
-        // After a failure the row stays in the batch log, so that replay completes the batch.
-        if (error === null) tracing.run(trace, () => this.#remove(batch.id, logNodes))
+        // After a failure or a partial write the row stays in the batch log, so that replay completes the batch.
+        if (error === null && replicaLimit === undefined) tracing.run(trace, () => this.#remove(batch.id, logNodes))
         // UnavailableError would imply that nothing is written, but the batch is logged and will be replayed.
         if (error instanceof UnavailableError) {
           completion.done(new WriteTimeoutError(consistency, 0, error.required, "BATCH"))

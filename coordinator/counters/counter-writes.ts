@@ -175,6 +175,7 @@ export class CounterWrites {
           return
         }
         const written: Completion = {
+          replicaLimit: completion.replicaLimit,
           done: (error) => {
             const again = error === null ? this.#truncatedPart(mutation, resolved.readEpoch) : null
             // Replicas went down after the local increment. UnavailableError would imply that nothing was added, and

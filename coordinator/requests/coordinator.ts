@@ -17,6 +17,8 @@ export interface Completion {
    * For reads: the same client request already holds earlier results in memory, so admission control prefers this read.
    */
   readonly holdsPart?: boolean
+  /** For writes under fault injection: each mutation goes to only this many replicas (writes/partial-writes.ts). */
+  readonly replicaLimit?: number | undefined
 }
 
 export interface Coordinator {

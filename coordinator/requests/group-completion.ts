@@ -15,6 +15,10 @@ export class GroupCompletion implements Completion {
     this.#whole = whole
   }
 
+  get replicaLimit(): number | undefined {
+    return this.#whole.replicaLimit
+  }
+
   done(error: RequestError | null): void {
     this.#error ??= error
     if (--this.#left === 0) this.#whole.done(this.#error)

@@ -117,12 +117,12 @@ export class WriteExecution {
         out.view(),
         count,
         options.consistency,
-        WriteRun.take(this.#writeRuns, this.#latencies, plan, reply, session),
+        withReplicaLimit(WriteRun.take(this.#writeRuns, this.#latencies, plan, reply, session), options),
       )
       return
     }
     const writeType: WriteType = count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
-    const run = this.#writeRun(plan, reply, session)
+    const run = withReplicaLimit(this.#writeRun(plan, reply, session), options)
     coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readEpoch)
   }
 
@@ -143,7 +143,7 @@ export class WriteExecution {
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     if (mutations.length >= this.#minCheckedBytes) this.#checkSizes(mutations, count)
-    const run = this.#writeRun(plans, reply, session)
+    const run = withReplicaLimit(this.#writeRun(plans, reply, session), options)
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readEpoch)
   }
 
@@ -196,4 +196,8 @@ export class WriteExecution {
     }
     return context
   }
+}
+
+function withReplicaLimit(completion: Completion, { replicaLimit }: QueryOptions): Completion {
+  return replicaLimit === undefined ? completion : { replicaLimit, done: completion.done.bind(completion) }
 }

@@ -50,6 +50,7 @@ import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import type { LocalWrites } from "./local-writes.ts"
+import { type PartialWrite, writePartially } from "./partial-writes.ts"
 import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
@@ -186,6 +187,12 @@ export class WritePath {
       completion.done(unavailable)
       return
     }
+    const { replicaLimit } = completion
+    if (replicaLimit !== undefined) {
+      const createdEpoch = readEpoch === 0 ? snapshot.epoch : readEpoch
+      this.#writePartially({ keyspace, mutation, consistency, writeType, replicaLimit }, createdEpoch, completion)
+      return
+    }
     const record = this.#records.take(keyspace, mutation, consistency, writeType, completion)
     record.isRenewable = readEpoch === 0
     record.isRefusable = isRefusable
@@ -193,6 +200,12 @@ export class WritePath {
     record.createdEpoch = readEpoch === 0 ? snapshot.epoch : readEpoch
     this.#requests.add(record, this.#deps.timeouts.writeMs)
     this.#attempt(record, snapshot, placement)
+  }
+
+  #writePartially(write: PartialWrite, createdEpoch: Epoch, completion: Completion): void {
+    const deliver = (to: NodeId, delivered: Completion): void =>
+      this.deliver(VERB.write, write.keyspace, write.mutation, createdEpoch, to, delivered)
+    writePartially(this.#view, write, deliver, completion)
   }
 
   /** Starts one attempt to write to all replicas. REQUIRES: the record is in flight and has no replicas yet. */

@@ -20,6 +20,8 @@ export class ClientSession implements ClientState {
   /** True once STARTUP has been answered and, if authentication is required, the client has logged in. */
   ready = false
   requestCount = 0
+  /** Set by the session's connection. */
+  disconnect: () => void = () => undefined
 
   /** Null if the connection is not encrypted. */
   readonly encryption: Encryption | null

@@ -111,6 +111,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   constructor(connection: ByteConnection, session: ClientSession, context: ConnectionContext) {
     this.#connection = connection
     this.session = session
+    session.disconnect = () => this.#abort()
     this.#context = context
     this.columns = context.columns
     this.errors = context.errors
@@ -444,6 +445,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
 
   #closeAfterBug(error: unknown, doing: string): void {
     this.reportBug(error, doing)
+    this.#abort()
+  }
+
+  #abort(): void {
     this.destroy()
     this.#closed = true
     this.#input.close()

@@ -140,7 +140,9 @@ export class ClusterFaults {
       clock: { wallMs, advancedMs: this.#advancedMs },
       disk: faults.flatMap((fault) => (fault.kind === "disk" && fault.node === node.name ? fault.faults : [])),
       replies: this.#list.flatMap(({ number, fault }) =>
-        fault.kind === "reply" && (fault.node ?? node.name) === node.name ? [{ ...fault.rule, id: number }] : [],
+        fault.kind === "reply" && (fault.node ?? node.name) === node.name
+          ? [{ ...fault.rule, id: number, salt: node.name }]
+          : [],
       ),
     }
   }

@@ -75,6 +75,17 @@ test.each([
   ["reply --error Nonsense", "unknown error Nonsense; the errors are WriteTimeout"],
   ["reply --error Overloaded --table t", "with its keyspace"],
   ["reply --error Overloaded --consistency MOST", "unknown consistency level MOST"],
+  ["reply --rate 5%", "specify the reply"],
+  ["reply --applied --rate 5", "expected a percentage"],
+  ["reply --applied --seed 7", "--seed needs --rate"],
+  ["reply --applied --rate 5% --seed x", "--seed needs a whole number"],
+  ["reply --applied-on 0", "--applied-on needs a whole number of at least 1"],
+  ["reply --applied --applied-on 1", "either --applied or --applied-on"],
+  ["reply --applied --error Unavailable", "cannot fail with Unavailable"],
+  ["reply --disconnect", "--disconnect needs before or after"],
+  ["reply --disconnect soon", "--disconnect needs before or after"],
+  ["reply --disconnect before --applied", "applies nothing"],
+  ["reply --disconnect after --error Overloaded", "omit --error"],
   ["reply --error", "--error needs a value"],
   ["partition node1 --twoway", "there is no --twoway"],
   ["constructor", "unknown fault"],
@@ -139,6 +150,26 @@ test("healing restores the wall clock, but timers stay advanced", async () => {
   expect(faults.of(two!)?.clock).toEqual({ wallMs: -3_660_000, advancedMs: 3_660_000 })
 })
 
+test("a node reads reply rules with and without the optional properties", async () => {
+  const { nodes, faults } = clusterOf(NAMES)
+  await faults.add("reply --applied-on 2 --disconnect after --rate 5% --seed 7".split(" "))
+  await faults.add(["reply", "--applied"])
+  expect(readNodeFaults(JSON.stringify(faults.of(nodes[0]!))).replies).toMatchObject([
+    { appliedOn: 2, disconnect: "after", rate: 0.05, seed: 7, salt: "node1" },
+    { isApplied: true },
+  ])
+  const plain = {
+    id: 1,
+    table: null,
+    statement: null,
+    consistency: null,
+    error: "Overloaded",
+    delayMs: 0,
+    isOnce: true,
+  }
+  expect(readNodeFaults(JSON.stringify({ replies: [plain] })).replies).toStrictEqual([plain])
+})
+
 test("a --once reply goes to the first node that claims it", async () => {
   const {
     nodes: [one, two],
@@ -160,6 +191,10 @@ test.each([
   [`{"constructor":{}}`, "unknown fault: constructor"],
   [`{"disk":[{"kind":"erase"}]}`, "kind of a disk fault"],
   [`{"replies":[{"error":"x"}]}`, "known errors"],
+  [`{"replies":[{"appliedOn":1.5}]}`, "appliedOn: expected a whole number"],
+  [`{"replies":[{"rate":5}]}`, "rate: expected a number from 0 to 1"],
+  [`{"replies":[{"disconnect":true}]}`, "expected before or after"],
+  [`{"replies":[{"disconnect":"before","isApplied":true}]}`, "applies nothing"],
   [`{"clock":{"advancedMs":-1}}`, "advancedMs: expected a number"],
 ])("a node refuses %s", (text, why) => {
   expect(() => readNodeFaults(text)).toThrow(why)

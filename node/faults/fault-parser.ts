@@ -7,7 +7,14 @@
 // FAULT_USAGE lists all commands. Nodes are named as in the local cluster, where node1 has the first address.
 import type { DiskFault, DiskFaultKind } from "../../runtime/real/faulty-disk.ts"
 import { MAX_MS } from "./node-faults.ts"
-import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
+import {
+  DISCONNECT_TIMES,
+  REPLY_ERRORS,
+  type ReplyRule,
+  appliesWrite,
+  conflictIn,
+  consistencyOf,
+} from "./reply-rule.ts"
 
 /** The link between two nodes, or null for all links. */
 type Link = readonly [string, string] | null
@@ -36,6 +43,10 @@ export const FAULT_USAGE: readonly (readonly [string, string])[] = [
     "reply --table ks.t --error WriteTimeout --once",
     "fail statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
   ],
+  ["reply --applied", "apply writes, and then answer with a timeout"],
+  ["reply --applied-on 1", "the same, but a write reaches only one replica; skips conditional updates"],
+  ["reply --disconnect after", "close the client's connection after (or before) the statement runs"],
+  ["reply --applied --rate 5% [--seed 7]", "apply any reply rule to a percentage of the matching requests"],
 ]
 
 export class FaultWordsError extends Error {}
@@ -77,11 +88,7 @@ const PARSERS: Readonly<Record<string, (cursor: FaultArgs) => Fault>> = {
     }
   },
   drop(cursor) {
-    const word = cursor.next("a percentage such as 5%")
-    const percent = /^\d+(\.\d+)?%$/.test(word) ? Number(word.slice(0, -1)) : NaN
-    if (!(percent > 0 && percent <= 100))
-      throw new FaultWordsError(`expected a percentage from 0% to 100%, not "${word}"`)
-    return { kind: "drop", fraction: percent / 100, link: cursor.link() }
+    return { kind: "drop", fraction: parseFraction(cursor.next("a percentage such as 5%")), link: cursor.link() }
   },
   clock(cursor) {
     if (cursor.peek === "advance") {
@@ -96,37 +103,73 @@ const PARSERS: Readonly<Record<string, (cursor: FaultArgs) => Fault>> = {
   "disk-full": (cursor) => disk(cursor, ["write"], "ENOSPC", 0),
   "disk-error": (cursor) => disk(cursor, ["write", "sync", "read"], "EIO", 0),
   "disk-slow": (cursor) => disk(cursor, ["sync", "read"], null, DISK_SLOW_MS),
-  reply(cursor) {
-    const [table, statement, level, error, delay, node] = [
-      "table",
-      "statement",
-      "consistency",
-      "error",
-      "delay",
-      "node",
-    ].map((name) => cursor.option(name))
-    if (error === undefined && delay === undefined)
-      throw new FaultWordsError("specify the reply: --error WriteTimeout, or --delay 200ms")
-    if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
-      throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
-    if (level !== undefined && consistencyOf(level) === null)
-      throw new FaultWordsError(`unknown consistency level ${level}`)
-    const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())
-    if (error !== undefined && known === undefined)
-      throw new FaultWordsError(`unknown error ${error}; the errors are ${REPLY_ERRORS.join(", ")}`)
-    return {
-      kind: "reply",
-      node: node === undefined ? null : cursor.checkedNode(node),
-      rule: {
-        table: table ?? null,
-        statement: statement ?? null,
-        consistency: level ?? null,
-        error: known ?? null,
-        delayMs: delay === undefined ? 0 : parseDuration(delay),
-        isOnce: cursor.flag("once"),
-      },
-    }
-  },
+  reply,
+}
+
+function reply(cursor: FaultArgs): Fault {
+  const [table, statement, level, error, delay, node] = [
+    "table",
+    "statement",
+    "consistency",
+    "error",
+    "delay",
+    "node",
+  ].map((name) => cursor.option(name))
+  if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
+    throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
+  if (level !== undefined && consistencyOf(level) === null)
+    throw new FaultWordsError(`unknown consistency level ${level}`)
+  const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())
+  if (error !== undefined && known === undefined)
+    throw new FaultWordsError(`unknown error ${error}; the errors are ${REPLY_ERRORS.join(", ")}`)
+  const rule = {
+    table: table ?? null,
+    statement: statement ?? null,
+    consistency: level ?? null,
+    error: known ?? null,
+    delayMs: delay === undefined ? 0 : parseDuration(delay),
+    ...optionalEffects(cursor),
+    isOnce: cursor.flag("once"),
+  }
+  if (error === undefined && delay === undefined && rule.disconnect === undefined && !appliesWrite(rule))
+    throw new FaultWordsError(
+      "specify the reply: --error WriteTimeout, --applied, --applied-on 1, --disconnect after, or --delay 200ms",
+    )
+  const conflict = conflictIn(rule)
+  if (conflict !== null) throw new FaultWordsError(conflict)
+  return { kind: "reply", node: node === undefined ? null : cursor.checkedNode(node), rule }
+}
+
+function optionalEffects(
+  cursor: FaultArgs,
+): Pick<ReplyRule, "isApplied" | "appliedOn" | "disconnect" | "rate" | "seed"> {
+  const [replicas, rate, seed] = ["applied-on", "rate", "seed"].map((name) => cursor.option(name))
+  const time = cursor.option("disconnect", "before or after")
+  const disconnect = DISCONNECT_TIMES.find((each) => each === time)
+  if (time !== undefined && disconnect === undefined)
+    throw new FaultWordsError(`--disconnect needs before or after, not "${time}"`)
+  return {
+    ...(cursor.flag("applied") ? { isApplied: true } : {}),
+    ...(replicas === undefined ? {} : { appliedOn: parseInteger(replicas, "--applied-on", 1) }),
+    ...(disconnect === undefined ? {} : { disconnect }),
+    ...(rate === undefined ? {} : { rate: parseFraction(rate) }),
+    ...(seed === undefined ? {} : { seed: parseInteger(seed, "--seed", 0) }),
+  }
+}
+
+/** Converts a percentage such as "5%" to a fraction. */
+function parseFraction(word: string): number {
+  const percent = /^\d+(\.\d+)?%$/.test(word) ? Number(word.slice(0, -1)) : NaN
+  if (!(percent > 0 && percent <= 100))
+    throw new FaultWordsError(`expected a percentage from 0% to 100%, not "${word}"`)
+  return percent / 100
+}
+
+function parseInteger(word: string, option: string, min: number): number {
+  const value = /^\d+$/.test(word) ? Number(word) : NaN
+  if (!Number.isSafeInteger(value) || value < min)
+    throw new FaultWordsError(`${option} needs a whole number of at least ${min}, not "${word}"`)
+  return value
 }
 
 function disk(cursor: FaultArgs, kinds: readonly DiskFaultKind[], code: string | null, defaultDelayMs: number): Fault {
@@ -185,13 +228,13 @@ class FaultArgs {
     if (at !== -1) this.#args.splice(at, 1)
     return at !== -1
   }
-  option(name: string): string | undefined {
+  option(name: string, expected = "a value"): string | undefined {
     const at = this.#args.findIndex((word) => word === `--${name}` || word.startsWith(`--${name}=`))
     if (at === -1) return undefined
     const [word] = this.#args.splice(at, 1) as [string]
     if (word !== `--${name}`) return word.slice(name.length + 3)
     const [value] = this.#args.splice(at, 1)
-    if (value === undefined || value.startsWith("--")) throw new FaultWordsError(`--${name} needs a value`)
+    if (value === undefined || value.startsWith("--")) throw new FaultWordsError(`--${name} needs ${expected}`)
     return value
   }
 

@@ -5,7 +5,7 @@
 //     --faults JSON  on the node's command line: the faults that it starts with
 import { DISK_FAULT_KINDS, type DiskFault } from "../../runtime/real/faulty-disk.ts"
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
-import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
+import { DISCONNECT_TIMES, REPLY_ERRORS, type ReplyRule, conflictIn, consistencyOf } from "./reply-rule.ts"
 import { formatEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
 
 /** Serialized as JSON; property names are part of the format. */
@@ -78,7 +78,7 @@ function readReply(value: unknown): ReplyRule {
   if (!isKnown) throw new Error(`known errors: ${REPLY_ERRORS.join(", ")}`)
   if (consistency !== null && consistencyOf(consistency) === null)
     throw new Error(`unknown consistency level ${consistency}`)
-  return {
+  const rule: ReplyRule = {
     id: numberOf(given["id"] ?? 0, "id"),
     table: textOf(given["table"], "table"),
     statement: textOf(given["statement"], "statement"),
@@ -86,6 +86,25 @@ function readReply(value: unknown): ReplyRule {
     error: error as ReplyRule["error"],
     delayMs: numberOf(given["delayMs"] ?? 0, "delayMs"),
     isOnce: given["isOnce"] === true,
+    ...readOptionalEffects(given),
+  }
+  const conflict = conflictIn(rule)
+  if (conflict !== null) throw new Error(conflict)
+  return rule
+}
+
+function readOptionalEffects(given: Record<string, unknown>): Partial<ReplyRule> {
+  const has = (name: string): boolean => (given[name] ?? null) !== null
+  const disconnect = DISCONNECT_TIMES.find((time) => time === given["disconnect"])
+  if (has("disconnect") && disconnect === undefined) throw new Error("disconnect: expected before or after")
+  const salt = textOf(given["salt"], "salt")
+  return {
+    ...(given["isApplied"] === true ? { isApplied: true } : {}),
+    ...(has("appliedOn") ? { appliedOn: integerOf(given["appliedOn"], "appliedOn", 1) } : {}),
+    ...(disconnect === undefined ? {} : { disconnect }),
+    ...(has("rate") ? { rate: numberOf(given["rate"], "rate", 0, 1) } : {}),
+    ...(has("seed") ? { seed: integerOf(given["seed"], "seed", 0) } : {}),
+    ...(salt === null ? {} : { salt }),
   }
 }
 
@@ -102,6 +121,11 @@ function numberOf(value: unknown, what: string, min = 0, max = MAX_MS): number {
   if (typeof value !== "number" || !(value >= min && value <= max))
     throw new Error(`${what}: expected a number from ${min} to ${max}`)
   return value
+}
+function integerOf(value: unknown, what: string, min: number): number {
+  if (!Number.isSafeInteger(value) || (value as number) < min)
+    throw new Error(`${what}: expected a whole number of at least ${min}`)
+  return value as number
 }
 function textOf(value: unknown, what: string): string | null {
   if (value === undefined || value === null) return null

@@ -1,95 +1,66 @@
-// Injects faults into replies to clients, on a node started with --testing. ReplyFaults wraps the request handler. When
-// a rule matches a request, it returns a specific protocol error or delays the normal response. Without rules, the cost
-// per request is one null check.
+// Injects faults into replies to clients, on a node started with --testing. ReplyFaults wraps the request handler and
+// applies the rules of reply-rule.ts. Without rules, the cost per request is one null check.
 //
 // 1. While there are rules, each unprepared statement is compiled an extra time to find its tables, and each request is
 //    copied because it may have to wait.
-// 2. The first matching rule applies. A one-time rule must first be claimed from the cluster (`claim`), so that only
-//    one node applies it when a client retries on several nodes.
-// 3. With an error, the statement is not executed at all. A delay happens before the statement is executed.
-import {
-  CONSISTENCY,
-  CasWriteUnknownError,
-  ERROR_CODE,
-  OverloadedError,
-  ReadFailureError,
-  ReadTimeoutError,
-  RequestError,
-  UnavailableError,
-  WriteFailureError,
-  WriteTimeoutError,
-  type Consistency,
-  type WriteType,
-} from "../../cql/errors.ts"
-import type { Plan, Prepared } from "../../cql/plan.ts"
+// 2. The first matching rule that fires applies. A rule with a rate fires depending on its seed and on how many requests
+//    it has matched on this node. A one-time rule must first be claimed from the cluster (`claim`), so that only one
+//    node applies it when a client retries on several nodes.
+// 3. A delay comes first. The statement is then executed unless the rule only returns an error or disconnects before.
+// 4. If a statement that was to be applied fails, the client gets its real error.
+import { type Consistency, RequestError } from "../../cql/errors.ts"
+import type { Prepared } from "../../cql/plan.ts"
 import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import { isCounterTable } from "../../data/counters.ts"
 import { copyOptions } from "../../coordinator/statements/prior-reads.ts"
 import { type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import { md5 } from "../../runtime/pure.ts"
+import { DisconnectedError, type ReplicaCounts, injectedError } from "./injected-errors.ts"
+import { type ReplyRule, appliesWrite, consistencyOf } from "./reply-rule.ts"
+import { type PartitionWrite, RequestSummary } from "./request-summary.ts"
+import { DiscardingReply } from "./discarding-reply.ts"
 
-/** The errors that a rule can return, under the names that drivers use. */
-export const REPLY_ERRORS = [
-  "WriteTimeout",
-  "ReadTimeout",
-  "Unavailable",
-  "WriteFailure",
-  "ReadFailure",
-  "Overloaded",
-  "ServerError",
-  "IsBootstrapping",
-  "TruncateError",
-  "CasWriteUnknown",
-] as const
-
-/** Serialized as JSON within NodeFaults; property names are part of the format. */
-export interface ReplyRule {
-  readonly id: number
-  /** Matches "keyspace.table". Null matches any table outside the system keyspaces. */
-  readonly table: string | null
-  /** Matches a substring of the statement, ignoring case. Null matches any statement. */
-  readonly statement: string | null
-  /** Matches a consistency level, named as in cqlsh. Null matches any level. */
-  readonly consistency: string | null
-  /** The error to return, or null to execute the statement normally. */
-  readonly error: (typeof REPLY_ERRORS)[number] | null
-  readonly delayMs: number
-  readonly isOnce: boolean
-}
-
-export interface ReplyFaultsParts {
+export interface ReplyFaultsParts extends ReplicaCounts {
   readonly handler: RequestHandler
   readonly clock: Clock
   /** Compiles a statement. Throws a RequestError if it is invalid. */
   readonly compile: (text: string, keyspace: string | null) => Prepared
   readonly prepared: () => Iterable<Prepared>
-  /** Returns how many acknowledgements the consistency level requires in the keyspace. */
-  readonly blockFor: (consistency: Consistency, keyspace: string) => number
+  /** Whether this node is a replica of the partition. */
+  readonly isReplica: (write: PartitionWrite) => boolean
   /** Claims a one-time rule. Resolves with true only for the first node that claims it. */
   readonly claim: (id: number) => Promise<boolean>
 }
 
-interface RequestSummary {
-  readonly texts: readonly string[]
-  readonly tables: readonly TableSchema[]
-  readonly writeType: WriteType
+interface ActiveRule {
+  readonly rule: ReplyRule
+  readonly json: string
+  /** The number of requests that the rule's rate has decided on. */
+  draws: number
 }
+
+/** Passes the request to the wrapped handler. */
+type Run = (options: QueryOptions, reply: Reply) => void
 
 export class ReplyFaults implements RequestHandler {
   readonly #parts: ReplyFaultsParts
   readonly #handler: RequestHandler
-  #rules: readonly ReplyRule[] | null = null
+  #rules: readonly ActiveRule[] | null = null
 
   constructor(parts: ReplyFaultsParts) {
     this.#parts = parts
     this.#handler = parts.handler
   }
 
-  /** Replaces all rules. */
+  /** Replaces all rules. A rule that stays continues its random sequence. */
   set(rules: readonly ReplyRule[]): void {
-    this.#rules = rules.length === 0 ? null : rules
+    const active = rules.map((rule) => {
+      const json = JSON.stringify(rule)
+      return this.#rules?.find((each) => each.json === json) ?? { rule, json, draws: 0 }
+    })
+    this.#rules = active.length === 0 ? null : active
   }
 
   readBegins(): void {
@@ -102,37 +73,40 @@ export class ReplyFaults implements RequestHandler {
     this.#handler.prepare(text, keyspace, reply)
   }
 
+  // The methods with rules are separate, because their closures would make V8 allocate for every request.
   query(text: string, options: QueryOptions, reply: Reply): void {
-    if (this.#rules === null) return this.#handler.query(text, options, reply)
-    const copiedOptions = copyOptions(options)
-    this.#applyMatchingRule(this.#summarize([this.#compiled(text, options, reply)]), copiedOptions, reply, () =>
-      this.#handler.query(text, copiedOptions, reply),
-    )
+    if (this.#rules === null) this.#handler.query(text, options, reply)
+    else this.#query(text, copyOptions(options), reply)
   }
-
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
-    if (this.#rules === null) return this.#handler.execute(id, resultMetadataId, options, reply)
-    const copiedOptions = copyOptions(options)
-    this.#applyMatchingRule(this.#summarize([this.#prepared(id)]), copiedOptions, reply, () =>
-      this.#handler.execute(id, resultMetadataId, copiedOptions, reply),
-    )
+    if (this.#rules === null) this.#handler.execute(id, resultMetadataId, options, reply)
+    else this.#execute(id, resultMetadataId, copyOptions(options), reply)
+  }
+  batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
+    if (this.#rules === null) this.#handler.batch(type, entries, options, reply)
+    else this.#batch(type, entries, copyOptions(options), reply)
   }
 
-  batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
-    if (this.#rules === null) return this.#handler.batch(type, entries, options, reply)
-    const copiedOptions = copyOptions(options)
-    const copiedEntries = entries.map(({ query, preparedId, values }) => ({
+  #query(text: string, options: QueryOptions, reply: Reply): void {
+    const request = new RequestSummary([{ prepared: this.#compiled(text, options, reply), values: options.values }])
+    this.#handle(request, options, reply, (...rest) => this.#handler.query(text, ...rest))
+  }
+  #execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
+    const request = new RequestSummary([{ prepared: this.#prepared(id), values: options.values }])
+    this.#handle(request, options, reply, (...rest) => this.#handler.execute(id, resultMetadataId, ...rest))
+  }
+  #batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
+    const copies = entries.map(({ query, preparedId, values }) => ({
       query,
       preparedId,
       values: copyBoundValues(values),
     }))
-    const summary = this.#summarize(
-      entries.map(({ query, preparedId }) =>
-        query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
-      ),
-    )
-    this.#applyMatchingRule({ ...summary, writeType: writeTypeOfBatch(type) }, copiedOptions, reply, () =>
-      this.#handler.batch(type, copiedEntries, copiedOptions, reply),
+    const statements = copies.map(({ query, preparedId, values }) => ({
+      prepared: query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
+      values,
+    }))
+    this.#handle(new RequestSummary(statements, type), options, reply, (...rest) =>
+      this.#handler.batch(type, copies, ...rest),
     )
   }
 
@@ -150,67 +124,63 @@ export class ReplyFaults implements RequestHandler {
     return null
   }
 
-  #summarize(statements: readonly (Prepared | null)[]): RequestSummary {
-    const known = statements.filter((statement) => statement !== null)
-    const [first] = known
-    return {
-      texts: known.map(({ text }) => text.toLowerCase()),
-      tables: known.flatMap(({ plan }) => tablesOf(plan)),
-      writeType: first === undefined ? "SIMPLE" : writeTypeOf(first.plan),
-    }
+  #handle(request: RequestSummary, options: QueryOptions, reply: Reply, run: Run): void {
+    this.#applyFirstRule(request, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
   }
 
-  #applyMatchingRule(summary: RequestSummary, options: QueryOptions, reply: Reply, run: () => void): void {
-    const rule = this.#rules?.find((each) => ruleMatches(each, summary, options.consistency))
-    if (rule === undefined) return run()
-    this.#applyRule(rule, summary, options, reply, run).catch((error: unknown) => reply.error(clientErrorOf(error)))
+  /** Awaits nothing unless a rule fires, so that other requests are executed in the order of their arrival. */
+  async #applyFirstRule(request: RequestSummary, options: QueryOptions, reply: Reply, run: Run): Promise<void> {
+    for (const active of this.#rules ?? []) {
+      const { rule } = active
+      if (!ruleMatches(rule, request, options.consistency) || !this.#canApply(rule, request) || !draw(active)) continue
+      if (rule.isOnce && !(await this.#parts.claim(rule.id))) continue
+      return this.#applyRule(rule, request, options, reply, run)
+    }
+    run(options, reply)
+  }
+
+  #canApply(rule: ReplyRule, request: RequestSummary): boolean {
+    if (rule.appliedOn === undefined) return rule.isApplied !== true || request.kind !== "read"
+    // Paxos needs a quorum. A counter update is replicated by its leader, which is this node only if it is a replica.
+    if (request.kind !== "write") return false
+    return !request.isCounter || request.writes()?.every(this.#parts.isReplica) === true
   }
 
   async #applyRule(
     rule: ReplyRule,
-    summary: RequestSummary,
+    request: RequestSummary,
     options: QueryOptions,
     reply: Reply,
-    run: () => void,
+    run: Run,
   ): Promise<void> {
-    if (rule.isOnce && !(await this.#parts.claim(rule.id))) return run()
     if (rule.delayMs > 0) await this.#parts.clock.sleep(rule.delayMs)
-    if (rule.error === null) return run()
-    reply.error(this.#errorOf(rule.error, summary, options))
+    const isExecuted = appliesWrite(rule) || rule.disconnect === "after"
+    if (!isExecuted && rule.error === null && rule.disconnect === undefined) return run(options, reply)
+    const limited = rule.appliedOn === undefined ? options : { ...options, replicaLimit: rule.appliedOn }
+    // Awaited in either case, so that a connection is not closed while it is decoding its input.
+    const failure = await (isExecuted ? runWithoutReply(run, limited, reply) : null)
+    if (rule.disconnect === undefined) return reply.error(failure ?? injectedError(rule, request, options, this.#parts))
+    reply.client.disconnect?.()
+    reply.error(new DisconnectedError())
   }
+}
 
-  /** Builds the error as if exactly one acknowledgement had been missing. */
-  #errorOf(
-    name: (typeof REPLY_ERRORS)[number],
-    { tables, writeType }: RequestSummary,
-    { consistency }: QueryOptions,
-  ): RequestError {
-    const keyspace = tables[0]?.keyspace
-    const required = keyspace === undefined ? 1 : this.#parts.blockFor(consistency, keyspace)
-    const failure = [{ address: "127.0.0.1", code: 0 }]
-    switch (name) {
-      case "WriteTimeout":
-        return new WriteTimeoutError(consistency, required - 1, required, writeType)
-      case "ReadTimeout":
-        return new ReadTimeoutError(consistency, required - 1, required, false)
-      case "Unavailable":
-        return new UnavailableError(consistency, required, required - 1)
-      case "WriteFailure":
-        return new WriteFailureError(consistency, required - 1, required, failure, writeType)
-      case "ReadFailure":
-        return new ReadFailureError(consistency, required - 1, required, failure, false)
-      case "CasWriteUnknown":
-        return new CasWriteUnknownError(consistency, required - 1, required)
-      case "Overloaded":
-        return new OverloadedError("Server is overloaded")
-      case "IsBootstrapping":
-        return new RequestError(ERROR_CODE.isBootstrapping, "Cannot read from a bootstrapping node")
-      case "TruncateError":
-        return new RequestError(ERROR_CODE.truncate, "Error during truncate")
-      case "ServerError":
-        return new RequestError(ERROR_CODE.server, "Server error")
-    }
-  }
+/** Executes the request without responding to it. Resolves with its error, or with null if it succeeded. */
+function runWithoutReply(run: Run, options: QueryOptions, reply: Reply): Promise<RequestError | null> {
+  return new Promise<RequestError | null>((resolve) => run(options, new DiscardingReply(reply, resolve))).catch(
+    clientErrorOf,
+  )
+}
+
+/**
+ * Decides whether a rule fires for its next matching request. The rule's effects are hashed with the seed, so that two
+ * rules with one seed are independent. Its id is not, because that depends on the faults that were added before.
+ */
+function draw(active: ActiveRule): boolean {
+  const { rate, seed = 0, salt, error, appliedOn, disconnect, delayMs } = active.rule
+  if (rate === undefined) return true
+  const name = [seed, salt, error, appliesWrite(active.rule), appliedOn, disconnect, delayMs, active.draws++].join("/")
+  return md5(name).readUInt32BE(0) / 2 ** 32 < rate
 }
 
 function ruleMatches(
@@ -225,37 +195,4 @@ function ruleMatches(
   if (tables.length === 0 ? table !== null || statement === null : !tables.some(isMeant)) return false
   if (statement !== null && !texts.some((text) => text.includes(statement.toLowerCase()))) return false
   return level === null || consistencyOf(level) === consistency
-}
-
-/** Returns the consistency level with this cqlsh name, or null if there is none. */
-export function consistencyOf(name: string): Consistency | null {
-  const known = Object.entries(CONSISTENCY).find(
-    ([each]) => each.toLowerCase() === name.replaceAll("_", "").toLowerCase(),
-  )
-  return known === undefined ? null : known[1]
-}
-
-function tablesOf(plan: Plan): readonly TableSchema[] {
-  switch (plan.kind) {
-    case "read":
-    case "write":
-    case "cas":
-    case "truncate":
-      return [plan.table]
-    case "viewJob":
-      return [plan.view]
-    case "batch":
-      return plan.statements.map(({ table }) => table)
-    default:
-      return []
-  }
-}
-
-function writeTypeOf(plan: Plan): WriteType {
-  if (plan.kind === "cas") return "CAS"
-  if (plan.kind === "batch") return writeTypeOfBatch(plan.type)
-  return plan.kind === "write" && isCounterTable(plan.table) ? "COUNTER" : "SIMPLE"
-}
-function writeTypeOfBatch(type: BatchType): WriteType {
-  return type === "LOGGED" ? "BATCH" : type === "UNLOGGED" ? "UNLOGGED_BATCH" : "COUNTER"
 }

@@ -9,6 +9,7 @@ import { blockFor } from "../../coordinator/cluster/consistency.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { StatementExecutor } from "../../coordinator/statements/execute.ts"
 import { SchemaBarrier } from "../../coordinator/statements/schema-barrier.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
 import { Logins } from "../security/logins.ts"
@@ -89,7 +90,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
 
 export function wireProtocol(
   base: Base,
-  { metadata, heartbeats }: ClusterParts,
+  { self, metadata, heartbeats }: ClusterParts,
   parts: ProtocolParts,
 ): { readonly handler: RequestHandler; readonly protocol: ProtocolServer } {
   const { executor, store, functions, logins } = parts
@@ -109,6 +110,15 @@ export function wireProtocol(
       prepared: () => executor.preparedStatements(),
       blockFor: (consistency, keyspace) =>
         blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),
+      batchLogCopies: () =>
+        [...metadata.current().nodes.values()].filter(({ dataCenter }) => dataCenter === config.dataCenter).length > 2
+          ? 2
+          : 1,
+      isReplica: ({ keyspace, mutation }) =>
+        metadata
+          .current()
+          .placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+          .read.includes(self),
     }) ?? realHandler
   const protocol = createProtocolServer({
     handler,

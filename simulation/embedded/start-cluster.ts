@@ -56,6 +56,7 @@ export interface EmbeddedCluster extends AsyncDisposable {
    * Injects a fault, written like the arguments of `belvedere fault`. For example:
    * - "delay 50ms"
    * - "reply --table ks.t --error WriteTimeout --once"
+   * - "reply --applied --rate 5% --seed 7"
    */
   fault(words: string): Promise<void>
   /** Clears all faults and resumes paused nodes. Resolves when all running nodes see each other as up. */

@@ -10,7 +10,7 @@
 // comments and continuation lines.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { FAULT_USAGE, parseDuration, parseFault, splitArgs } from "../../node/faults/fault-parser.ts"
-import { consistencyOf } from "../../node/faults/reply-faults.ts"
+import { consistencyOf } from "../../node/faults/reply-rule.ts"
 import { FAULT_FREE_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
 import { logicalLines } from "./logical-lines.ts"
