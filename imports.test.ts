@@ -17,6 +17,8 @@ const SOURCES = execFileSync("git", ["ls-files", "--cached", "--others", "--excl
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "cluster-tests": ["cli", "simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "bench"],
   bench: ["cli", "simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests"],
+  // The console runs in a browser. It can import only files that use nothing of Node.js, such as the types of responses.
+  console: ["cli", "cql", "data"],
   cli: ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime"],
   simulation: ["node", "coordinator", "cql", "storage", "data", "runtime"],
   node: ["coordinator", "cql", "storage", "data", "runtime"],

@@ -70,7 +70,7 @@ describe.skipIf(executablePath === undefined)(
 
     test("one click cuts a link, and another heals it", async () => {
       const line = page.locator(".pair", { has: page.locator("title", { hasText: "node1 and node2" }) })
-      expect(await page.locator("#ring path[stroke-width='15']").count()).toBe(48)
+      expect(await page.locator("#ring .range").count()).toBe(48)
       await line.locator(".hit").click()
       await line.locator(".cut").first().waitFor()
       expect(await line.locator(".cut").count()).toBe(2)

@@ -1,0 +1,45 @@
+// Injects the faults that are not about one node: common ones by button, and any other in the syntax of the command.
+import { make, makeForm } from "../frame/dom.ts"
+import type { PanelContext } from "../frame/panel.ts"
+
+const PRESETS = {
+  "Delay 50 ms": "delay 50ms±20ms",
+  "Lose 5%": "drop 5%",
+  "An hour passes": "clock advance 1h",
+  "One write times out": "reply --statement insert --error WriteTimeout --once",
+}
+const EXAMPLES = [
+  "partition node1 node2,node3",
+  "partition node1 node2 --one-way",
+  "delay 50ms±20ms node1-node2",
+  "drop 5%",
+  "clock node2 +3s",
+  "disk-slow node2 100ms",
+  "disk-error node2",
+  "reply --table ks.t --error WriteTimeout --once",
+]
+
+export function makeFaultForm({ fault }: PanelContext): HTMLElement {
+  const inject = (text: string): Promise<void> =>
+    fault(...(text.match(/"[^"]*"|\S+/g) ?? []).map((arg) => arg.replace(/^"(.*)"$/, "$1")))
+  const input = make("input", {
+    id: "say",
+    list: "fault-examples",
+    required: true,
+    autocomplete: "off",
+    spellcheck: "false",
+    placeholder: "delay 50ms±20ms node1-node2",
+    "aria-label": "A fault, in the syntax of `belvedere fault`",
+  })
+  const presets = Object.entries(PRESETS).map(([name, text]) =>
+    make("button", { title: text, click: () => inject(text) }, name),
+  )
+  return make(
+    "section",
+    {},
+    make("h2", {}, "Inject a fault"),
+    makeForm({ class: "inline" }, () => inject(input.value), input, make("button", {}, "Inject")),
+    make("datalist", { id: "fault-examples" }, ...EXAMPLES.map((text) => make("option", {}, text))),
+    make("div", { class: "presets" }, ...presets),
+  )
+}

@@ -1,0 +1,59 @@
+// Polls the state of the cluster and passes it to listeners.
+import type { Connection } from "./connection.ts"
+import type { Watch } from "./watch.ts"
+
+type Listener = (watch: Watch, before: Watch | null) => void
+
+const POLL_MS = 800
+const HIDDEN_POLL_MS = 4000
+
+export class Poller {
+  readonly #connection: Connection
+  readonly #onError: (error: Error) => void
+  readonly #listeners: Listener[] = []
+  #latest: Watch | null = null
+  #lastEvent = 0
+  #pending: Promise<void> = Promise.resolve()
+
+  constructor(connection: Connection, onError: (error: Error) => void) {
+    this.#connection = connection
+    this.#onError = onError
+  }
+
+  listen(listener: Listener): void {
+    this.#listeners.push(listener)
+    if (this.#latest !== null) listener(this.#latest, null)
+  }
+
+  async run(): Promise<never> {
+    for (;;) {
+      await this.refresh()
+      await new Promise((resolve) => setTimeout(resolve, document.hidden ? HIDDEN_POLL_MS : POLL_MS))
+    }
+  }
+
+  /** Polls once. Polls run one after another, so that no event is delivered twice. */
+  refresh(): Promise<void> {
+    this.#pending = this.#pending.then(() =>
+      this.#connection
+        .request<Watch>("GET", `/watch?after=${this.#lastEvent}`)
+        .then((watch) => this.#deliver(watch), this.#onError),
+    )
+    return this.#pending
+  }
+
+  #deliver(watch: Watch): void {
+    const before = this.#latest
+    this.#latest = watch
+    this.#lastEvent = watch.events.at(-1)?.number ?? this.#lastEvent
+    this.#connection.setNodes(watch.nodes)
+    for (const listener of this.#listeners) {
+      try {
+        listener(watch, before)
+      } catch (error) {
+        // One broken panel must not stop the others.
+        reportError(error)
+      }
+    }
+  }
+}

@@ -1,0 +1,60 @@
+// The entry point of the console, the web page of a local cluster. The frame keeps the ring, the active faults and the
+// events in view, beside one of the panels in panels.ts. cli/packaging/write-console.ts bundles it.
+import { makeEventList, makeFaultList } from "./frame/activity.ts"
+import { Connection } from "./frame/connection.ts"
+import { make } from "./frame/dom.ts"
+import type { PanelContext } from "./frame/panel.ts"
+import { Poller } from "./frame/poller.ts"
+import { Ring } from "./frame/ring.ts"
+import { Summary } from "./frame/summary.ts"
+import { mountTabs } from "./frame/tabs.ts"
+import { colorOf } from "./frame/watch.ts"
+import { PANELS } from "./panels.ts"
+
+const connection = new Connection()
+const summary = new Summary()
+const poller = new Poller(connection, (error) => summary.showError(error))
+const status = make("p", { id: "command-status", role: "status" })
+const ring = new Ring(fault)
+const loginListeners: (() => void)[] = []
+const context: PanelContext = {
+  request: (method, path, body) => connection.request(method, path, body),
+  onWatch: (callback) => poller.listen(callback),
+  onLogin: (callback) => void loginListeners.push(callback),
+  command,
+  fault,
+  markKeys: (marks) => ring.markKeys(marks),
+  colorOf,
+  make,
+  styleNonce: document.querySelector("script")?.nonce ?? "",
+}
+
+const tabs = make("div", { role: "tablist", "aria-label": "Panels" })
+const panels = make("main")
+const map = make("section", { id: "map" }, ring.element)
+document.body.append(
+  make("header", {}, make("h1", {}, "Belvedere"), tabs, summary.element),
+  panels,
+  make("aside", { "aria-label": "The state of the cluster" }, map, makeFaultList(context), makeEventList(context)),
+  make("footer", {}, status),
+)
+poller.listen((watch, before) => summary.update(watch, before))
+poller.listen((watch, before) => ring.update(watch, before))
+mountTabs(tabs, panels, PANELS, context)
+void poller.run()
+
+async function command(path: string, body: object = {}): Promise<void> {
+  const show = (className: string, text: string): void => {
+    Object.assign(status, { className, textContent: text, title: text })
+  }
+  show("", "Working…")
+  await connection.request<{ done: string }>("POST", path, body).then(
+    ({ done }) => show("", done),
+    (error: Error) => show("error", error.message),
+  )
+  await poller.refresh()
+}
+
+function fault(...args: string[]): Promise<void> {
+  return command("/faults", args)
+}
