@@ -23,11 +23,18 @@ function cutOffFromLeader(healedAtMs: number): { clock: SimulatedClock; lease: M
   return { clock, lease }
 }
 
+/** Advances simulated time until `result` has resolved. */
+async function settle<T>(clock: SimulatedClock, result: Promise<T>): Promise<T> {
+  let isDone = false
+  void result.then(() => (isDone = true))
+  await clock.run(() => isDone)
+  return result
+}
+
 test("concurrent requests stop waiting for an unreachable leader before a connecting driver gives up", async () => {
   const { clock, lease } = cutOffFromLeader(Infinity)
-  const both = async (): Promise<boolean[]> =>
-    Promise.all([lease.catchUpToLatest(), lease.catchUpToLatest()].map(async (each) => each))
-  expect(await clock.run(both())).toEqual([false, false])
+  const request = async (): Promise<boolean> => lease.catchUpToLatest()
+  expect(await settle(clock, Promise.all([request(), request()]))).toEqual([false, false])
   expect(clock.monotonicMs()).toBeLessThan(CONNECT_TIMEOUT_MS)
   expect(lease.isInDoubt(clock.monotonicMs())).toBe(false)
 })
@@ -35,6 +42,7 @@ test("concurrent requests stop waiting for an unreachable leader before a connec
 test("a request that arrives late in a failing round still gets its whole timeout", async () => {
   const { clock, lease } = cutOffFromLeader(7000)
   const first = lease.catchUpToLatest()
-  expect(await clock.run(clock.sleep(3900).then(() => lease.catchUpToLatest()))).toBe(true)
+  const late = clock.sleep(3900).then(() => lease.catchUpToLatest())
+  expect(await settle(clock, late)).toBe(true)
   expect(await first).toBe(false)
 })
