@@ -206,6 +206,21 @@ test("reply rules inject an exact error, once across all nodes, or a delay", asy
   expect(performance.now() - startMs).toBeGreaterThan(199)
 })
 
+test("a write that reached one replica before its connection closed stays there until a repair", async () => {
+  const replicas = (): Promise<number[]> =>
+    Promise.all(
+      clients.map((each) =>
+        each.execute("SELECT id FROM ks.t WHERE id = 40", [], { consistency: one }).then(({ rowLength }) => rowLength, () => -1),
+      ),
+    )
+  await fault("reply --table ks.t --applied-on 1 --disconnect after --once")
+  expect(await write(2, 40, quorum)).toMatchObject({ isSocketError: true })
+  await until(replicas, (counts) => !counts.includes(-1))
+  expect(await replicas()).toEqual([0, 1, 0])
+  expect(await belvedere("nodetool", "-h", FIRST_ADDRESS, "repair", "--full", "ks")).toMatchObject({ code: 0 })
+  expect(await replicas()).toEqual([1, 1, 1])
+})
+
 test("a reply rule treats a batch as one statement", async () => {
   await fault("reply --table ks.t --error Unavailable --once")
   const batch = (): Promise<unknown> =>

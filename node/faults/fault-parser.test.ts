@@ -82,6 +82,7 @@ test.each([
   ["reply --applied-on 0", "--applied-on needs a whole number of at least 1"],
   ["reply --applied --applied-on 1", "either --applied or --applied-on"],
   ["reply --applied --error Unavailable", "cannot fail with Unavailable"],
+  ["reply --applied-on 1 --error Overloaded", "cannot fail with Overloaded"],
   ["reply --disconnect", "--disconnect needs before or after"],
   ["reply --disconnect soon", "--disconnect needs before or after"],
   ["reply --disconnect before --applied", "applies nothing"],

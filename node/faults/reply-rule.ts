@@ -45,8 +45,8 @@ export interface ReplyRule {
   readonly salt?: string
 }
 
-/** Cassandra returns these errors only for a statement that has changed nothing. */
-const UNAPPLIED_ERRORS: readonly ReplyError[] = ["Unavailable", "IsBootstrapping", "ReadTimeout", "ReadFailure"]
+/** These errors tell the client that the statement has changed nothing. */
+const UNAPPLIED_ERRORS: readonly ReplyError[] = ["Unavailable", "Overloaded", "IsBootstrapping", "ReadTimeout", "ReadFailure"]
 
 export function appliesWrite({ isApplied, appliedOn }: Omit<ReplyRule, "id">): boolean {
   return isApplied === true || appliedOn !== undefined

@@ -60,6 +60,14 @@ test.each([
   expect((await run(`${ONE_ROW}reply ${rule} --error Overloaded\n${statement} => error overloaded`)).failure).toBeNull()
 })
 
+test("views converge after partial writes and dropped connections", { tags: ["bulk"] }, async () => {
+  const rules = "reply --applied-on 1 --rate 15%\nreply --disconnect after --rate 10%"
+  const { failure, history } = await run(`cluster nodes=3\nload views\n${rules}\nwait 1s\ncheck`)
+  expect(failure).toBeNull()
+  expect(textTimeLine(history)).toContain("error writeTimeout")
+  expect(textTimeLine(history)).toContain("error closed")
+})
+
 test("a user's check that returns false fails the run", async () => {
   const { failure } = await run(`cluster nodes=1\nload "${import.meta.dirname}/testdata/never-right.mjs"\ncheck`)
   expect(failure?.message).toContain("check() returned false")
