@@ -210,7 +210,10 @@ test("a write that reached one replica before its connection closed stays there 
   const replicas = (): Promise<number[]> =>
     Promise.all(
       clients.map((each) =>
-        each.execute("SELECT id FROM ks.t WHERE id = 40", [], { consistency: one }).then(({ rowLength }) => rowLength, () => -1),
+        each.execute("SELECT id FROM ks.t WHERE id = 40", [], { consistency: one }).then(
+          ({ rowLength }) => rowLength,
+          () => -1,
+        ),
       ),
     )
   await fault("reply --table ks.t --applied-on 1 --disconnect after --once")

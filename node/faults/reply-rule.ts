@@ -46,7 +46,13 @@ export interface ReplyRule {
 }
 
 /** These errors tell the client that the statement has changed nothing. */
-const UNAPPLIED_ERRORS: readonly ReplyError[] = ["Unavailable", "Overloaded", "IsBootstrapping", "ReadTimeout", "ReadFailure"]
+const UNAPPLIED_ERRORS: readonly ReplyError[] = [
+  "Unavailable",
+  "Overloaded",
+  "IsBootstrapping",
+  "ReadTimeout",
+  "ReadFailure",
+]
 
 export function appliesWrite({ isApplied, appliedOn }: Omit<ReplyRule, "id">): boolean {
   return isApplied === true || appliedOn !== undefined
