@@ -34,13 +34,13 @@ const PORTS_ONLY = new Set(["coordinator", "storage", "cql", "data"])
 
 /** The parts of a folder from top to bottom, which is also their reading order. A part imports those below it. */
 const PARTS: Readonly<Record<string, string>> = {
-  cli: "main.ts simulate backup nodetool view-command.ts import local shell client cdc-command.ts sstable-dump.ts several-nodes.ts packaging options",
+  cli: "main.ts simulate chaos backup nodetool view-command.ts import local shell client cdc-command.ts sstable-dump.ts several-nodes.ts packaging options",
   simulation: "operator scenario embedded workloads checkers testbeds cluster client public-types.ts",
-  node: "process admin local wiring metrics members ports.ts metadata raft system-tables cdc security faults settings support launcher",
+  node: "process admin local wiring metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
   coordinator:
     "statements guardrails moves repair node-coordinator.ts batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs view-manager.ts scrub backfill outbox aggregates entries state",
-  cql: "compile.ts describe roles rewrite schema writes select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
+  cql: "compile.ts describe roles rewrite schema writes select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   storage:
     "open-store.ts store.ts store-operations.ts snapshot-rows.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }

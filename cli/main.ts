@@ -260,12 +260,14 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly activityLog: number
   readonly testing: boolean
   readonly faults?: string
+  readonly recordRequests: boolean
   readonly logLevel: NodeConfig["logLevel"]
 }
 
 /** Runs one node, or several with --nodes. Rejects with an error for the user if the settings conflict. */
 async function runNodes(given: NodeOptions, args: readonly string[]): Promise<void> {
   if (given.listIgnoredSettings === true) return listIgnoredSettings(given)
+  if (given.recordRequests && !given.testing) throw new Error("--record-requests requires --testing")
   const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
@@ -311,6 +313,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     slowQueryMs: options.slowQueryTimeout,
     activityLogSize: options.activityLog,
     testing: options.testing,
+    recordsRequests: options.recordRequests,
     ...(options.faults === undefined ? {} : { faults: options.faults }),
     logLevel: options.logLevel,
     memtableSpaceBytes: options.memtableSpace * 1048576,

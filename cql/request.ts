@@ -4,6 +4,7 @@ import type { ByteWriter } from "../data/bytes.ts"
 import type { Consistency, RequestError } from "./errors.ts"
 import type { KnownRole } from "./permissions/known-roles.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
+import type { RequestObserver } from "./request-observer.ts"
 
 /**
  * Bound values, in place in the client's frame. Nothing is copied or decoded until a plan needs it. Value i is
@@ -31,6 +32,8 @@ export interface QueryOptions {
   /** The number of rows per page, or 0 for no paging. */
   readonly pageSize: number
   readonly pagingState: Buffer | null
+  /** Set only on a node that records requests. */
+  readonly observer?: RequestObserver
   /**
    * True if the client sent a default timestamp (the next two fields, in microseconds). Otherwise the server's clock is
    * used.

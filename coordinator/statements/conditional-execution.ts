@@ -32,7 +32,7 @@ export class ConditionalExecution {
   /** Runs a conditional update and sends its result. On failure it rejects, and the caller sends the error. */
   async conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
     // `options` is only valid until the first await.
-    const { serialConsistency, consistency } = options
+    const { serialConsistency, consistency, observer } = options
     const nowSeconds = this.#requestClock.nowSeconds(options)
     validateForCas(serialConsistency)
     validateForCasCommit(consistency)
@@ -42,7 +42,8 @@ export class ConditionalExecution {
     const begunMs = clock.monotonicMs()
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const guarded = this.#guardrails?.conditional(request, reply) ?? request
-    const applied = await coordinator.conditionalUpdate(guarded, serialConsistency, consistency, nowSeconds)
+    const observed = observer?.conditional(guarded) ?? guarded
+    const applied = await coordinator.conditionalUpdate(observed, serialConsistency, consistency, nowSeconds)
     this.#latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
     const { metadata, count, rows } = request.result(applied, hidesMasked)
     reply.rows(metadata, false, false, null, count, rows)

@@ -111,6 +111,7 @@ export class WriteExecution {
     const { out } = this.#writer
     this.#guardrails?.mutations(out.view(), reply)
     if (out.length >= this.#minCheckedBytes) this.#checkSizes(out.view(), count)
+    options.observer?.writing(out.view())
     if (isCounterTable(plan.table)) {
       coordinator.writeCounters(
         plan.table.keyspace,
@@ -139,6 +140,7 @@ export class WriteExecution {
     const counter = plans.find(({ table }) => isCounterTable(table))
     if (counter !== undefined) validateForCounters(options.consistency, counter.table.name)
     const mutations = this.#writer.out.view()
+    options.observer?.writing(mutations)
     this.#guardrails?.mutations(mutations, reply)
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]

@@ -105,6 +105,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
 
   /** Returns false if this request must take the general path. Throws InvalidRequestError or ProtocolError. */
   bind(options: QueryOptions, nowSeconds: number): boolean {
+    if (options.observer !== undefined) return false
     const definition = this.#definition
     const values = orderValues(options.values, this.#variables.specifications())
     const state = options.pagingState === null ? null : decodePagingState(this.table.id, options.pagingState)

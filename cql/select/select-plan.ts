@@ -45,8 +45,9 @@ export class SelectPlan implements ReadPlan {
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds)
-    const { join, sizes } = this.definition
-    return join === null ? run : new JoinedSelect(join, run, sizes)
+    const { join, sizes, selection, filterColumns } = this.definition
+    if (join !== null) return new JoinedSelect(join, run, sizes)
+    return options.observer?.selecting(run, [...selection.fetched, ...filterColumns], nowSeconds) ?? run
   }
 
   #release(run: SelectRun): void {

@@ -72,6 +72,7 @@ export class ClusterNode {
   async #run(): Promise<void> {
     const ports: NodePorts = {
       ...realPorts(this.#config, this.#faults, this.#log),
+      ...(await recordingPorts(this.#config, this.#faults, this.#log)),
       restart: () => this.#restartLater(),
     }
     const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
@@ -110,6 +111,15 @@ export class ClusterNode {
     running.delay.stop()
     running.admin.close()
   }
+}
+
+/** With --record-requests, returns the port that records around the reply faults. Otherwise nothing is loaded. */
+async function recordingPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): Promise<Partial<NodePorts>> {
+  if (faults === null || config.recordsRequests !== true) return {}
+  const { recordedHandler } = await import("../recording/request-recorder.ts")
+  const { RequestFile } = await import("../recording/request-file.ts")
+  const file = new RequestFile(config.dataDirectory, (line) => log.warn(line))
+  return { faultyHandler: (parts) => recordedHandler(file, parts, faults.handler) }
 }
 
 function tlsFiles({ files }: EncryptionSettings, log: Log): TlsFiles {

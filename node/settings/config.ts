@@ -85,6 +85,8 @@ export interface NodeConfig {
   readonly testing: boolean
   /** The faults to inject from startup, if `testing` is set. See node/faults/node-faults.ts for the format. */
   readonly faults?: string
+  /** Whether client requests are recorded (node/recording). REQUIRES: `testing`. */
+  readonly recordsRequests?: boolean
   readonly logLevel: "DEBUG" | "INFO" | "WARN" | "ERROR"
   readonly memtableSpaceBytes: number
   readonly storage: StorageSettings

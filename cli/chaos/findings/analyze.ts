@@ -1,0 +1,82 @@
+// Turns the requests that the nodes recorded (--record-requests) into findings about the application. Each rule is in a
+// file of its own, and reports only what the records prove.
+import { findAppliedTwice } from "./applied-twice.ts"
+import { ClientClocks } from "./client-clocks.ts"
+import { findConditionalRetries } from "./conditional-retried.ts"
+import type { Finding, Occurrence } from "./finding.ts"
+import { type Request, loadHistory } from "./history.ts"
+import { findLostWrites } from "./lost-writes.ts"
+import { findMixedWrites } from "./mixed-conditional.ts"
+import { shapeOf } from "./retries.ts"
+import { findStaleReads } from "./stale-reads.ts"
+
+export type { Finding }
+
+const MAX_ERRORS = 1000
+const MAX_FINDINGS_PER_KIND = 20
+
+export interface ClientError {
+  /** The time of the response, in milliseconds since 1970. */
+  readonly atMs: number
+  /** The name of the node's data directory, such as node2. */
+  readonly node: string
+  /** The error's name, such as WriteTimeout, or NoResponse if the connection closed first. */
+  readonly type: string
+  readonly statement: string
+}
+
+export interface Analysis {
+  readonly requests: number
+  /** False if a file reached its size limit or a request was too large to record, so that findings may be missing. */
+  readonly isComplete: boolean
+  /** The errors in order of time. If there are too many, an even sample of them. */
+  readonly errors: readonly ClientError[]
+  readonly findings: readonly Finding[]
+}
+
+/** Analyzes the requests that arrived from `sinceMs` on. REQUIRES: all nodes ran on this machine. */
+export async function analyze(dataDirectories: readonly string[], sinceMs = 0): Promise<Analysis> {
+  const history = await loadHistory(dataDirectories, sinceMs)
+  const clocks = new ClientClocks(history.requests)
+  const occurrences = [
+    findAppliedTwice(history, clocks),
+    findConditionalRetries(history, clocks),
+    findStaleReads(history),
+    findMixedWrites(history),
+    findLostWrites(history, clocks),
+  ]
+  return {
+    requests: history.requests.length,
+    isComplete: history.isComplete,
+    errors: errorsOf(history.requests),
+    findings: occurrences.flatMap(findingsOf),
+  }
+}
+
+/** Merges the occurrences of each statement into one finding, with the earliest as its example. */
+function findingsOf(occurrences: readonly Occurrence[]): Finding[] {
+  const inOrder = occurrences.toSorted((a, b) => a.request.startMicros - b.request.startMicros)
+  const groups = Map.groupBy(inOrder, ({ title, request }) => `${title}\0${shapeOf(request.statement)}`)
+  return [...groups.values()]
+    .map((group) => {
+      const { kind, title, request, example, advice } = group[0] as Occurrence
+      const count = new Set(group.map((each) => each.request)).size
+      return { kind, title, statement: request.statement, count, example, advice }
+    })
+    .toSorted((a, b) => b.count - a.count)
+    .slice(0, MAX_FINDINGS_PER_KIND)
+}
+
+function errorsOf(requests: readonly Request[]): ClientError[] {
+  const failed = requests.filter(({ response }) => response !== "ok" && response !== "not applied")
+  const stride = Math.ceil(failed.length / MAX_ERRORS)
+  return failed
+    .filter((_, index) => index % stride === 0)
+    .map(({ atMs, startMicros, endMicros, node, response = "NoResponse", statement }) => ({
+      atMs: atMs + Math.round((endMicros - startMicros) / 1000),
+      node,
+      type: response,
+      statement,
+    }))
+    .toSorted((a, b) => a.atMs - b.atMs)
+}

@@ -1,0 +1,68 @@
+// Finds retried writes of which both attempts took effect. Idempotence is judged by the cells, not by the statement: a
+// retry is harmless if it overwrites what the first attempt wrote, even with another value of now().
+import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
+import type { ClientClocks } from "./client-clocks.ts"
+import { type History, type Request, cellId, enclosingIds, isResetBetween, partitionId } from "./history.ts"
+import { findRetries } from "./retries.ts"
+
+interface WrittenCell {
+  readonly partition: RecordedPartition
+  readonly cell: RecordedCell
+}
+
+export function findAppliedTwice(history: History, clocks: ClientClocks): Occurrence[] {
+  const isHarmful = (first: Request, next: Request): boolean => duplicateOf(first, next) !== null
+  return findRetries(history.requests, clocks, isHarmful).flatMap(({ first, retry }): Occurrence[] => {
+    const duplicate = duplicateOf(first, retry)
+    if (duplicate === null || first.effect !== "applied" || retry.effect !== "applied") return []
+    const [original, copy] = duplicate
+    if (isResetBetween(history, copy.partition.table, first, retry)) return []
+    const describe = ({ partition, cell }: WrittenCell): string =>
+      `${first.isCounter ? `added ${cell.value} to ${cell.column}` : `wrote ${cellText(cell)}`} in ${rowName(partition, cell.row)}`
+    const lateness = first.response === "ok" ? "The response came late. " : ""
+    return [
+      {
+        kind: "applied-twice",
+        title: "A write that is not idempotent was retried and applied twice",
+        request: retry,
+        example: [
+          step(first, `${lateness}The write was applied: it ${describe(original)}.`),
+          step(retry, `The retry was applied too: it ${describe(copy)}.`),
+        ],
+        advice:
+          "A write that timed out or lost its connection may have been applied. Do not retry it, or make it " +
+          "idempotent: generate ids in the application, and use a set or one row per event instead of a list or counter.",
+      },
+    ]
+  })
+}
+
+/** Returns a cell of each request that adds to the other's effect instead of replacing it, or null if there is none. */
+function duplicateOf(first: Request, second: Request): readonly [WrittenCell, WrittenCell] | null {
+  const [firstCells, secondCells] = [cellsOf(first), cellsOf(second)]
+  const isIncrement = ({ cell }: WrittenCell): boolean => cell.value !== undefined && cell.value !== "0"
+  const original = first.isCounter ? firstCells.find(isIncrement) : survivor(firstCells, secondCells, true)
+  const copy = first.isCounter ? secondCells.find(isIncrement) : survivor(secondCells, firstCells, false)
+  return original === undefined || copy === undefined ? null : [original, copy]
+}
+
+/** Returns the cells of a request, or of the last Paxos round of a conditional update. */
+function cellsOf({ writes = [], tested }: Request): WrittenCell[] {
+  return (tested === undefined ? writes : writes.slice(-1)).flatMap((partition) =>
+    partition.cells.map((cell) => ({ partition, cell })),
+  )
+}
+
+/** Returns one of `cells` in a place that `others` do not write or, if `canBeDeleted`, do not delete either. */
+function survivor(
+  cells: readonly WrittenCell[],
+  others: readonly WrittenCell[],
+  canBeDeleted: boolean,
+): WrittenCell | undefined {
+  const places = new Set(others.map(({ partition, cell }) => partitionId(partition) + cellId(cell)))
+  return cells.find(({ partition, cell }) => {
+    const ids = canBeDeleted ? enclosingIds(cell) : [cellId(cell)]
+    return !ids.some((id) => places.has(partitionId(partition) + id))
+  })
+}

@@ -1,0 +1,64 @@
+// Describes a request as it arrived: the part of its record that does not depend on its execution.
+import { createHash } from "node:crypto"
+import { withoutPasswords } from "../../cql/language/redaction.ts"
+import type { Plan, Prepared } from "../../cql/plan.ts"
+import type { BoundValues } from "../../cql/request.ts"
+import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
+import { isCounterTable } from "../../data/counters.ts"
+import { type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import { tableName, valueText } from "./recorded-cells.ts"
+import { ROW_MARKER, type RequestRecord } from "./request-record.ts"
+
+const MAX_STATEMENT_LENGTH = 1000
+const MAX_VALUES = 32
+
+export interface BoundStatement {
+  readonly prepared: Prepared
+  readonly values: BoundValues
+}
+
+export type RequestSummary = Pick<RequestRecord, "statement" | "values" | "fingerprint" | "isCounter" | "tested">
+
+/** Returns the user's tables and views that a statement reads or writes. */
+export function userTablesOf(plan: Plan): TableSchema[] {
+  const tables = plan.kind === "batch" ? plan.statements.map(({ table }) => table) : "table" in plan ? [plan.table] : []
+  return tables.filter(({ keyspace }) => !isBuiltInKeyspace(keyspace))
+}
+
+export function summarize(statements: readonly BoundStatement[], isBatch: boolean): RequestSummary {
+  const fingerprint = createHash("sha1")
+  const shown: string[] = []
+  for (const { prepared, values } of statements) {
+    fingerprint.update(`${userTablesOf(prepared.plan).map(tableName).join()}\0${prepared.text}\0`)
+    for (let index = 0; index < values.count; index++) {
+      const length = values.lengths[index] as number
+      const offset = values.offsets[index] as number
+      const bytes = values.buffer.subarray(offset, offset + Math.max(0, length))
+      fingerprint.update(`${length}:`).update(bytes)
+      if (shown.length === MAX_VALUES) continue
+      const name = values.names?.[index]
+      const { bindVariables } = prepared
+      const variable = name === undefined ? bindVariables[index] : bindVariables.find((each) => each.name === name)
+      shown.push(length < 0 ? (length === -1 ? "null" : "unset") : valueText(variable?.type ?? null, bytes))
+    }
+  }
+  const plans = statements.map(({ prepared }) => prepared.plan)
+  const text = [...new Set(statements.map(({ prepared }) => prepared.text))].map(withoutPasswords).join("; ")
+  const tested = plans.flatMap(testedColumns)
+  return {
+    statement: (isBatch ? `BEGIN BATCH ${text}; APPLY BATCH` : text).slice(0, MAX_STATEMENT_LENGTH),
+    values: shown,
+    fingerprint: fingerprint.digest("hex").slice(0, 16),
+    ...(plans.flatMap(userTablesOf).some(isCounterTable) ? { isCounter: true } : {}),
+    ...(tested.length === 0 ? {} : { tested: [...new Set(tested)] }),
+  }
+}
+
+function testedColumns(plan: Plan): string[] {
+  if (!(plan instanceof ConditionalPlan)) return []
+  return plan.statements.flatMap(({ definition: { conditions = null } }) => {
+    if (conditions === null) return []
+    if (conditions.kind !== "columns") return [ROW_MARKER]
+    return [...conditions.regulars, ...conditions.statics].map(({ column }) => column.name)
+  })
+}
