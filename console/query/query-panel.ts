@@ -1,0 +1,6 @@
+// The Query panel.
+import type { PanelContext } from "../frame/panel.ts"
+
+export function mount(element: HTMLElement, { make }: PanelContext): void {
+  element.append(make("section", {}, make("h2", {}, "Query")))
+}
