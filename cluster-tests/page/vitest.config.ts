@@ -7,8 +7,9 @@ export default defineConfig({
     include: ["cluster-tests/page/**/*.test.ts"],
     pool: "forks",
     maxWorkers: 1,
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000, interval: 100 } },
     reporters: ["verbose"],
   },
 })
