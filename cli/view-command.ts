@@ -30,7 +30,7 @@ interface TargetOptions {
 interface Progress {
   readonly job: JobStatus
   readonly lines: readonly string[]
-  /** By node id, how many findings have been received. The next request passes it back as a cursor. */
+  /** For each node id, how many findings have been received. The next request passes it back as a cursor. */
   readonly known: KnownFindings
 }
 

@@ -1,5 +1,6 @@
-// Replacements for spreading an array into the arguments of a call. Arguments live on the stack, so `Math.max(...a)`
-// and `b.push(...a)` throw a RangeError once `a` has about 100,000 elements. spreads.test.ts rejects such calls.
+// Array helpers, most of which replace spreading an array into the arguments of a call. Arguments live on the stack, so
+// `Math.max(...a)` and `b.push(...a)` throw a RangeError once `a` has about 100,000 elements. spreads.test.ts rejects
+// such calls.
 
 /** Appends `items` to `target`, which must be a different array. */
 export function pushAll<T>(target: T[], items: Iterable<T>): void {

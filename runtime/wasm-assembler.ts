@@ -1,6 +1,7 @@
-// A small WebAssembly assembler. A program is written as nested calls, such as `set("at", add(get("at"),
-// constant(1)))`, and is assembled into a module when it is first needed. The few loops that are several times too slow
-// in JavaScript can thus be kept as readable source, without a compiler, a build step or a binary in the repository.
+// A small WebAssembly assembler. A program is written as nested calls, such as
+// `set("at", add(get("at"), constant(1)))`, and is assembled into a module when it is first needed. The few loops that
+// are several times too slow in JavaScript can thus be kept as readable source, without a compiler, a build step or a
+// binary in the repository.
 //
 // It supports only what those loops need: functions over 32-bit integers that share one exported memory, named locals,
 // structured control flow, loads and stores of 1 to 16 bytes, and SIMD pairs of doubles.

@@ -25,7 +25,7 @@ export interface Clusters {
 interface State extends Clusters {
   readonly version: typeof VERSION
   readonly startedAtSeconds: number
-  /** By qualified name. A table is listed before its first row is written. */
+  /** The state of each table, keyed by qualified name. A table is listed before its first row is written. */
   readonly tables: Record<string, TableState>
 }
 

@@ -1,4 +1,5 @@
-// Shows the progress of a step of `belvedere start`: a bar on a terminal, and otherwise a line every few seconds.
+// Shows the progress of a data load or view build in `belvedere start`: a bar on a terminal, and otherwise a line every
+// few seconds.
 import { Presets, SingleBar } from "cli-progress"
 
 const LINE_INTERVAL_MS = 2000
@@ -11,7 +12,7 @@ export class Progress {
   readonly #bar: SingleBar | null
   #printedMs: number
 
-  /** `hasBar` draws on standard output instead of calling `print`. */
+  /** If `hasBar` is set, draws a bar on standard output instead of calling `print`. */
   constructor(label: string, print: (line: string) => void, hasBar: boolean, nowMs = (): number => performance.now()) {
     this.#label = label
     this.#print = print

@@ -1,5 +1,5 @@
-// The nodetool commands that abort range movements; node/admin/abort-operations.ts is the server side. `removenode
-// abort` is in member-commands.ts.
+// The nodetool commands that abort range movements; node/admin/abort-operations.ts is the server side.
+// `removenode abort` is in member-commands.ts.
 import type { Command } from "commander"
 import type { Requester } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"

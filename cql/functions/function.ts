@@ -21,7 +21,7 @@ export interface ScalarFunction {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** The type that result metadata reports for a column computed by this function. Defaults to `returnType`. */
+  /** Overrides `returnType` in result metadata: Cassandra reports a timeuuid from a Java UDF as a custom type. */
   readonly shownType?: CqlType | undefined
   /**
    * False for functions such as now() and uuid(), whose result may differ between calls with equal arguments.
@@ -58,7 +58,7 @@ export interface AggregateFunction {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** The type that result metadata reports for a column computed by this function. Defaults to `returnType`. */
+  /** Overrides `returnType` in result metadata, as in `ScalarFunction`. */
   readonly shownType?: CqlType | undefined
   newState(): AggregateState
 }
@@ -69,13 +69,13 @@ export type CqlFunction = ScalarFunction | AggregateFunction
 export interface FunctionArgument {
   /**
    * Tests whether the argument can be passed for a parameter of this type. `weak` means that it can, but another type
-   * may fit better, as with literals and bind variables.
+   * may fit better, as with literals and bind markers.
    */
   test(type: CqlType): "exact" | "weak" | "none"
   /** The argument as error messages print it. */
   readonly text: string
   /**
-   * The argument's own type, as a column, cast, function call or constant has. Null if only the parameter can determine
+   * The argument's type, if it is a column, cast, function call or constant. Null if only the parameter can determine
    * it, as for a bind marker.
    */
   readonly type: CqlType | null

@@ -1,5 +1,5 @@
-// Java compile-time constants: literal parsing and constant folding. Constants use the run-time representation, in
-// which a long is a bigint and a char is its character code.
+// Parses literals and folds constants for the translation of Java UDFs to JavaScript (translate.ts). Constants use the
+// run-time representation, in which a long is a bigint and a char is its character code.
 import type { JavaType, PrimitiveName } from "./java-type.ts"
 import { primitiveOf } from "./java-type.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
@@ -8,6 +8,7 @@ export type Constant = number | bigint | string | boolean
 
 const ESCAPES: Readonly<Record<string, string>> = { b: "\b", t: "\t", n: "\n", f: "\f", r: "\r", s: " " }
 
+/** Returns the value of a string or char literal, without its quotes and with its escape sequences decoded. */
 export function unescaped(node: JavaNode): string {
   return node.text
     .slice(1, -1)
@@ -38,6 +39,7 @@ export function integerLiteral(
   const size = BigInt(/^0\d/.test(digits) ? `0o${digits.slice(1)}` : digits)
   const bits = type === "int" ? 32 : 64
   const max = isDecimal ? 2n ** BigInt(bits - 1) - (isNegative ? 0n : 1n) : 2n ** BigInt(bits) - 1n
+  // Cassandra's message also ends with a space.
   if (size > max) throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range `)
   const value = BigInt.asIntN(bits, isNegative ? -size : size)
   return { type, value: type === "int" ? Number(value) : value }
@@ -52,6 +54,7 @@ export function floatingLiteral(node: JavaNode): { readonly type: "float" | "dou
   return { type, value: type === "float" ? Math.fround(value) : value }
 }
 
+/** Returns the constant as JavaScript source. */
 export function constantCode(value: Constant): string {
   if (typeof value === "string") return JSON.stringify(value)
   if (typeof value === "bigint") return value < 0n ? `(${value}n)` : `${value}n`

@@ -1,7 +1,7 @@
 // A model of Java's types and their conversions, as far as UDF bodies need them.
 //
-// Class names are fully qualified. A wildcard appears only as a type argument: `? extends T`, or `?` for `? extends
-// Object`.
+// Class names are fully qualified. A wildcard appears only as a type argument: `? extends T`, or `?` for
+// `? extends Object`.
 import { assert } from "../../runtime/pure.ts"
 
 export type PrimitiveName = "boolean" | "byte" | "short" | "char" | "int" | "long" | "float" | "double"

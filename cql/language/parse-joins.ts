@@ -9,8 +9,8 @@ import { TOKEN } from "./tokens.ts"
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
 
 /**
- * Parses what follows FROM: either `s` alone, or `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND
- * ...]`.
+ * Parses what follows FROM: either `s` alone, or
+ * `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND ...]`.
  */
 export function parseFrom(stream: TokenStream): Pick<CreateViewStatement, "baseTable" | "join"> {
   const start = stream.at

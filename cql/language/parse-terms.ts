@@ -82,8 +82,8 @@ function parseFactor(stream: TokenStream): Term {
 const SIGNED: ReadonlySet<ConstantType> = new Set(["integer", "float", "duration"])
 
 /**
- * Consumes a negative constant after a type hint, or returns null. `(int)-1` is a constant with a hint, while `(int) -
- * 1` subtracts 1 from a column named int.
+ * Consumes a negative constant after a type hint, or returns null. `(int)-1` is a constant with a hint, while
+ * `(int) - 1` subtracts 1 from a column named int.
  */
 export function takeNegativeConstant(stream: TokenStream): Constant | null {
   if (!stream.isNegativeConstant()) return null

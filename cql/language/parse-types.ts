@@ -11,8 +11,8 @@ const NATIVE_TYPES: ReadonlySet<string> = new Set(
 )
 
 /**
- * Parses a type such as `int`, `map<text, frozen<list<int>>>`, `tuple<a, b>`, `vector<float, 3>`, `ks.name` or `'class
- * name'`.
+ * Parses a type such as `int`, `map<text, frozen<list<int>>>`, `tuple<a, b>`, `vector<float, 3>`, `ks.name` or
+ * `'class name'`.
  */
 export function parseType(stream: TokenStream): TypeNode {
   stream.enter()

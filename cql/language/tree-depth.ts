@@ -1,6 +1,6 @@
 // Limits the depth of a syntax tree, because the code after the parser walks it recursively and could overflow the
-// stack. The parser limits nesting and the length of an operator chain separately, but the two multiply in `((a + a +
-// ...) + a + ...)`, so the finished tree is measured as well.
+// stack. The parser limits nesting and the length of an operator chain separately, but the two multiply in
+// `((a + a + ...) + a + ...)`, so the finished tree is measured as well.
 import { SyntaxError } from "../errors.ts"
 
 /**

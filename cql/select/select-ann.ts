@@ -1,6 +1,7 @@
 // Vector search: `ORDER BY column ANN OF vector LIMIT n` returns the n rows with the nearest vectors, by the similarity
-// function of the column's index. Every row read is compared, at the requested consistency level. Without a WHERE
-// clause, only the candidates that the replicas report are read (coordinator/indexes/nearest-reads.ts).
+// function of the column's index. The coordinator reads rows at the requested consistency level and compares each with
+// the query vector. Without a WHERE clause, only the candidates that the replicas report are read
+// (coordinator/indexes/nearest-reads.ts).
 //
 // Drawback: with a WHERE clause, every row that matches it is read.
 import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
@@ -75,8 +76,8 @@ interface NearRow {
 }
 
 /**
- * Collects the top-k rows nearest to a vector. Their bytes are stored in `out`, which is compacted whenever it holds
- * twice as many rows as needed.
+ * Collects the top-k rows nearest to a vector. Their bytes are stored in `out`, which is cut down to the nearest rows
+ * whenever it holds twice as many rows as needed.
  */
 export class NearestRows {
   out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
@@ -103,6 +104,7 @@ export class NearestRows {
     return true
   }
 
+  /** Keeps the row that `isNear` just accepted, whose bytes start at offset `from` of `out`. */
   add(from: number): void {
     this.#rows.push({ similarity: this.#found, from, to: this.out.length })
     if (this.#rows.length >= 2 * this.#max) this.#prune()

@@ -172,8 +172,8 @@ export function boundSlices(
 }
 
 /**
- * Returns the slices for a range restriction. In a read, a null bound sorts before everything in the table's order: `c
- * > null` matches every row, or none if the column is descending, and `c < null` does the opposite. Deletions reject
+ * Returns the slices for a range restriction. In a read, a null bound sorts before everything in the table's order:
+ * `c > null` matches every row, or none if the column is descending, and `c < null` does the opposite. Deletions reject
  * null bounds.
  */
 function sliceOf(

@@ -1,6 +1,6 @@
 // Compiles arithmetic and CAST in terms. An operand with its own type (a function call, cast or type hint) keeps it.
-// Constants and bind markers take the type of the receiver (the column that the result is assigned to), so that `SET
-// price = ? * 2` is exact. A constant that does not fit that type keeps its own.
+// Constants and bind markers take the type of the receiver (the column that the result is assigned to), so that
+// `SET price = ? * 2` is exact. A constant that does not fit that type keeps its own.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"

@@ -3,6 +3,7 @@ import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Assignable } from "../values/literals.ts"
 
+/** For each expected type, the other types whose serialized values it accepts unchanged. */
 const READABLE_AS: Readonly<Partial<Record<NativeTypeName, readonly NativeTypeName[]>>> = {
   text: ["ascii"],
   uuid: ["timeuuid"],
@@ -13,7 +14,10 @@ const READABLE_AS: Readonly<Partial<Record<NativeTypeName, readonly NativeTypeNa
   varint: ["int", "bigint"],
 }
 
-/** Tests whether a value of type `from` can be assigned to `to`. Being frozen makes no difference. */
+/**
+ * Tests whether a value of type `from` can be assigned to `to`: "exact" for the same type, and "weak" for a compatible
+ * one. An outermost `frozen<>` is ignored.
+ */
 export function testType(from: CqlType, to: CqlType): Assignable {
   if (typeName(withoutFrozen(from)) === typeName(withoutFrozen(to))) return "exact"
   if (to.kind !== "native") return "none"

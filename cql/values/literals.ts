@@ -13,6 +13,7 @@ import type { Constant, ConstantType } from "../language/ast-terms.ts"
 import { parseDate, parseTimeOfDay, parseTimestamp } from "./civil-time.ts"
 import { parseDuration } from "./duration-text.ts"
 
+/** How well a value fits a type. "weak" means that it is accepted, but overload resolution prefers an exact fit. */
 export type Assignable = "exact" | "weak" | "none"
 
 const FITS: Readonly<Record<ConstantType, ReadonlySet<NativeTypeName>>> = {

@@ -1,9 +1,9 @@
-// Prints and parses types as CQL text, in the form of system_schema.columns.type: `frozen<list<int>>`, `map<text,
-// text>`, `frozen<"Quoted">`.
+// Prints and parses types as CQL text, in the form of system_schema.columns.type: `frozen<list<int>>`,
+// `map<text, text>`, `frozen<"Quoted">`.
 //
 // Every collection or UDT nested in a frozen type or a tuple is frozen too, and is printed with `frozen<>` at each
 // level. Vectors are the exception: they are always frozen and are printed without `frozen<>`, and their element type
-// does not inherit it.
+// is frozen only if it is declared so.
 import type { CqlType, NativeTypeName, UdtField } from "../cql-type.ts"
 import { isReservedWord } from "./reserved-words.ts"
 
@@ -86,7 +86,10 @@ export type UdtLookup = (
   name: string,
 ) => { readonly keyspace: string; readonly name: string; readonly fields: readonly UdtField[] } | null
 
-/** Parses what `typeName` prints, except custom types, and also accepts `varchar`. Throws TypeSyntaxError. */
+/**
+ * Parses what `typeName` prints, except custom types, and also accepts `varchar`. Throws TypeSyntaxError. Only tests
+ * use this parser; the one for statements is cql/language/parse-types.ts.
+ */
 export function parseType(text: string, lookupUdt: UdtLookup): CqlType {
   const parser = new TypeParser(text, lookupUdt)
   const type = parser.parse(false)

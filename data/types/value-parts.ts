@@ -1,6 +1,6 @@
-// The elements of a collection or the fields of a UDT, for code that searches one value many times, as in `m[1], m[2],
-// ...` or `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once. After several linear searches it is
-// sorted, and later searches are binary.
+// The elements of a collection or the fields of a UDT, for code that searches one value many times, as in
+// `m[1], m[2], ...` or `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once. After several linear
+// searches it is sorted, and later searches are binary.
 import { partitionPoint } from "../arrays.ts"
 import type { CqlType } from "../cql-type.ts"
 import { unpackCollection } from "./collections.ts"

@@ -1,5 +1,5 @@
-// Admin operations (control.ts) for the log level and for sampling the most active partitions (`nodetool
-// toppartitions`).
+// Admin operations (control.ts) for the log level and for sampling the most active partitions
+// (`nodetool toppartitions`).
 import { jsonText } from "../../cql/values/value-text.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import type { TableSchema } from "../../data/schema.ts"

@@ -9,7 +9,7 @@ import { DISK_FAULT_KINDS, type DiskFault } from "../../runtime/real/faulty-disk
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 
 export interface QueryFaults {
-  /** By node number. */
+  /** The link faults, keyed by node number. */
   readonly links: ReadonlyMap<number, LinkFault>
   readonly disk: readonly DiskFault[]
 }

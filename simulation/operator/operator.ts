@@ -1,5 +1,6 @@
 // The building blocks for the operations of the operator workload (run-operator.ts): waiting for the cluster, skipping
-// days of simulated time, and tracking faults that last across operations.
+// days of simulated time, and tracking faults that last across operations. The workload simulates an administrator: an
+// operation declares the desired state of the cluster, and the `Supervisor` repeats commands until it is reached.
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
 import { checkSchemas } from "./final-check.ts"
@@ -55,6 +56,7 @@ export class Operator {
     return this.#faults.some(({ isBrief }) => isBrief)
   }
 
+  /** The current replication factors of the workload's keyspace. */
   get factors(): Factors {
     const { kind, factor, dataCenters } = this.world.fleet.snapshot.replication("ks")
     return kind === "simple" ? { replication_factor: factor } : Object.fromEntries(dataCenters)
@@ -70,7 +72,10 @@ export class Operator {
     this.#deferred.push({ operationsLeft: operations, run })
   }
 
-  /** Call this after each operation. It ends the faults and runs the deferred steps that are due. */
+  /**
+   * Call this after each operation. It ends the faults and runs the deferred steps that are due. After the last
+   * operation, all deferred steps are due.
+   */
   async advance(isLast: boolean): Promise<void> {
     await this.#endFaults((fault) => fault.operationsLeft-- <= 0)
     const due = this.#deferred.filter((step) => step.operationsLeft-- <= 0 || isLast)
@@ -116,7 +121,10 @@ export class Operator {
     await this.finish()
   }
 
-  /** Ends all faults and waits for all operations. Fails the run if they do not end. */
+  /**
+   * Ends all faults and waits for all operations. If they are still blocked after OPERATION_WAIT_MS, the supervisor may
+   * give up data to unblock them. Fails the run if they do not end.
+   */
   async settle(): Promise<void> {
     const { supervisor, world } = this
     await this.#endFaults(() => true)
@@ -127,7 +135,10 @@ export class Operator {
     supervisor.isLastResort = false
   }
 
-  /** Stops the clients, and checks that every possible quorum of replicas returns what the model allows. */
+  /**
+   * Stops the clients, and checks that every possible quorum of replicas returns values that client writes can explain
+   * (model.ts).
+   */
   async check(): Promise<void> {
     await this.traffic.stop()
     await checkQuorums(this.world)

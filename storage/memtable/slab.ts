@@ -85,9 +85,9 @@ export class SlabArena {
   }
 
   /**
-   * Prefetches the first four cache lines of `count` records, whose addresses are at `addresses[from]`, `addresses[from
-   * + step]` and so on. Records written at different times are far apart, and each cache miss costs 80 ns or more. In a
-   * loop this short the CPU overlaps the misses, whereas the reader would wait for them one by one.
+   * Prefetches the first four cache lines of `count` records, whose addresses are at `addresses[from]`,
+   * `addresses[from + step]` and so on. Records written at different times are far apart, and each cache miss costs 80
+   * ns or more. In a loop this short the CPU overlaps the misses, whereas the reader would wait for them one by one.
    */
   prefetch(addresses: Int32Array, from: number, step: number, count: number): void {
     let seen = 0

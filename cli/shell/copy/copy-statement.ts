@@ -1,4 +1,6 @@
-// Parses COPY [keyspace.]table [(column, ...)] FROM | TO 'file' | STDIN | STDOUT [WITH name = value [AND ...]].
+// Parses the shell's COPY command:
+//   COPY [keyspace.]table [(column, ...)] FROM {'file' | STDIN} [WITH name = value [AND ...]]
+//   COPY [keyspace.]table [(column, ...)] TO {'file' | STDOUT} [WITH name = value [AND ...]]
 import { tokenize } from "../../../cql/language/lexer.ts"
 import { TOKEN, type Token, tokenAt } from "../../../cql/language/tokens.ts"
 
@@ -10,7 +12,7 @@ export interface CopyStatement {
   readonly direction: "from" | "to"
   /** Null for STDIN and STDOUT. */
   readonly path: string | null
-  /** By lower-case name. */
+  /** The values of the WITH options, keyed by lower-case name and not yet validated. */
   readonly options: ReadonlyMap<string, string>
 }
 

@@ -46,7 +46,7 @@ export class DirtyRangeRepair {
   readonly #options: DirtyRangeRepairOptions
   readonly #running = new Map<TableId, Promise<boolean>>()
   readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
-  /** By view, the earliest time at which late writes alone may trigger the next repair. */
+  /** For each view, the earliest time at which late writes alone may trigger the next repair. */
   readonly #lateDueMs = new Map<TableId, number>()
   #timer: Timer | null = null
   #unsubscribe: (() => void) | null = null

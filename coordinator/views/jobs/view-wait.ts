@@ -62,9 +62,9 @@ class ViewWait {
   readonly #view: TableSchema
   /** The ids of the view's jobs, other than dry runs, that existed when the wait began. */
   readonly #jobs: readonly string[]
-  /** By node, the report whose `lastVersion` defines which obligations are waited for. */
+  /** For each node, the report whose `lastVersion` defines which obligations are waited for. */
   readonly #baselines = new Map<number, NodeReport>()
-  /** By node, the first report in which all of those obligations were gone. */
+  /** For each node, the first report in which all of those obligations were gone. */
   readonly #drained = new Map<number, NodeReport>()
   readonly #delivered = new Set<number>()
   readonly #hurry: (node: number) => void

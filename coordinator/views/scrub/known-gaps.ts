@@ -16,7 +16,7 @@ import type { Claim, DirtyRanges } from "../outbox/dirty-ranges.ts"
 export class KnownGaps {
   readonly #store: () => LocalStore
   readonly #dirty: DirtyRanges
-  /** By view, how many of its quarantined files are already reflected in its dirty ranges. */
+  /** For each view, how many of its quarantined files are already reflected in its dirty ranges. */
   readonly #markedFiles = new Map<TableId, number>()
 
   constructor(store: () => LocalStore, dirty: DirtyRanges) {

@@ -1,5 +1,5 @@
-// Formats a finding, which is a view row that differs from its base table, as the line of JSON that `belvedere view
-// verify` prints:
+// Formats a finding, which is a view row that differs from its base table, as the line of JSON that
+// `belvedere view verify` prints:
 //
 //   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2},
 //    "view": {"b": {"value": 5, "writetime": 17}}, "base": {"b": …}, "writetimes": {"view": 17, "base": 20}}
