@@ -1,8 +1,9 @@
 // The entry point of the console, the web page of a local cluster. The frame keeps the ring, the active faults and the
 // events in view, beside one of the panels in panels.ts. cli/packaging/write-console.ts bundles it.
 import { makeEventList, makeFaultList } from "./frame/activity.ts"
-import { Connection } from "./frame/connection.ts"
+import { Connection, ResponseError } from "./frame/connection.ts"
 import { make } from "./frame/dom.ts"
+import { Login } from "./frame/login.ts"
 import type { PanelContext } from "./frame/panel.ts"
 import { Poller } from "./frame/poller.ts"
 import { Ring } from "./frame/ring.ts"
@@ -16,11 +17,11 @@ const summary = new Summary()
 const poller = new Poller(connection, (error) => summary.showError(error))
 const status = make("p", { id: "command-status", role: "status" })
 const ring = new Ring(fault)
-const loginListeners: (() => void)[] = []
+const login = new Login(connection)
 const context: PanelContext = {
   request: (method, path, body) => connection.request(method, path, body),
   onWatch: (callback) => poller.listen(callback),
-  onLogin: (callback) => void loginListeners.push(callback),
+  onLogin: (callback) => login.listen(callback),
   command,
   fault,
   markKeys: (marks) => ring.markKeys(marks),
@@ -33,11 +34,13 @@ const tabs = make("div", { role: "tablist", "aria-label": "Panels" })
 const panels = make("main")
 const map = make("section", { id: "map" }, ring.element)
 document.body.append(
-  make("header", {}, make("h1", {}, "Belvedere"), tabs, summary.element),
+  make("header", {}, make("h1", {}, "Belvedere"), tabs, summary.element, login.button),
   panels,
   make("aside", { "aria-label": "The state of the cluster" }, map, makeFaultList(context), makeEventList(context)),
   make("footer", {}, status),
+  login.dialog,
 )
+poller.listen(() => void login.check())
 poller.listen((watch, before) => summary.update(watch, before))
 poller.listen((watch, before) => ring.update(watch, before))
 mountTabs(tabs, panels, PANELS, context)
@@ -50,7 +53,10 @@ async function command(path: string, body: object = {}): Promise<void> {
   show("", "Working…")
   await connection.request<{ done: string }>("POST", path, body).then(
     ({ done }) => show("", done),
-    (error: Error) => show("error", error.message),
+    (error: Error) => {
+      show("error", error.message)
+      if (error instanceof ResponseError && error.status === 401) login.open(error.message)
+    },
   )
   await poller.refresh()
 }

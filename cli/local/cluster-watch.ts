@@ -1,4 +1,4 @@
-// Collects the current state of a local cluster for `belvedere watch` and the status page. It combines each node's own
+// Collects the current state of a local cluster for `belvedere watch` and the console. It combines each node's own
 // report (node/admin/node-watch.ts) with what the supervising process knows. Counters are cumulative since the node's
 // start; the viewer computes rates from them.
 //
@@ -15,7 +15,7 @@ export interface WatchedNode {
   readonly name: string
   readonly address: string
   readonly nativePort: number
-  /** The URL of the node's admin port, which serves the status page. */
+  /** The URL of the node's admin port, which serves the console. */
   readonly admin: string
   readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed"
   /** The node's statistics, or null if it does not respond or has failed. */
@@ -64,9 +64,11 @@ const ASSUMED_REPLICATION_FACTOR = 3
 const MAX_VIEW_KEYS = 3
 
 export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterWatch, "faults" | "events">> {
-  const answers = await Promise.all(cluster.nodes.map((node) => fetchNodeWatch(node)))
-  const nameOf = nameLookup(cluster.nodes)
-  const nodes = cluster.nodes.map((node, index): WatchedNode => {
+  // Nodes may be added or removed during the requests.
+  const members = [...cluster.nodes]
+  const answers = await Promise.all(members.map((node) => fetchNodeWatch(node)))
+  const nameOf = nameLookup(members)
+  const nodes = members.map((node, index): WatchedNode => {
     const { name, address, nativePort, adminPort, state, isPaused } = node
     const report = answers[index] ?? null
     const common = {
@@ -157,9 +159,15 @@ export interface FoundKey {
 
 /**
  * Finds the replicas of a partition, and the replicas of its rows in each view, for at most MAX_VIEW_KEYS keys per
- * view. `key` is the partition key as a user types it (see findKey). Error messages are meant for the user.
+ * view. `key` is the partition key as a user types it (see findKey). Error messages are meant for the user. The rows
+ * are read with the login in `body`, the body of a request from the console.
  */
-export async function findReplicas(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
+export async function findReplicas(
+  cluster: LocalCluster,
+  table: string,
+  key: string,
+  body?: unknown,
+): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
   if (node === undefined) throw new Error("no node is running")
   const nameOf = nameLookup(cluster.nodes)
@@ -184,23 +192,18 @@ export async function findReplicas(cluster: LocalCluster, table: string, key: st
   }
   const base = await find(table, key)
   if (base.views.length === 0) return [base.found]
-  const { Client, types } = await import("cassandra-driver")
-  const client = new Client({
-    protocolOptions: { port: node.nativePort },
-    contactPoints: [`${node.address}:${node.nativePort}`],
-    localDataCenter: "datacenter1",
-    queryOptions: { consistency: types.consistencies.one },
-  })
+  const { openUserConnection } = await import("./console/user-connection.ts")
+  const connection = await openUserConnection({ cluster, body }, node.name)
   try {
     const found = [base.found]
     const where = base.keyColumns
       .map((column, index) => `${quoted(column)} = fromJson('${(base.key[index] as string).replaceAll("'", "''")}')`)
       .join(" AND ")
     for (const { name, keySelectors } of base.views) {
-      const { rows } = await client.execute(
+      const { rows } = await connection.query(
         `SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`,
       )
-      const keys = new Set(rows.map((row) => JSON.stringify(row.values())))
+      const keys = new Set(rows.map((row) => JSON.stringify(row.map(String))))
       for (const viewKey of [...keys].slice(0, MAX_VIEW_KEYS)) {
         const values = JSON.parse(viewKey) as string[]
         // A row with a null in a view key column is not in the view.
@@ -209,7 +212,7 @@ export async function findReplicas(cluster: LocalCluster, table: string, key: st
     }
     return found
   } finally {
-    await client.shutdown()
+    connection.close()
   }
 }
 

@@ -5,11 +5,13 @@
 // --stamps records the sources' modification times, by which a checkout detects that the file is out of date.
 import { globSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs"
 import { dirname, isAbsolute, join, resolve } from "node:path"
+import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
 import { build } from "rolldown"
 import type { PageBundle } from "../../node/admin/page-files.ts"
 
 const SOURCES = resolve(import.meta.dirname, "../../console")
+const LIBRARY_STYLES = fileURLToPath(import.meta.resolve("uplot/dist/uPlot.min.css"))
 
 const { values, positionals } = parseArgs({ options: { stamps: { type: "boolean" } }, allowPositionals: true })
 const target = resolve(positionals[0] ?? "dist/console.json")
@@ -31,7 +33,7 @@ const styles = new Set(["frame/*.css", "*/*.css"].flatMap((each) => globSync(eac
 const bundle: PageBundle = {
   html: read("index.html"),
   script: output[0].code,
-  styles: [...styles].map(read).join("\n"),
+  styles: [LIBRARY_STYLES, ...styles].map(read).join("\n"),
   licenses: licenses(),
   stamps: values.stamps === true ? stamps : {},
 }
@@ -46,8 +48,8 @@ function stamp(path: string): void {
 }
 
 function read(name: string): string {
-  stamp(join(SOURCES, name))
-  return readFileSync(join(SOURCES, name), "utf8")
+  stamp(resolve(SOURCES, name))
+  return readFileSync(resolve(SOURCES, name), "utf8")
 }
 
 /** Returns the licence texts of the bundled packages. */

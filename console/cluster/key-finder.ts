@@ -9,7 +9,7 @@ interface FoundKey {
   readonly replicas: readonly string[]
 }
 
-export function makeKeyFinder({ request, markKeys }: PanelContext): HTMLElement {
+export function makeKeyFinder({ request, markKeys, onLogin }: PanelContext): HTMLElement {
   const table = make("input", { id: "table", value: "atlas.cities", "aria-label": "Table", spellcheck: "false" })
   const keyLabel = "Partition key, with colons between its columns"
   const key = make("input", { id: "key", value: "3413829", "aria-label": keyLabel, spellcheck: "false" })
@@ -22,8 +22,8 @@ export function makeKeyFinder({ request, markKeys }: PanelContext): HTMLElement 
 
   async function find(): Promise<void> {
     try {
-      const query = new URLSearchParams({ table: table.value.trim(), key: key.value.trim() })
-      const { copies } = await request<{ copies: FoundKey[] }>("GET", `/copies?${query}`)
+      const query = { table: table.value.trim(), key: key.value.trim() }
+      const { copies } = await request<{ copies: FoundKey[] }>("POST", "/console/copies", query)
       const buttons = copies.map((copy, index) =>
         make(
           "button",
@@ -40,6 +40,10 @@ export function makeKeyFinder({ request, markKeys }: PanelContext): HTMLElement 
     }
   }
 
+  onLogin(() => {
+    results.replaceChildren()
+    markKeys([])
+  })
   const form = makeForm({ class: "inline" }, find, table, key, make("button", {}, "Find"))
   return make("section", {}, make("h2", {}, "Where is a key?"), form, results)
 }

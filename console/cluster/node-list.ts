@@ -2,6 +2,7 @@
 import { type Row, keyedList, make, setAttributes, setText } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
 import { LEVELS, type Watch, type WatchedNode, colorOf, rangesOf, shortCount } from "../frame/watch.ts"
+import { confirmRemoval } from "./confirm-removal.ts"
 
 interface Entry {
   readonly node: WatchedNode
@@ -25,7 +26,12 @@ export function makeNodeList(context: PanelContext): HTMLElement {
     ({ node }) => makeRow(node, context),
   )
   context.onWatch((watch) => show(watch.nodes.map((node) => ({ node, watch }))))
-  return make("section", { tabindex: -1 }, make("div", { class: "heading" }, make("h2", {}, "Nodes")), list)
+  const add = makeButton("Add node", async () => {
+    add.ariaDisabled = "true"
+    await context.command("/console/nodes")
+    add.ariaDisabled = "false"
+  })
+  return make("section", { tabindex: -1 }, make("div", { class: "heading" }, make("h2", {}, "Nodes"), add), list)
 }
 
 function makeRow({ name, address, nativePort }: WatchedNode, context: PanelContext): Row<Entry> {
@@ -37,6 +43,11 @@ function makeRow({ name, address, nativePort }: WatchedNode, context: PanelConte
   const faults = Object.entries(FAULTS).map(([label, [kind, ...args]]) =>
     makeButton(label, () => context.fault(kind, name, ...args)),
   )
+  const remove = makeButton("Remove", async () => {
+    if (await confirmRemoval(name, element.dataset["state"] !== "stopped"))
+      await context.command(`/console/nodes/${name}/remove`)
+  })
+  remove.classList.add("remove")
   const summary = make("span", { class: "note summary" })
   const bar = make("i")
   const ownership = make("span", { class: "note" })
@@ -45,7 +56,7 @@ function makeRow({ name, address, nativePort }: WatchedNode, context: PanelConte
     { class: "node", role: "group", "aria-label": name, style: `--node:${colorOf(name)}` },
     make("div", { class: "identity" }, make("b", {}, name), make("code", {}, `${address}:${nativePort}`), summary),
     make("div", { class: "ownership" }, ownership, make("span", { class: "bar" }, bar)),
-    make("div", { class: "buttons" }, power, pause, ...faults),
+    make("div", { class: "buttons" }, power, pause, ...faults, remove),
   )
   return {
     element,
@@ -61,6 +72,7 @@ function makeRow({ name, address, nativePort }: WatchedNode, context: PanelConte
       setText(power, state === "stopped" ? "Start" : "Kill")
       setText(pause, state === "paused" ? "Resume" : state === "failed" ? "Restart" : "Pause")
       pause.ariaDisabled = String(state === "stopped")
+      remove.ariaDisabled = String(watch.nodes.length === 1 || !["running", "stopped"].includes(state))
       for (const button of faults) {
         const isAlone = button.textContent === "Cut off" && watch.nodes.length === 1
         button.ariaDisabled = String(isAlone || ["stopped", "paused", "failed"].includes(state))

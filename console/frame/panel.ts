@@ -6,6 +6,8 @@ export interface Panel {
   /** The panel's name in the URL's fragment. */
   readonly id: string
   readonly title: string
+  /** Set if the panel is mounted when the page loads, because it collects data while it is hidden. */
+  readonly isEager?: true
   /** Fills `element`. The frame calls this once, when the panel is first shown. */
   mount(element: HTMLElement, context: PanelContext): void
 }

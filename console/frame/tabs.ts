@@ -25,7 +25,7 @@ export function mountTabs(list: HTMLElement, area: HTMLElement, panels: readonly
       const isSelected = panel === selected()
       setAttributes(tab, { "aria-selected": String(isSelected), tabindex: isSelected ? 0 : -1 })
       pane.hidden = !isSelected
-      if (!isSelected || mounted.has(panel)) continue
+      if (!(isSelected || panel.isEager) || mounted.has(panel)) continue
       mounted.add(panel)
       panel.mount(pane, context)
     }

@@ -1,10 +1,11 @@
-// The responses to GET /watch and GET /replicas, which the cluster page and other observers of a local cluster use.
+// The responses to GET /watch and GET /replicas, which the console and other observers of a local cluster use.
 // Nodes are identified by their internode "address:port". The types are serialized as JSON; property names are part of
 // the format.
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
 import type { LinkStats } from "../../runtime/real/ws-network.ts"
+import { type TrafficMetrics, trafficMetrics } from "../metrics/traffic-metrics.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/select/expression-tree.ts"
 import { overBase } from "../../cql/schema/view-source.ts"
@@ -19,6 +20,7 @@ export interface NodeWatch {
   /** The number of view updates that this node has yet to deliver. */
   readonly viewUpdates: number
   readonly hintBytes: number
+  readonly traffic: TrafficMetrics
   /** The nodes that this node considers up, including itself. */
   readonly up: readonly string[]
   /** The number of messages sent to each peer since the node started. */
@@ -37,6 +39,7 @@ export function watchNode({
   network,
   failures,
   admission,
+  system,
 }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const endpoints = new Map(
@@ -48,6 +51,7 @@ export function watchNode({
     requests: preparedExecuted + regularExecuted,
     clients: protocol.connectionCount,
     viewUpdates: views.pending,
+    traffic: trafficMetrics(system, protocol.errors),
     stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => endpoints.get(node) as string),

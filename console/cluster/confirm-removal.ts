@@ -1,0 +1,25 @@
+// Asks before a node is removed, because that deletes its data directory.
+import { make } from "../frame/dom.ts"
+
+export function confirmRemoval(node: string, isRunning: boolean): Promise<boolean> {
+  const effect = isRunning
+    ? `${node} streams its data to the other nodes and leaves the ring.`
+    : `The other nodes take over the ranges of ${node}. It is not running, so data that only it has is lost.`
+  const cancel = make("button", { autofocus: true, click: () => dialog.close() }, "Cancel")
+  const remove = make("button", { class: "danger", click: () => dialog.close("remove") }, `Remove ${node}`)
+  const dialog: HTMLDialogElement = make(
+    "dialog",
+    { "aria-label": `Remove ${node}?` },
+    make("h2", {}, `Remove ${node}?`),
+    make("p", {}, `${effect} Its data directory is then deleted.`),
+    make("div", { class: "actions" }, cancel, remove),
+  )
+  document.body.append(dialog)
+  dialog.showModal()
+  return new Promise((resolve) => {
+    dialog.addEventListener("close", () => {
+      dialog.remove()
+      resolve(dialog.returnValue === "remove")
+    })
+  })
+}
