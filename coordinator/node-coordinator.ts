@@ -133,6 +133,9 @@ export class NodeCoordinator implements Coordinator {
     this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, acceptor, this.timestamps)
   }
 
+  get clusterView(): ClusterView {
+    return this.#view
+  }
   get batchReplay(): BatchLog["replay"] {
     return this.#batches.replay
   }

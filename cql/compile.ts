@@ -12,6 +12,8 @@ import { needsOf } from "./roles/needs.ts"
 import { BindVariables } from "./terms/bind-variables.ts"
 import { ConditionalPlan } from "./writes/cas-plan.ts"
 import { compileDescribe } from "./describe/describe.ts"
+import { compileExplain } from "./explain/compile-explain.ts"
+import { EXPLAIN_METADATA } from "./explain/explain-rows.ts"
 import { findTable } from "./terms/find-table.ts"
 import { compileSchemaStatement } from "./schema/schema-statement.ts"
 import { compileWithRewrites } from "./rewrite/query-rewrite.ts"
@@ -53,7 +55,8 @@ export function compileStatement(
     needs: needsOf(statement, plan, schema, context.variables.userFunctions),
     bindVariables: context.variables.specifications(),
     partitionKeyIndexes: keyIndexes(plan, context.variables),
-    resultMetadata: plan instanceof SelectPlan ? plan.resultMetadata : null,
+    resultMetadata:
+      plan instanceof SelectPlan ? plan.resultMetadata : plan.kind === "explain" ? EXPLAIN_METADATA : null,
   }
 }
 
@@ -68,6 +71,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
       return conditional(compileModification(statement, context))
     case "batch":
       return compileBatch(statement, context)
+    case "explain":
+      return compileExplain(statement, context, (explained) => compilePlan(explained, context))
     case "truncate":
       return compileTruncate(statement, context)
     case "viewJob":
@@ -128,6 +133,7 @@ function compileTruncate(statement: TruncateStatement, context: CompileContext):
 function keyIndexes(plan: Plan, variables: BindVariables): readonly number[] {
   if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas")
     return variables.partitionKeyIndexes(plan.table)
+  if (plan.kind === "explain") return keyIndexes(plan.explained, variables)
   if (plan.kind !== "batch") return []
   const first = plan.statements[0]
   if (first === undefined) return []

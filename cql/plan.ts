@@ -7,7 +7,7 @@ import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
 import type { ViewScope } from "../data/view-scope.ts"
-import type { ViewJobStatement } from "./language/ast-dml.ts"
+import type { ExplainStatement, ViewJobStatement } from "./language/ast-dml.ts"
 import type { RoleStatement } from "./language/ast-roles.ts"
 import type { Needs, SchemaNeed } from "./permissions/need.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
@@ -43,6 +43,7 @@ export type Plan =
   | UsePlan
   | TruncatePlan
   | DescribePlan
+  | ExplainPlan
   | RolePlan
   | ViewJobPlan
 
@@ -261,6 +262,43 @@ export interface SchemaPlan {
   ): SchemaOutcome
   /** Returns a plan for the same statement without the given table or view options. */
   withoutProperties(names: readonly string[]): SchemaPlan
+}
+
+/** One row of EXPLAIN's result. `target` is the qualified name of a table, view or index, or is empty. */
+export interface ExplainRow {
+  readonly item:
+    | "access"
+    | "filter"
+    | "step"
+    | "batch"
+    | "view"
+    | "index"
+    | "consistency"
+    | "replicas"
+    | "warning"
+    | "rejected"
+    | "suggestion"
+    | "advice"
+  readonly target: string
+  readonly detail: string
+}
+
+export interface ExplainPlan {
+  readonly kind: "explain"
+  readonly statement: ExplainStatement["explained"]
+  /** The plan that the statement has without EXPLAIN. It is inspected and never run. */
+  readonly explained: ReadPlan | WritePlan | BatchPlan | CasPlan
+  /** Set for a SELECT that needs ALLOW FILTERING, whether or not it has the clause. */
+  readonly filtering: Filtering | null
+}
+
+export interface Filtering {
+  /** The error message if the query does not compile as written. `explained` is then the plan of a relaxed query. */
+  readonly rejection: string | null
+  /** The query's plan on its table with ALLOW FILTERING, or null if the table cannot order or group the rows. */
+  readonly onTable: ReadPlan | null
+  /** Returns the ways to avoid filtering. REQUIRES: the descriptor is that of the plan's schema. */
+  remedies(descriptor: SchemaDescriptor, options: QueryOptions): ExplainRow[]
 }
 
 export interface UsePlan {

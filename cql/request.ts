@@ -84,6 +84,8 @@ export interface ClientState {
   readonly acceptsResponses: boolean
   /** The client's knowledge of redefined prepared statements, by statement id. Absent if there are none. */
   definitions?: Map<string, KnownDefinition>
+  /** True while cqlsh sends the pieces of an explained batch. See coordinator/explain/split-batch.ts. */
+  isInSplitExplain?: boolean
   /** Closes the connection at once, for fault injection. Requests in flight must still be answered. */
   disconnect?(): void
 }

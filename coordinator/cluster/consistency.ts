@@ -7,6 +7,8 @@
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import { type Replication, factorOf } from "./replication.ts"
 
+export const SERIAL_PARTITIONS = "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time"
+
 /** Acknowledgements a request at this level needs, without pending replicas. */
 export function blockFor(consistency: Consistency, replication: Replication, dataCenter: string): number {
   switch (consistency) {

@@ -63,7 +63,7 @@ export function batchWarnings(
   return warnings.length === 0 ? null : warnings
 }
 
-function countPartitions(mutations: Buffer, schema: Schema): number {
+export function countPartitions(mutations: Buffer, schema: Schema): number {
   const keys = new Set<string>()
   for (let at = 0; at < mutations.length;) {
     const mutation = mutations.subarray(at, at + mutationSizeAt(mutations, at))

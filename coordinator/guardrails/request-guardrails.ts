@@ -42,6 +42,8 @@ export interface GuardrailDeps {
   readonly tightDisks: ReadonlyMap<NodeId, number>
 }
 
+export type GuardedReply = Pick<Reply, "client" | "warnings">
+
 /** The guarded features that a statement uses, regardless of its bound values. */
 interface Usage {
   readonly features: readonly Feature[]
@@ -68,7 +70,7 @@ export class RequestGuardrails {
     )
   }
 
-  statement(prepared: Prepared, options: QueryOptions, reply: Reply): void {
+  statement(prepared: Prepared, options: QueryOptions, reply: GuardedReply): void {
     const { plan } = prepared
     // Reads of system tables are exempt, because drivers could not connect if their own queries were rejected.
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
@@ -91,7 +93,7 @@ export class RequestGuardrails {
     if (plan instanceof SelectPlan) guardIn(guard, plan, orderValues(options.values, prepared.bindVariables))
   }
 
-  mutations(mutations: Buffer, reply: Reply): void {
+  mutations(mutations: Buffer, reply: GuardedReply): void {
     const { metadata, clock, isGuarded, tightDisks } = this.#deps
     if (tightDisks.size > 0 && isGuarded(reply.client)) this.#guardDisks(new Guard(this.#settings, reply), mutations)
     if (!this.#checksValues || !isGuarded(reply.client)) return
@@ -186,6 +188,8 @@ function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): bool
 }
 
 function usageOf(statement: Statement, plan: Plan): Usage {
+  // EXPLAIN itself uses no guarded feature. To report on its statement, it passes that statement's plan.
+  if (statement.kind === "explain" && plan.kind !== "explain") return usageOf(statement.explained, plan)
   const { kind } = statement
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
   const plans = plan instanceof ConditionalPlan ? plan.statements : [plan]

@@ -16,7 +16,7 @@ export interface ReadReplicas {
 
 export function chooseReplicas(
   view: ClusterView,
-  latency: ReplicaLatency,
+  latency: Pick<ReplicaLatency, "sort">,
   keyspace: string,
   replicas: readonly NodeId[],
   consistency: Consistency,

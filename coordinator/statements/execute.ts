@@ -25,6 +25,8 @@ import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
 import { copyOptions } from "./prior-reads.ts"
 import { executeDescribe } from "./describe-execution.ts"
+import { executeExplain } from "./explain-execution.ts"
+import { noteInvalidQuery, refuseBatchPiece } from "../explain/split-batch.ts"
 import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
 import { executeRoleStatement } from "./role-execution.ts"
 import { executeSchema, executeTruncate } from "./schema-execution.ts"
@@ -185,13 +187,13 @@ export class StatementExecutor implements Executor {
     reply.statement = text
     const keyspace = options.keyspace ?? reply.client.keyspace
     if (!this.#tracing.isWanted(reply)) {
-      this.#run(this.#compiled(text, keyspace), options, reply, null, null)
+      this.#run(this.#compiledQuery(text, keyspace, reply.client), options, reply, null, null)
       return
     }
     const session = this.#tracing.begin(reply, { name: "Execute CQL3 query", query: text }, options)
     this.#traced(session, () => {
       session.event(`Parsing ${session.statement}`)
-      const statement = this.#compiled(text, keyspace)
+      const statement = this.#compiledQuery(text, keyspace, reply.client)
       session.event("Preparing statement")
       this.#run(statement, options, reply, null, session)
     })
@@ -332,6 +334,9 @@ export class StatementExecutor implements Executor {
         return
       case "describe":
         executeDescribe(this.#deps, plan, options, reply)
+        break
+      case "explain":
+        this.#explain(prepared, options, reply)
         break
       case "use":
         this.#use(plan.keyspace, reply)
@@ -479,6 +484,17 @@ export class StatementExecutor implements Executor {
     return this.#conditionals.conditional(request, options, reply)
   }
 
+  #explain(prepared: Prepared, options: QueryOptions, reply: Reply): void {
+    const parts = {
+      deps: this.#deps,
+      access: this.#access,
+      guardrails: this.#guardrails,
+      viewReads: this.#viewReads,
+      writes: this.#writes,
+    }
+    executeExplain(parts, prepared, options, reply)
+  }
+
   #roles(plan: RolePlan, reply: Reply): Promise<void> {
     const { metadata, clock, logins } = this.#deps
     const hashPassword = logins?.hashPassword ?? (() => Promise.reject(new Error("authentication is disabled")))
@@ -494,6 +510,16 @@ export class StatementExecutor implements Executor {
       throw new InvalidRequestError(`Keyspace '${keyspace}' does not exist`)
     reply.client.keyspace = keyspace
     reply.setKeyspace(keyspace)
+  }
+
+  #compiledQuery(text: string, keyspace: string | null, client: ClientState): CachedStatement {
+    try {
+      const statement = this.#compiled(text, keyspace)
+      if (client.isInSplitExplain === true) refuseBatchPiece(statement.prepared, client)
+      return statement
+    } catch (error) {
+      throw noteInvalidQuery(text, error, client)
+    }
   }
 
   #compiled(text: string, keyspace: string | null): CachedStatement {

@@ -19,7 +19,7 @@ export function chooseRewrite(
   { rewrites, rejection }: Rewriting,
   options: QueryOptions,
   snapshot: Snapshot,
-  trace: TraceSession | null,
+  trace: Pick<TraceSession, "event"> | null,
 ): ReadPlan | null {
   const reasons: string[] = []
   for (const rewrite of rewrites) {

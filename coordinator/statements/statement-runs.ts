@@ -7,7 +7,7 @@ import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { isSerial } from "../cluster/consistency.ts"
+import { SERIAL_PARTITIONS, isSerial } from "../cluster/consistency.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
@@ -166,7 +166,7 @@ export class ReadRun implements Completion {
   #checkSerial({ target }: ReadCommand): void {
     if (!isSerial(this.consistency) || target.kind !== "partition") return
     if (this.#serialKey !== null && !this.#serialKey.equals(target.key)) {
-      throw new InvalidRequestError("SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time")
+      throw new InvalidRequestError(SERIAL_PARTITIONS)
     }
     this.#serialKey ??= Buffer.from(target.key)
   }

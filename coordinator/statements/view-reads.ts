@@ -60,7 +60,7 @@ export class ViewReads {
    * Adds any warning to the reply, and returns the time, in seconds, as of which the view is read. That is the time of
    * its last refresh, or `nowSeconds` for a view that every write updates.
    */
-  begin(view: TableSchema, nowSeconds: number, reply: Reply): number {
+  begin(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
     const caveat = this.#caveatOf(view)
     if (caveat === undefined) return nowSeconds
     const warning = warningOf(view, caveat, nowSeconds)

@@ -110,7 +110,7 @@ export class WriteExecution {
     const { coordinator } = this.#deps
     const { out } = this.#writer
     this.#guardrails?.mutations(out.view(), reply)
-    if (out.length >= this.#minCheckedBytes) this.#checkSizes(out.view(), count)
+    if (out.length >= this.#minCheckedBytes) this.checkSizes(out.view(), count)
     options.observer?.writing(out.view())
     if (isCounterTable(plan.table)) {
       coordinator.writeCounters(
@@ -144,7 +144,7 @@ export class WriteExecution {
     this.#guardrails?.mutations(mutations, reply)
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
-    if (mutations.length >= this.#minCheckedBytes) this.#checkSizes(mutations, count)
+    if (mutations.length >= this.#minCheckedBytes) this.checkSizes(mutations, count)
     const run = withReplicaLimit(this.#writeRun(plans, reply, session), options)
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readEpoch)
   }
@@ -164,7 +164,7 @@ export class WriteExecution {
    * Enforces the limits on mutation and key sizes. Only the coordinator can reject a write for its size, because a
    * replica must accept any mutation that another replica has accepted.
    */
-  #checkSizes(mutations: Buffer, count: number): void {
+  checkSizes(mutations: Buffer, count: number): void {
     const { schema } = this.#deps.metadata.current()
     const oversized = oversizedMutation(mutations, count, schema, this.#deps.coordinator.maxMutationBytes)
     if (oversized !== null) throw oversized

@@ -137,6 +137,12 @@ export interface BatchStatement {
   readonly statements: readonly ModificationStatement[]
 }
 
+/** EXPLAIN, which Cassandra does not have. */
+export interface ExplainStatement {
+  readonly kind: "explain"
+  readonly explained: SelectStatement | ModificationStatement | BatchStatement
+}
+
 export interface TruncateStatement {
   readonly kind: "truncate"
   readonly table: TableName

@@ -2,6 +2,7 @@
 // resolved against a schema.
 import type {
   BatchStatement,
+  ExplainStatement,
   ModificationStatement,
   SelectStatement,
   TruncateStatement,
@@ -15,6 +16,7 @@ export type Statement =
   | SelectStatement
   | ModificationStatement
   | BatchStatement
+  | ExplainStatement
   | TruncateStatement
   | UseStatement
   | ViewJobStatement

@@ -1,7 +1,8 @@
 // The entry point of the CQL parser, which turns text into a syntax tree. It is a recursive descent parser that mostly
 // needs only a few tokens of look-ahead.
+import { SyntaxError } from "../errors.ts"
 import type { Statement } from "./ast.ts"
-import type { SelectStatement } from "./ast-dml.ts"
+import type { ExplainStatement, SelectStatement } from "./ast-dml.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import {
   parseBatch,
@@ -73,12 +74,19 @@ export function parseStored(text: string): Statement {
   return statement
 }
 
-function parseAny(stream: TokenStream): Statement {
+/** Parses a statement that reads or writes rows. Returns null, having consumed nothing, for any other statement. */
+function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] | null {
   if (stream.takeWord("select")) return withCheck(parseSelect(stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)
   if (stream.takeWord("begin")) return parseBatch(stream)
+  return null
+}
+
+function parseAny(stream: TokenStream): Statement {
+  const data = parseDataStatement(stream)
+  if (data !== null) return data
   if (stream.takeWord("create")) return parseCreate(stream)
   if (stream.takeWord("alter")) return parseAlter(stream)
   if (stream.takeWord("drop")) return parseDrop(stream)
@@ -89,13 +97,22 @@ function parseAny(stream: TokenStream): Statement {
   if (stream.takeWord("revoke")) return parseGrant(stream, true)
   if (stream.takeWord("list")) return parseList(stream)
   if (stream.takeWords("add", "identity")) return parseAddIdentity(stream)
+  if (stream.takeWord("explain")) return parseExplain(stream)
   const job = parseViewJob(stream)
   if (job === null) throw stream.noAlternative()
   return job
 }
 
+/** Other statements are rejected without being parsed or quoted, because they may contain passwords. */
+function parseExplain(stream: TokenStream): ExplainStatement {
+  const explained = parseDataStatement(stream)
+  if (explained === null)
+    throw new SyntaxError("EXPLAIN must be followed by SELECT, INSERT, UPDATE, DELETE or BEGIN BATCH")
+  return { kind: "explain", explained }
+}
+
 /** Consumes an optional WITH CHECK, an extension that compares the selected rows of a view with its base table. */
-function withCheck(select: SelectStatement, stream: TokenStream): Statement {
+function withCheck(select: SelectStatement, stream: TokenStream): SelectStatement {
   return stream.takeWords("with", "check") ? { ...select, isChecked: true } : select
 }
 

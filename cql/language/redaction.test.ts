@@ -68,3 +68,11 @@ test("clauses after a role's options, columns named login or options, and audite
   const texts = ["SELECT\nlogin FORM t WHERE k = 'a'", "UPDATE t SET options = {'a': 'b'} WHERE k = 1", "LOGIN FAILURE"]
   for (const text of texts) expect(withoutPasswords(text)).toBe(text)
 })
+
+test.each([
+  "CREATE ROLE r WITH PASSWORD = 'hunter'",
+  "ALTER ROLE r WITH OPTIONS = {'a': 'hunter'}",
+  "LOGIN r 'hunter'",
+])("EXPLAIN does not reveal the secret in %s", (text) => {
+  expect(withoutPasswords(`EXPLAIN ${text}`)).not.toContain("hunter")
+})

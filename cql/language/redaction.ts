@@ -21,7 +21,7 @@ const ROLE_HEAD = [
  * Matches commands that are not CQL but get sent by mistake: cqlsh's `LOGIN name password` and SQL's `IDENTIFIED BY
  * password`.
  */
-const FOREIGN_HEAD = String.raw`^\s*login\s+\S+(?=\s+\S)|\bidentified\s+by\b`
+const FOREIGN_HEAD = String.raw`^\s*(?:explain\s+)?login\s+\S+(?=\s+\S)|\bidentified\s+by\b`
 /** A match ends at a position where a password could begin. */
 const BEFORE_PASSWORD = new RegExp(
   String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?|${FOREIGN_HEAD}`,

@@ -2,6 +2,9 @@ import { expect, test } from "vitest"
 import { StatementSplitter, splitStatements } from "./split-statements.ts"
 
 test.each([
+  ["EXPLAIN BEGIN BATCH a; b; APPLY BATCH; c", ["EXPLAIN BEGIN BATCH a; b; APPLY BATCH"], "c"],
+  ["explain -- why\nbegin batch a;\napply batch;", ["explain \nbegin batch a;\napply batch"], ""],
+  ["EXPLAIN; EXPLAIN\nSELECT 1;", ["EXPLAIN", "EXPLAIN\nSELECT 1"], ""],
   ["SELECT 1; SELECT 2", ["SELECT 1"], "SELECT 2"],
   [
     "INSERT INTO t (a) VALUES ('x;''y'); SELECT \"a;b\" FROM t;",

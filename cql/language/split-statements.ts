@@ -30,8 +30,8 @@ export function splitStatements(script: string): Split {
 export class StatementSplitter {
   #text = ""
   #line = 0
-  /** Null until the statement's first word. */
-  #kind: "command" | "batch" | "cql" | null = null
+  /** Null until the statement's first word, and "explain" until the word after EXPLAIN. */
+  #kind: "command" | "explain" | "batch" | "cql" | null = null
   /** The last characters of a batch, with single spaces between words. */
   #tail = ""
   /** The delimiter that closes the current string, quoted name or comment. */
@@ -95,8 +95,8 @@ export class StatementSplitter {
     if (this.#kind === null) {
       const start = code.trimStart()
       if (start === "") return
-      this.#kind = SHELL_COMMAND.test(start) ? "command" : /^begin\b/i.test(start) ? "batch" : "cql"
-    }
+      this.#kind = SHELL_COMMAND.test(start) ? "command" : cqlKind(start.replace(/^explain\b/i, ""))
+    } else if (this.#kind === "explain") this.#kind = cqlKind(code)
     this.#text += code
     if (this.#kind === "batch") this.#tail = (this.#tail + code).replaceAll(/\s+/g, " ").slice(-16)
   }
@@ -110,4 +110,9 @@ export class StatementSplitter {
     this.#text = this.#tail = ""
     this.#kind = null
   }
+}
+
+/** Classifies a CQL statement by its first code, not counting EXPLAIN. */
+function cqlKind(code: string): "explain" | "batch" | "cql" {
+  return code.trim() === "" ? "explain" : /^\s*begin\b/i.test(code) ? "batch" : "cql"
 }

@@ -178,7 +178,8 @@ function unlessInvalid(covers: ViewRewrite["covers"]): ViewRewrite["covers"] {
   }
 }
 
-function tryCompile(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
+/** Like `compileSelect`, but returns the error instead of throwing it. */
+export function tryCompile(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
   try {
     return compileSelect(statement, context)
   } catch (error) {
@@ -188,6 +189,6 @@ function tryCompile(statement: SelectStatement, context: CompileContext): Select
 }
 
 /** Returns a context for a trial compilation, whose bind variables do not affect the metadata sent to the client. */
-function scratchContext(context: CompileContext): CompileContext {
+export function scratchContext(context: CompileContext): CompileContext {
   return { ...context, variables: new BindVariables() }
 }

@@ -31,6 +31,7 @@ export function needsOf(
   schema: Schema,
   userFunctions: readonly { readonly keyspace: string; readonly name: string }[],
 ): Needs {
+  if (plan.kind === "explain") return needsOf(plan.statement, plan.explained, schema, userFunctions)
   const tables = tableNeeds(plan, schema)
   const masked = maskedColumns(statement, plan, schema)
   return {

@@ -40,7 +40,9 @@ const NOTHING_LEFT = 0
 const NO_BYTES = Buffer.alloc(0)
 const MAX_LOOP_COPY_BYTES = 32
 
-type Target = { readonly kind: "key"; readonly key: Buffer } | { readonly kind: "range"; readonly range: TokenRange }
+export type Target =
+  | { readonly kind: "key"; readonly key: Buffer }
+  | { readonly kind: "range"; readonly range: TokenRange }
 
 export class SelectRun implements Select, AggregatesSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
@@ -103,6 +105,11 @@ export class SelectRun implements Select, AggregatesSink {
   /** The memory that an idle run retains: its last response and the largest row that it read. */
   get keptBytes(): number {
     return this.#page.keptBytes + this.#largestRowBytes
+  }
+
+  /** The partitions or the token range to read, as of `start`. */
+  get targets(): readonly Target[] {
+    return this.#targets
   }
 
   start(values: BoundValues, options: QueryOptions, nowSeconds: number): void {

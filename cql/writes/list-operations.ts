@@ -30,6 +30,7 @@ export function compileSetListElement(
     column,
     simple: null,
     needsRead: true,
+    element: term,
     apply: (row, values, existing) => {
       const position = at.value(values)
       const bytes = term.value(values)

@@ -11,6 +11,8 @@ export interface Operation {
   readonly simple: CompiledTerm | null
   /** True if `apply` reads the existing row. It then only overwrites or deletes list elements that it finds there. */
   readonly needsRead?: boolean
+  /** The value of `list[index] = value`. */
+  readonly element?: CompiledTerm
   /**
    * Adds the change to `row`. `existing` is the row or static row as it is before this operation, and may be null
    * unless `needsRead` is set. Throws InvalidRequestError.

@@ -1,6 +1,7 @@
 // Wires what serves a client's statements: logins, the statement executor and the native protocol server.
 import { compileStatement } from "../../cql/compile.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
+import type { Prepared } from "../../cql/plan.ts"
 import { type ProtocolServer, createProtocolServer } from "../../cql/protocol/server.ts"
 import type { RequestHandler } from "../../cql/request.ts"
 import { ScriptSandbox } from "../../cql/scripts/sandbox.ts"
@@ -106,8 +107,11 @@ export function wireProtocol(
     base.ports.faultyHandler?.({
       handler: realHandler,
       clock,
-      compile: (text, keyspace) => compileStatement(text, metadata.current().schema, keyspace, functions),
-      prepared: () => executor.preparedStatements(),
+      compile: (text, keyspace) =>
+        withoutExplainedText(compileStatement(text, metadata.current().schema, keyspace, functions)),
+      *prepared() {
+        for (const prepared of executor.preparedStatements()) yield withoutExplainedText(prepared)
+      },
       blockFor: (consistency, keyspace) =>
         blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),
       batchLogCopies: () =>
@@ -134,6 +138,11 @@ export function wireProtocol(
     overLimit: (line) => base.log.warn(line),
   })
   return { handler, protocol }
+}
+
+/** Keeps a reply rule for the text of a write from firing on an EXPLAIN of that write. */
+function withoutExplainedText(prepared: Prepared): Prepared {
+  return prepared.plan.kind === "explain" ? { ...prepared, text: "EXPLAIN" } : prepared
 }
 
 /**

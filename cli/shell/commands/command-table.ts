@@ -48,6 +48,14 @@ const EXIT: Command = {
   run: ({ exit }) => exit(),
 }
 
+/** The server runs EXPLAIN. It is listed here for HELP, because Cassandra's documentation does not cover it. */
+const EXPLAIN: Command = {
+  syntax: /^/,
+  usage: "EXPLAIN <SELECT, INSERT, UPDATE, DELETE or batch>;",
+  help: "Shows how a statement would run, without running it. Suggests a view or index if it needs ALLOW FILTERING.",
+  run: runQuery,
+}
+
 const HELP: Command = {
   syntax: /^(.*)$/s,
   usage: "HELP [<command>]",
@@ -79,6 +87,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["elapsed", ELAPSED],
   ["exit", EXIT],
   ["expand", EXPAND],
+  ["explain", EXPLAIN],
   ["help", HELP],
   ["history", HISTORY],
   ["login", LOGIN],

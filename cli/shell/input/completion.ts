@@ -8,8 +8,8 @@ import type { Session } from "../session.ts"
 type Schema = Pick<Session, "keyspace" | "query">
 
 const OBJECTS = "AGGREGATE FUNCTION INDEX KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"
-const COMMANDS = `ALTER BEGIN CAPTURE CLEAR CONSISTENCY COPY CREATE DELETE DESCRIBE DROP ELAPSED EXIT EXPAND GRANT
-  HELP HISTORY INSERT LIST LOGIN PAGING PRUNE QUIT REFRESH REPAIR
+const COMMANDS = `ALTER BEGIN CAPTURE CLEAR CONSISTENCY COPY CREATE DELETE DESCRIBE DROP ELAPSED EXIT EXPAND EXPLAIN
+  GRANT HELP HISTORY INSERT LIST LOGIN PAGING PRUNE QUIT REFRESH REPAIR
   REVOKE SELECT SERIAL SHOW SOURCE TRACING TRUNCATE UPDATE USE WAIT`
 const DESCRIBED = `AGGREGATE AGGREGATES CLUSTER FULL FUNCTION FUNCTIONS INDEX KEYSPACE KEYSPACES MATERIALIZED SCHEMA TABLE
   TABLES TYPE TYPES`
@@ -25,7 +25,8 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/^create $/, `${OBJECTS} CUSTOM OR`],
   [/^drop $/, OBJECTS],
   [/^alter $/, "KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"],
-  [/^begin $/, "BATCH COUNTER UNLOGGED"],
+  [/^explain $/, "BEGIN DELETE INSERT SELECT UPDATE"],
+  [/^(explain )?begin $/, "BATCH COUNTER UNLOGGED"],
   [/^list $/, "ALL PERMISSIONS ROLES USERS"],
   [/^show $/, "HOST REPLICAS SESSION VERSION"],
   [/^(tracing|expand|paging|elapsed) $/, "OFF ON"],
@@ -40,7 +41,7 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/\bprimary $/, "KEY"],
   [/\ballow $/, "FILTERING"],
   [/\b(apply|unlogged) $/, "BATCH"],
-  [/^select \* $/, "FROM"],
+  [/^(explain )?select \* $/, "FROM"],
 ]
 const BEFORE_KEYSPACE = /(^use|\bkeyspace( if exists)?) $/
 const BEFORE_TABLE = /(^(?!copy).*\bfrom|\b(into|update|on|(table|view)( if exists)?)|^(truncate|copy|desc|describe)) $/

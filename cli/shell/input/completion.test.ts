@@ -1,0 +1,14 @@
+import { expect, test } from "vitest"
+import { complete } from "./completion.ts"
+
+const NO_SCHEMA = { keyspace: null, query: () => Promise.reject(new Error("keywords need no schema")) }
+
+test.each([
+  ["expl", ["EXPLAIN "]],
+  ["HELP expl", ["EXPLAIN "]],
+  ["EXPLAIN ", ["BEGIN", "DELETE", "INSERT", "SELECT", "UPDATE"]],
+  ["EXPLAIN BEGIN u", ["UNLOGGED "]],
+  ["EXPLAIN SELECT * ", ["FROM "]],
+])("completes %j", async (before, expected) => {
+  expect((await complete(NO_SCHEMA, before, ""))[0]).toEqual(expected)
+})

@@ -1,0 +1,173 @@
+// Answers EXPLAIN. It takes the executor's decisions for the request, with the executor's own functions, and stops
+// before anything is sent to a replica. An invalid statement, value or consistency level fails as it would without
+// EXPLAIN. A rejection for filtering, a guardrail, size or availability becomes a row.
+import { copyBoundValues } from "../../cql/copy-bound-values.ts"
+import { type DraftMutations, draftMutations } from "../../cql/explain/draft-mutations.ts"
+import { EXPLAIN_METADATA, counted } from "../../cql/explain/explain-rows.ts"
+import { readAccess } from "../../cql/explain/read-access.ts"
+import { distinctKeys, retryHazard, writeEffects } from "../../cql/explain/write-effects.ts"
+import type { BatchPlan, CasPlan, ExplainPlan, Prepared, ReadPlan, WritePlan } from "../../cql/plan.ts"
+import type { ClientState, QueryOptions, Reply } from "../../cql/request.ts"
+import { orderValues } from "../../cql/terms/bind-variables.ts"
+import { encodedRows } from "../../cql/terms/result-metadata.ts"
+import { isCounterTable } from "../../data/counters.ts"
+import { decodeMutations } from "../../data/decode-mutation.ts"
+import { assert } from "../../runtime/pure.ts"
+import {
+  isSerial,
+  validateForCas,
+  validateForCasCommit,
+  validateForCounters,
+  validateForRead,
+  validateForWrite,
+} from "../cluster/consistency.ts"
+import { Explanation } from "../explain/explanation.ts"
+import { ReplicaRows } from "../explain/replica-rows.ts"
+import { batchLimits, batchWarnings, countPartitions } from "../guardrails/batch-guardrails.ts"
+import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import type { Access } from "./access.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import { validateForPriorReads } from "./prior-reads.ts"
+import { chooseRewrite } from "./rewrite-choice.ts"
+import type { ViewReads } from "./view-reads.ts"
+import type { WriteExecution } from "./write-execution.ts"
+
+export interface ExplainParts {
+  readonly deps: ExecutorDeps
+  readonly access: Access | null
+  readonly guardrails: RequestGuardrails | null
+  readonly viewReads: ViewReads
+  readonly writes: Pick<WriteExecution, "checkSizes">
+}
+
+interface Request extends ExplainParts {
+  readonly plan: ExplainPlan
+  /** The options for a first page, with the values in the order of the markers, and with `nowSeconds` set. */
+  readonly options: QueryOptions
+  readonly out: Explanation
+}
+
+/** Responds with one page, whatever the page size. REQUIRES: the client has the statement's permissions. */
+export function executeExplain(parts: ExplainParts, prepared: Prepared, given: QueryOptions, reply: Reply): void {
+  const plan = planFor(parts, prepared, reply.client)
+  const { explained } = plan
+  const options = {
+    ...given,
+    values: copyBoundValues(orderValues(given.values, prepared.bindVariables)),
+    pagingState: null,
+    nowSeconds: given.nowSeconds >= 0 ? given.nowSeconds : Math.floor(parts.deps.clock.nowMicros() / 1e6),
+  }
+  const out = new Explanation(reply.client)
+  const request = { ...parts, plan, options, out }
+  if (explained.kind === "read") explainRead(request, explained)
+  else explainWrite(request, explained)
+  out.check(null, (checked) => parts.guardrails?.statement({ ...prepared, plan: explained }, options, checked))
+  const { metadata, count, rows } = encodedRows(EXPLAIN_METADATA, out.rows)
+  reply.rows(metadata, options.skipMetadata, false, null, count, rows)
+}
+
+/** Returns the plan with the client's masks applied. Throws if it tests a masked column that the client may not test. */
+function planFor(
+  { access, deps }: ExplainParts,
+  { plan, needs, text, keyspace }: Prepared,
+  client: ClientState,
+): ExplainPlan {
+  assert(plan.kind === "explain", "the statement is an EXPLAIN")
+  const { explained } = plan
+  if (needs.masked === null || explained.kind === "batch") return plan
+  if (access?.isMasked(client, explained.table, needs.masked) !== true) return plan
+  return deps.compile(text, deps.metadata.current().schema, keyspace, true).plan as ExplainPlan
+}
+
+function explainRead(request: Request, explained: ReadPlan): void {
+  const { deps, options, out } = request
+  const { filtering } = request.plan
+  const { table, rewriting } = explained
+  const snapshot = deps.metadata.current()
+  validateForRead(options.consistency)
+  let rejection = filtering?.rejection ?? null
+  if (rejection === null && rewriting !== undefined) {
+    const trace = { event: (text: string): void => out.add("view", table, text) }
+    const onView = chooseRewrite({ ...rewriting, rejection: null }, options, snapshot, trace)
+    if (onView !== null) return explainAccess(request, onView)
+    rejection = rewriting.rejection
+  }
+  const onTable = rejection === null ? explained : (filtering?.onTable ?? null)
+  if (onTable !== null) explainAccess(request, onTable)
+  if (rejection !== null) out.add("rejected", table, rejection)
+  else if (filtering !== null) out.add("warning", table, "Filtering may read far more rows than it returns")
+  if (filtering !== null) out.addAll(filtering.remedies(snapshot.schemaDescriptor, options))
+}
+
+function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPlan): void {
+  const { table } = plan
+  const { consistency, nowSeconds } = options
+  // `admit` rejects serial levels. At other levels it would begin to wait for a build.
+  if (table.view !== null && isSerial(consistency)) void viewReads.admit(table, consistency)
+  const access = readAccess(plan, options, nowSeconds)
+  out.addAll(access.rows)
+  new ReplicaRows(deps.coordinator.clusterView, table, out).read(access, consistency)
+  if (table.view !== null) out.check(table, (reply) => viewReads.begin(table, nowSeconds, reply))
+}
+
+function explainWrite(request: Request, explained: WritePlan | BatchPlan | CasPlan): void {
+  const { deps, guardrails, writes, options, out } = request
+  validateLevels(explained, options)
+  const draft = draftMutations(explained, options, deps.clock.nowMicros())
+  const { plans, mutations, count, paxosKey } = draft
+  if (explained.kind === "batch") explainBatch(request, explained, draft)
+  const updatesByTable = Map.groupBy(decodeMutations(mutations), ({ table }) => table)
+  for (const [table, ofTable] of Map.groupBy(plans, (plan) => plan.table)) {
+    const updates = updatesByTable.get(table.id) ?? []
+    if (paxosKey !== null) out.add("step", table, "Reads first, and writes only if the conditions hold")
+    else if (ofTable.some(({ readsFirst }) => readsFirst)) out.add("step", table, "Reads the list before writing")
+    out.addAll(writeEffects(table, updates, deps.metadata.current().schema))
+    const replicas = new ReplicaRows(deps.coordinator.clusterView, table, out)
+    if (paxosKey === null) replicas.write(distinctKeys(updates), options.consistency)
+    else replicas.conditional(paxosKey, options)
+  }
+  explainRetries(request, draft)
+  out.check(null, (reply) => {
+    guardrails?.mutations(mutations, reply)
+    writes.checkSizes(mutations, count)
+  })
+}
+
+function validateLevels(plan: WritePlan | BatchPlan | CasPlan, { consistency, serialConsistency }: QueryOptions): void {
+  if (plan.kind === "cas") {
+    validateForCas(serialConsistency)
+    validateForCasCommit(consistency)
+    return
+  }
+  const counter = (plan.kind === "batch" ? plan.statements : [plan]).find(({ table }) => isCounterTable(table))
+  if (counter === undefined || plan.kind === "batch") validateForWrite(consistency)
+  if (counter !== undefined) validateForCounters(consistency, counter.table.name)
+  if (plan.readsFirst) validateForPriorReads(consistency)
+}
+
+function explainBatch({ deps, out }: Request, { type }: BatchPlan, { plans, mutations, count }: DraftMutations): void {
+  const { schema } = deps.metadata.current()
+  const partitions = countPartitions(mutations, schema)
+  const how =
+    partitions <= 1 ? "needs no batch log" : type === "LOGGED" ? "written to the batch log first" : "not atomic"
+  out.add(
+    "batch",
+    null,
+    `${type}: ${counted(plans.length, "statement")}, ${counted(partitions, "partition key")}; ${how}`,
+  )
+  out.check(null, (reply) => {
+    reply.warnings = batchWarnings(batchLimits(deps.guardrails), type, plans, mutations, count, schema)
+  })
+}
+
+function explainRetries({ plan: { statement }, options, out }: Request, { plans, paxosKey }: DraftMutations): void {
+  assert(statement.kind !== "select", "the statement is a write")
+  if (paxosKey !== null) return out.add("warning", null, "Not idempotent: a retry may test its own earlier write")
+  for (const [index, each] of (statement.kind === "batch" ? statement.statements : [statement]).entries()) {
+    const { table } = plans[index] as WritePlan
+    const hazard = retryHazard(each, table)
+    if (hazard !== null) out.add("warning", table, `Not idempotent: a retry ${hazard}`)
+  }
+  if ((options.values.drawn?.size ?? 0) > 0)
+    out.add("warning", null, "Not idempotent: a retry calls functions such as now() again")
+}

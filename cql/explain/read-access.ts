@@ -1,0 +1,88 @@
+// Describes how a SELECT finds its rows. It starts the real state machine (select-run.ts), and looks at its targets and
+// its first read command, which is never sent.
+import type { ReadCommand } from "../../data/read-command.ts"
+import type { IndexSchema } from "../../data/schema.ts"
+import { formatToken, MAX_TOKEN, MIN_TOKEN, equalTokens } from "../../data/token.ts"
+import { assert } from "../../runtime/pure.ts"
+import type { ExplainRow, ReadPlan } from "../plan.ts"
+import type { QueryOptions } from "../request.ts"
+import type { SelectDefinition } from "../select/select-definition.ts"
+import { SelectPlan } from "../select/select-plan.ts"
+import { SelectRun, type Target } from "../select/select-run.ts"
+import { columnList, counted, explainRow } from "./explain-rows.ts"
+
+export interface ReadAccess {
+  readonly rows: readonly ExplainRow[]
+  readonly targets: readonly Target[]
+  /** The index in which values are looked up, if any. */
+  readonly index: IndexSchema | null
+}
+
+/** Throws InvalidRequestError. REQUIRES: the values are in the order of the bind markers. */
+export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: number): ReadAccess {
+  assert(plan instanceof SelectPlan, "a compiled SELECT is a SelectPlan")
+  const { definition, table, checkedAgainst } = plan
+  const run = new SelectRun(definition, () => undefined)
+  run.start(options.values, options, nowSeconds)
+  const command = run.next()
+  const { targets } = run
+  if (command === null)
+    return { rows: [explainRow("access", table, "none: no row can match")], targets: [], index: null }
+  const index = command.index?.index ?? null
+  const searched = index ?? (command.nearest === undefined ? null : (definition.ann?.index ?? null))
+  const path = searched === null ? pathOf(definition, command) : "index"
+  const extent = extentOf(definition, command, targets.length)
+  const rows = [explainRow("access", table, `${table.view === null ? "" : "view "}${path}: ${extent}`)]
+  if (searched !== null) {
+    const detail = `Finds ${index === null ? "the nearest" : "candidate"} rows by ${columnList([searched.column])}`
+    rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
+  }
+  if (definition.filterColumns.length > 0)
+    rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
+  for (const step of stepsOf(definition)) rows.push(explainRow("step", table, step))
+  if (checkedAgainst !== undefined)
+    rows.push(explainRow("step", checkedAgainst, "Compares each row of the view with this table"))
+  for (const warning of plan.warnings) rows.push(explainRow("warning", table, warning))
+  return { rows, targets, index }
+}
+
+function pathOf({ where }: SelectDefinition, { target }: ReadCommand): "key" | "range" | "scan" {
+  if (target.kind === "range") return where.token === null ? "scan" : "range"
+  return where.clustering.some(({ kind }) => kind === "slice") ? "range" : "key"
+}
+
+function extentOf({ where, reversed }: SelectDefinition, { target }: ReadCommand, partitions: number): string {
+  const parts: string[] = []
+  if (target.kind === "partition") parts.push(counted(partitions, "partition"))
+  else if (where.token === null) parts.push("all partitions")
+  else {
+    const { start, end } = target.range
+    parts.push(`tokens (${formatToken(start)}, ${formatToken(equalTokens(end, MIN_TOKEN) ? MAX_TOKEN : end)}]`)
+  }
+  const clustering = where.clustering.flatMap(({ columns }) => columns)
+  if (clustering.length > 0) parts.push(`rows by ${columnList(clustering)}`)
+  if (reversed) parts.push("in reverse order")
+  return parts.join("; ")
+}
+
+/** The work of the coordinator on the rows, besides filtering. */
+function stepsOf({
+  join,
+  aggregateIndexes,
+  selection,
+  grouping,
+  groupFilter,
+  across,
+  sortColumns,
+  ann,
+}: SelectDefinition): string[] {
+  const steps: string[] = []
+  if (join !== null) steps.push("Reads each side of the join separately, and joins them on the coordinator")
+  if (aggregateIndexes !== null) steps.push("Aggregates each group, from cached partial aggregates where possible")
+  else if (selection.aggregates.length > 0 || grouping !== null) steps.push("Aggregates the rows on the coordinator")
+  if (groupFilter !== null) steps.push("Filters the groups after computing them")
+  if (across !== null) steps.push(`${across.orders.length > 0 ? "Ranks" : "Totals"} all groups on the coordinator`)
+  if (sortColumns > 0) steps.push("Sorts the rows of all partitions on the coordinator")
+  if (ann !== null) steps.push(`Ranks the rows that are read by the similarity of ${columnList([ann.column])}`)
+  return steps
+}

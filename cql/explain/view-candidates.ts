@@ -1,0 +1,134 @@
+// Designs views whose primary key serves all restrictions of a query. Columns compared by = form the partition key.
+// The clustering has the ordered and grouped columns, those with IN, the range, and the rest of the table's key.
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import type { Ordering } from "../language/ast-dml.ts"
+import { hasEqualForms, isEquality } from "../rewrite/query-on-view.ts"
+import { columnsIn } from "../select/expression-tree.ts"
+import { analyzingIndex } from "../select/select-index.ts"
+import { type Restriction, columnNamed } from "../select/select-restriction.ts"
+import type { WhereClause } from "../select/select-where.ts"
+import { columnList, qualifiedName } from "./explain-rows.ts"
+import type { FilteredQuery } from "./try-schema.ts"
+
+export interface ViewCandidate {
+  readonly name: string
+  /** The CREATE MATERIALIZED VIEW statement, in a form that needs no extension unless its key does. */
+  readonly text: string
+}
+
+/** Leaves room for a suffix within the 48 characters that every version of Cassandra accepts. */
+const MAX_NAME_LENGTH = 44
+
+export function restrictionsOf({ keys, clustering, filters }: WhereClause): Restriction[] {
+  return [...(keys ?? []), ...clustering, ...filters]
+}
+
+/** Returns why no view can give the query's result by key, or null if one might. */
+export function viewObstacle({ query, definition: { table, where, selection, ann } }: FilteredQuery): string | null {
+  const restrictions = restrictionsOf(where)
+  if (table.view?.groups !== undefined || table.view?.join !== undefined)
+    return "a view cannot select from aggregates or a join"
+  if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"
+  if (ann !== null || restrictions.some((each) => each.kind === "like" || analyzingIndex(table, each) !== null))
+    return "it depends on how an index compares values"
+  if (where.token !== null || query.distinct || query.perPartitionLimit !== null)
+    return "token(), DISTINCT and PER PARTITION LIMIT refer to the table's partitions"
+  const used = [...(selection.plain ?? selection.fetched), ...restrictions.flatMap(({ columns }) => columns)]
+  const statics = table.statics.filter((column) => used.includes(column))
+  if (statics.length > 0) return `a view cannot have static columns (${columnList(statics)})`
+  if (restrictions.filter(({ kind }) => kind === "slice").length > 1) return "a key serves only one range"
+  if (!query.where.some((relation) => relation.kind === "in" || isEquality(relation)))
+    return "a view's partition key needs a column that is restricted by = or IN"
+  return null
+}
+
+/** Returns the views to try, best first. REQUIRES: `viewObstacle` found none. */
+export function viewCandidates(filtered: FilteredQuery): ViewCandidate[] {
+  const { query } = filtered
+  const { table, where } = filtered.definition
+  const named = (names: readonly string[]): ColumnSchema[] => names.map((name) => columnNamed(table, name))
+  // A tuple relation is valid only on clustering columns.
+  const inTuples = named(query.where.flatMap((relation) => ("columns" in relation ? relation.columns : [])))
+  const ordered = named([
+    ...query.orderBy.map(({ column }) => column),
+    ...query.groupBy.flatMap((node) => columnsIn(node)),
+  ])
+  const restricted = (kind: Restriction["kind"]): ColumnSchema[] =>
+    restrictionsOf(where).flatMap((each) => (each.kind === kind ? each.columns : []))
+  const equal = restricted("eq").filter((column) => !inTuples.includes(column))
+  const listed = restricted("in").filter((column) => !inTuples.includes(column))
+  const isPreferred = (column: ColumnSchema): boolean =>
+    !ordered.includes(column) && !changesEquality(column, true, where)
+  const partitionKeys = [
+    equal.filter(isPreferred),
+    equal,
+    listed.filter(isPreferred).slice(0, 1),
+    [...equal, ...listed],
+  ]
+  const key = new Set([
+    ...restricted("eq").filter((column) => !ordered.includes(column)),
+    ...ordered,
+    ...restricted("in"),
+    ...restricted("slice"),
+    ...table.partitionKey,
+    ...table.clustering,
+  ])
+  return partitionKeys
+    .filter(({ length }) => length > 0)
+    .map((partitionKey) => {
+      const name = unusedName(filtered, partitionKey)
+      const clustering = [...key].filter((column) => !partitionKey.includes(column))
+      return { name, text: createText(table, name, partitionKey, clustering) + orderText(clustering, query.orderBy) }
+    })
+}
+
+/**
+ * Whether a view would match other values than the table does. Filters and clusterings compare values, so that 1.5
+ * matches 1.50. A partition key compares bytes, except in columns that are clustering columns of the base table.
+ */
+export function changesEquality(
+  { type, kind }: ColumnSchema,
+  isInPartitionKey: boolean,
+  { keys }: WhereClause,
+): boolean {
+  return (
+    hasEqualForms(type) && kind !== "clustering" && isInPartitionKey !== (kind === "partition_key" && keys !== null)
+  )
+}
+
+function unusedName({ definition: { table }, context }: FilteredQuery, partitionKey: readonly ColumnSchema[]): string {
+  const words = [table.name, "by", ...partitionKey.map(({ name }) => name)]
+  const stem = words.join("_").toLowerCase().replaceAll(/\W+/g, "_").slice(0, MAX_NAME_LENGTH)
+  let name = stem
+  for (let suffix = 2; context.schema.table(table.keyspace, name) !== null; suffix++) name = `${stem}_${suffix}`
+  return name
+}
+
+function createText(
+  table: TableSchema,
+  name: string,
+  partitionKey: readonly ColumnSchema[],
+  clustering: readonly ColumnSchema[],
+): string {
+  const selected = table.statics.length === 0 ? "*" : columnList(table.columns.filter(({ kind }) => kind !== "static"))
+  const conditions = [...partitionKey, ...clustering].map((column) => `${quoteIdentifier(column.name)} IS NOT NULL`)
+  return (
+    `CREATE MATERIALIZED VIEW ${qualifiedName({ keyspace: table.keyspace, name })} ` +
+    `AS SELECT ${selected} FROM ${qualifiedName(table)} WHERE ${conditions.join(" AND ")} ` +
+    `PRIMARY KEY ((${columnList(partitionKey)})${clustering.length === 0 ? "" : ", "}${columnList(clustering)})`
+  )
+}
+
+/** Returns a CLUSTERING ORDER clause, unless the inherited order serves ORDER BY when read forwards or backwards. */
+function orderText(clustering: readonly ColumnSchema[], orderBy: readonly Ordering[]): string {
+  const wanted = new Map(orderBy.map(({ column, descending }) => [column, descending]))
+  const directions = clustering
+    .filter(({ name }) => wanted.has(name))
+    .map(({ name, reversed }) => wanted.get(name) === reversed)
+  if (new Set(directions).size < 2) return ""
+  const orders = clustering.map(
+    ({ name, reversed }) => `${quoteIdentifier(name)} ${(wanted.get(name) ?? reversed) ? "DESC" : "ASC"}`,
+  )
+  return ` WITH CLUSTERING ORDER BY (${orders.join(", ")})`
+}
