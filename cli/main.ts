@@ -66,6 +66,8 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 function withoutJvmOptions(program: Command, argv: readonly string[]): string[] {
+  // In `chaos mvn -Dtest=Orders test`, the property belongs to the user's command.
+  if (argv[2] === "chaos") return [...argv]
   try {
     const { args, warnings } = translateJvmOptions(program, argv.slice(2))
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`)
@@ -92,6 +94,14 @@ function addTestingCommands(program: Command): void {
     "inject faults into a local cluster that is running in another terminal: fault --help",
     async (args: string[]) => {
       await (await import("./local/fault-command.ts")).runFaultCommand(args)
+    },
+  )
+  addPassThroughCommand(
+    program,
+    "chaos",
+    "run any command against a new cluster under faults, and report its mistakes: chaos --help",
+    async (args: string[]) => {
+      process.exit(await (await import("./chaos/chaos-command.ts")).runChaosCommand(args))
     },
   )
   addPassThroughCommand(

@@ -6,9 +6,10 @@ export const DEFAULT_DATA = ".belvedere"
  * Returns how to invoke a command: through npm scripts in a checkout, or through npx in an installed package. Arguments
  * can be appended.
  */
-export function commandText(command: "cluster" | "cqlsh" | "start"): string {
+export function commandText(command: "chaos" | "cluster" | "cqlsh" | "start"): string {
   if (!import.meta.url.endsWith(".ts")) return `npx belvedere ${command}`
-  return { cluster: "npm run belvedere -- cluster", cqlsh: "npm run cqlsh --", start: "npm start --" }[command]
+  if (command === "chaos" || command === "cluster") return `npm run belvedere -- ${command}`
+  return { cqlsh: "npm run cqlsh --", start: "npm start --" }[command]
 }
 
 /** Returns the command line that runs `belvedere cluster` with `args` against the cluster in `directory`. */

@@ -1,4 +1,5 @@
 // Finds addresses and ports at which another local cluster can start.
+import { randomInt } from "node:crypto"
 import { addressAfter, canBind } from "../../node/local/local-cluster.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 
@@ -10,6 +11,11 @@ export interface ClusterAddresses {
 }
 
 const STEPS = Array.from({ length: 19 }, (_, index) => index + 1)
+/** Below the ports of outgoing connections, one of which could otherwise take the port of a node that is restarting. */
+const RANDOM_PORTS = { min: 12_000, max: 32_000 }
+/** The distance between a cluster's three ports. If only 127.0.0.1 exists, the nodes use the ports in between. */
+const PORT_SPACING = 100
+const RANDOM_ATTEMPTS = 20
 
 /**
  * Returns addresses and ports that are free for `nodes` nodes. Other loopback addresses are preferred, because clients
@@ -23,6 +29,25 @@ export async function findFreeAddresses(nodes: number, isBindable = canBind): Pr
   for (const addresses of hasOwnAddresses ? [...otherAddresses, ...otherPorts] : otherPorts)
     if (await isFree(addresses, nodes, hasOwnAddresses, isBindable)) return addresses
   throw new Error("no free addresses or ports for another cluster: choose an address with --first-address")
+}
+
+/**
+ * Returns ports that are free for `nodes` nodes from 127.0.0.1 on. They are random, so that clusters which start at the
+ * same moment do not choose the same ones. Throws if `nativePort` is given and is not free.
+ */
+export async function findFreePorts(nodes: number, nativePort?: number): Promise<ClusterAddresses> {
+  const hasOwnAddresses = await canBind(addressAfter("127.0.0.1", nodes - 1))
+  for (let attempt = 0; attempt < RANDOM_ATTEMPTS; attempt++) {
+    const port = randomInt(RANDOM_PORTS.min, RANDOM_PORTS.max)
+    const addresses = {
+      firstAddress: "127.0.0.1",
+      nativePort: nativePort ?? port,
+      listenPort: port + PORT_SPACING,
+      adminPort: port + 2 * PORT_SPACING,
+    }
+    if (await isFree(addresses, nodes, hasOwnAddresses, canBind)) return addresses
+  }
+  throw new Error(nativePort === undefined ? "no free ports for a cluster" : `port ${nativePort} is not free`)
 }
 
 function candidate(firstAddress: string, portOffset: number): ClusterAddresses {

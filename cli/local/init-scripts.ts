@@ -18,9 +18,12 @@ interface Output {
 export class InitScripts {
   readonly #scripts: readonly string[]
   readonly #directory: string
+  /** False for a cluster that is deleted if a script fails. */
+  readonly #isResumable: boolean
 
   /** Call this before the nodes of the cluster in `directory` start. Throws if `path` has no script. */
-  constructor(path: string, directory: string) {
+  constructor(path: string, directory: string, { isResumable } = { isResumable: true }) {
+    this.#isResumable = isResumable
     this.#scripts = scriptsAt(path)
     this.#directory = directory
     if (membersIn(directory).length === 0) this.#saveFinished([])
@@ -41,9 +44,8 @@ export class InitScripts {
     for (const script of this.#scripts.filter((path) => !finished.includes(basename(path)))) {
       print(`Running ${script}`)
       if (!(await runScriptFile(script, connectionOptions(cluster), output))) {
-        printError(
-          `${script} failed. The next start with --init runs it again from its first statement. To start over, delete ${this.#directory}`,
-        )
+        const advice = ` The next start with --init runs it again from its first statement. To start over, delete ${this.#directory}`
+        printError(`${script} failed.${this.#isResumable ? advice : ""}`)
         return false
       }
       finished.push(basename(script))

@@ -1,6 +1,7 @@
 // A cluster on this machine with one operating-system process per node, as used by `npm start` and the process tests.
 // Each node gets its own loopback address (127.0.0.1, .2, .3 …). If only 127.0.0.1 exists, the nodes use different
 // ports instead.
+import type { ChildProcess } from "node:child_process"
 import { existsSync, readdirSync, rmSync } from "node:fs"
 import { createServer } from "node:net"
 import { maxOf } from "../../data/arrays.ts"
@@ -32,6 +33,8 @@ export interface LocalClusterOptions {
   readonly nodeArguments?: readonly string[]
   /** Receives the nodes' log lines. If null, they are discarded. */
   readonly output?: ((node: number, line: string) => void) | null
+  /** Called with each process that is started for a node. */
+  readonly onSpawn?: (child: ChildProcess) => void
   /** Called when a node exits unexpectedly. */
   readonly onEnd?: (node: LocalNode, end: NodeEnd) => void
 }
@@ -121,6 +124,7 @@ export class LocalCluster {
         ...(options.nodeArguments ?? []),
       ],
       onLine: (line) => options.output?.(index + 1, line),
+      onSpawn: (child) => options.onSpawn?.(child),
       onEnd: (end) => options.onEnd?.(node, end),
       // A fault may have been added since the node's command line was built.
       onReady: () => void this.faults.sendTo(node).catch(() => undefined),

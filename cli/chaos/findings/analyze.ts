@@ -31,6 +31,8 @@ export interface Analysis {
   readonly isComplete: boolean
   /** The errors in order of time. If there are too many, an even sample of them. */
   readonly errors: readonly ClientError[]
+  /** The number of all errors, by type. */
+  readonly errorCounts: Readonly<Record<string, number>>
   readonly findings: readonly Finding[]
 }
 
@@ -48,7 +50,7 @@ export async function analyze(dataDirectories: readonly string[], sinceMs = 0): 
   return {
     requests: history.requests.length,
     isComplete: history.isComplete,
-    errors: errorsOf(history.requests),
+    ...errorsOf(history.requests),
     findings: occurrences.flatMap(findingsOf),
   }
 }
@@ -67,10 +69,12 @@ function findingsOf(occurrences: readonly Occurrence[]): Finding[] {
     .slice(0, MAX_FINDINGS_PER_KIND)
 }
 
-function errorsOf(requests: readonly Request[]): ClientError[] {
+function errorsOf(requests: readonly Request[]): Pick<Analysis, "errors" | "errorCounts"> {
   const failed = requests.filter(({ response }) => response !== "ok" && response !== "not applied")
   const stride = Math.ceil(failed.length / MAX_ERRORS)
-  return failed
+  const errorCounts: Record<string, number> = {}
+  for (const { response = "NoResponse" } of failed) errorCounts[response] = (errorCounts[response] ?? 0) + 1
+  const errors = failed
     .filter((_, index) => index % stride === 0)
     .map(({ atMs, startMicros, endMicros, node, response = "NoResponse", statement }) => ({
       atMs: atMs + Math.round((endMicros - startMicros) / 1000),
@@ -79,4 +83,5 @@ function errorsOf(requests: readonly Request[]): ClientError[] {
       statement,
     }))
     .toSorted((a, b) => a.atMs - b.atMs)
+  return { errors, errorCounts }
 }

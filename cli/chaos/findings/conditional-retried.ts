@@ -10,8 +10,8 @@ import { type History, type Request, cellId, firstFrom, partitionId } from "./hi
 import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
 import { findRetries } from "./retries.ts"
 
-/** A serial read that comes later than this after the retry is not taken as a check of its outcome. */
-const CHECK_WINDOW_MICROS = 2_000_000
+/** A later serial read is not taken as a check of the outcome. Under faults, the read itself may need several attempts. */
+const CHECK_WINDOW_MICROS = 15_000_000
 
 export function findConditionalRetries(history: History, clocks: ClientClocks): Occurrence[] {
   const conditionals = history.requests.filter(({ tested }) => tested !== undefined)

@@ -1,0 +1,66 @@
+// Injects the faults of a schedule while the command runs.
+//
+// The schedule starts at the command's first request to a table, so that the time a build tool needs to start does not
+// shift the faults. A step ends only when its stopped nodes serve again, so outages of different steps never overlap.
+import { setTimeout as sleep } from "node:timers/promises"
+import { splitArgs } from "../../../node/faults/fault-parser.ts"
+import type { LocalCluster } from "../../../node/local/local-cluster.ts"
+import { findNode } from "../../local/control/node-actions.ts"
+import type { InjectedFault } from "../report/report.ts"
+import { type Step, processFault } from "../schedule/schedule.ts"
+import { recordedBytes } from "./temporary-cluster.ts"
+
+const POLL_MS = 10
+
+export interface Played {
+  /** The steps that were started. */
+  readonly steps: Step[]
+  readonly faults: InjectedFault[]
+  /** Why the schedule was abandoned, if it was. */
+  readonly problems: string[]
+}
+
+/** Resolves when the steps have run out or `signal` is aborted, after healing the current step. Never rejects. */
+export async function playSchedule(cluster: LocalCluster, steps: Iterable<Step>, signal: AbortSignal): Promise<Played> {
+  const played: Played = { steps: [], faults: [], problems: [] }
+  const wait = (ms: number): Promise<unknown> => sleep(ms, null, { signal }).catch(() => undefined)
+  const play = async (fault: string, durationMs: number): Promise<void> => {
+    const startMs = Date.now()
+    try {
+      const heal = await inject(cluster, fault)
+      if (heal === null) return
+      await wait(durationMs)
+      await heal().finally(() => played.faults.push({ fault, startMs, endMs: Date.now() }))
+    } catch (error) {
+      played.problems.push(`the schedule stopped at "${fault}": ${(error as Error).message}`)
+    }
+  }
+  for (const before = recordedBytes(cluster); !signal.aborted && recordedBytes(cluster) === before;) await wait(POLL_MS)
+  for (const step of steps) {
+    await wait(step.waitMs)
+    if (signal.aborted || played.problems.length > 0) break
+    played.steps.push(step)
+    await Promise.all([wait(step.durationMs), ...step.faults.map((fault) => play(fault, step.durationMs))])
+  }
+  played.faults.sort((a, b) => a.startMs - b.startMs)
+  return played
+}
+
+/** Resolves with a function that heals the fault, or with null if the command has already taken the node down. */
+async function inject(cluster: LocalCluster, fault: string): Promise<(() => Promise<unknown>) | null> {
+  const target = processFault(fault)
+  if (target === null) {
+    const { number } = await cluster.faults.add(splitArgs(fault))
+    return () => cluster.faults.heal([number])
+  }
+  const node = findNode(cluster, target.node)
+  // An update of faults that is on its way to a paused node would hold up all later updates.
+  await cluster.faults.sendToAll()
+  if (node.state !== "running" || node.isPaused) return null
+  await node[target.verb]()
+  return async () => {
+    node.resume()
+    if (target.verb !== "pause" && node.state !== "running") await node.start()
+    await cluster.faults.sendTo(node)
+  }
+}

@@ -1,0 +1,50 @@
+// One run: a new cluster, the command under a schedule, the convergence check and the analysis.
+import { analyze } from "../findings/analyze.ts"
+import type { RunReport } from "../report/report.ts"
+import type { SavedSchedule, Schedule } from "../schedule/schedule.ts"
+import { checkConvergence } from "./convergence.ts"
+import { playSchedule } from "./play-schedule.ts"
+import { type ClusterOptions, withTemporaryCluster } from "./temporary-cluster.ts"
+import { type CommandOptions, runUserCommand } from "./user-command.ts"
+
+export type RunOptions = ClusterOptions & CommandOptions
+
+export interface Run {
+  readonly report: RunReport
+  /** The part of the schedule that the command lasted for. */
+  readonly schedule: SavedSchedule
+  /** The last lines of the nodes' logs. */
+  readonly log: readonly string[]
+}
+
+const INTERRUPTED = { state: "unknown", problems: ["the run was interrupted"] } as const
+
+/** Rejects if the command could not be started. An interrupted run has findings, but no convergence check. */
+export function runOnce({ seed, nodes, steps }: Schedule, options: RunOptions): Promise<Run> {
+  const { interrupt } = options
+  return withTemporaryCluster(nodes, options, async ({ cluster, watchdog, logs, events, crashes, variables }) => {
+    const startMs = Date.now()
+    const ended = new AbortController()
+    const playing = playSchedule(cluster, steps, AbortSignal.any([ended.signal, interrupt]))
+    const environment = { ...variables, BELVEDERE_SEED: String(seed) }
+    const exitCode = await runUserCommand(options, environment, watchdog).finally(() => ended.abort())
+    const endMs = Date.now()
+    const played = await playing
+    const convergence = await checkConvergence(cluster, interrupt)
+    const directories = cluster.nodes.map(({ dataDirectory }) => dataDirectory)
+    const report: RunReport = {
+      seed,
+      exitCode,
+      startMs,
+      endMs,
+      faults: played.faults,
+      events: events.after(0).map(({ atMs, text }) => ({ atMs, text })),
+      ...(await analyze(directories, startMs)),
+      convergence: interrupt.aborted ? { ...convergence, ...INTERRUPTED } : convergence,
+      problems: interrupt.aborted ? [] : [...crashes, ...played.problems],
+      scheduleFile: null,
+    }
+    const log = logs.after(0).map(({ node, text }) => `${node} ${text}`)
+    return { report, schedule: { seed, nodes, steps: played.steps }, log }
+  })
+}

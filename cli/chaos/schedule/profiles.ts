@@ -1,0 +1,109 @@
+// Generates the schedule of a profile from a seed.
+//
+// A profile has one or two lists of faults, and each step takes one fault from each list. A list is used up in random
+// order before any of its faults repeats. Steps start short, so that a brief command meets several faults, and grow
+// until they outlast request timeouts and the failure detector.
+import type { Random } from "../../../runtime/random.ts"
+import { IS_WINDOWS } from "../../../runtime/real/windows-files.ts"
+import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
+import { type Schedule, type Step, nodeNames } from "./schedule.ts"
+
+/** The random choices for one fault. `node` and `peer` differ. */
+interface Choices {
+  readonly node: string
+  readonly peer: string
+  readonly delayMs: number
+  /** The options that limit a reply rule to some of the requests. */
+  readonly rate: string
+}
+
+type Template = (choices: Choices) => string
+
+const FIRST_DURATION_MS = 600
+const DURATION_GROWTH_MS = 300
+const LONGEST_DURATION_MS = 8000
+/** Well below the 2 s after which writes, and the requests of some drivers, time out. */
+const SURVIVABLE_PAUSE_MS = 400
+
+const slowNetwork: Template = ({ delayMs }) => `delay ${Math.ceil(delayMs / 4)}ms+-3ms`
+const slowLink: Template = ({ node, peer, delayMs }) => `delay ${delayMs}ms ${node}-${peer}`
+const slowDisk: Template = ({ node, delayMs }) => `disk-slow ${node} ${Math.ceil(delayMs / 2)}ms`
+const slowReplies: Template = ({ delayMs, rate }) => `reply --delay ${2 * delayMs}ms ${rate}`
+const cutLink: Template = ({ node, peer }) => `partition ${node} ${peer}`
+/** Windows cannot pause a process. */
+const pause: Template = IS_WINDOWS ? slowLink : ({ node }) => `pause ${node}`
+
+const REPLIES: readonly Template[] = [
+  "--applied",
+  "--applied",
+  "--applied-on 1",
+  "--error WriteTimeout",
+  "--error Unavailable",
+  "--error Overloaded",
+].map(
+  (effect) =>
+    ({ rate }) =>
+      `reply ${effect} ${rate}`,
+)
+
+/** On one node only, because a driver that has lost all its connections sends nothing until it has reconnected. */
+const DISCONNECTS: readonly Template[] = [
+  ({ node, rate }) => `reply --disconnect before --node ${node} ${rate}`,
+  ({ node, rate }) => `reply --disconnect after --node ${node} ${rate}`,
+]
+
+const PARTITIONS: readonly Template[] = [
+  ({ node }) => `partition ${node}`,
+  ({ node }) => `partition ${node} --one-way`,
+  cutLink,
+  ({ node, peer }) => `drop 20% ${node}-${peer}`,
+]
+
+const OUTAGES: readonly Template[] = [({ node }) => `kill ${node}`, ({ node }) => `stop ${node}`, pause]
+
+const PROFILES = {
+  survivable: [[slowNetwork, slowLink, slowDisk, slowReplies, pause]],
+  timeouts: [[...REPLIES, ...DISCONNECTS]],
+  partitions: [PARTITIONS],
+  all: [
+    [...REPLIES, ...DISCONNECTS, slowReplies],
+    [...PARTITIONS, ...OUTAGES, slowNetwork, slowLink, slowDisk],
+  ],
+  none: [],
+} satisfies Record<string, readonly (readonly Template[])[]>
+
+export type Profile = keyof typeof PROFILES
+export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
+
+export function generateSchedule(profile: Profile, seed: number, nodes: number): Schedule {
+  return { seed, nodes, steps: { [Symbol.iterator]: () => stepsOf(profile, new SimulatedRandom(seed), nodes) } }
+}
+
+function* stepsOf(profile: Profile, random: Random, nodes: number): Generator<Step> {
+  const lists = PROFILES[profile].map((list) => shuffledForever(list, random))
+  if (lists.length === 0) return
+  for (let index = 0; ; index++) {
+    const templates = lists.map((list) => list.next().value)
+    const usualMs = Math.min(FIRST_DURATION_MS + index * DURATION_GROWTH_MS, LONGEST_DURATION_MS)
+    const maxMs = profile === "survivable" && templates.includes(pause) ? SURVIVABLE_PAUSE_MS : usualMs
+    yield {
+      waitMs: index === 0 ? 0 : 50 + random.below(usualMs / 4),
+      durationMs: maxMs - random.below(maxMs / 2),
+      faults: templates.map((template) => template(choose(random, nodes))),
+    }
+  }
+}
+
+function choose(random: Random, nodes: number): Choices {
+  const names = shuffledForever(nodeNames(nodes), random)
+  return {
+    node: names.next().value,
+    peer: names.next().value,
+    delayMs: 20 + random.below(60),
+    rate: `--rate ${10 + random.below(31)}% --seed ${random.below(1000)}`,
+  }
+}
+
+function* shuffledForever<T>(items: readonly T[], random: Random): Generator<T, never> {
+  for (;;) for (const left = [...items]; left.length > 0;) yield* left.splice(random.below(left.length), 1)
+}
