@@ -8,8 +8,7 @@
 //    node applies it when a client retries on several nodes.
 // 3. A delay comes first. The statement is then executed unless the rule only returns an error or disconnects before.
 // 4. If a statement that was to be applied fails, the client gets its real error.
-import { type Consistency, RequestError } from "../../cql/errors.ts"
-import type { Prepared } from "../../cql/plan.ts"
+import type { Consistency, RequestError } from "../../cql/errors.ts"
 import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
@@ -20,14 +19,12 @@ import { md5 } from "../../runtime/pure.ts"
 import { DisconnectedError, type ReplicaCounts, injectedError } from "./injected-errors.ts"
 import { type ReplyRule, appliesWrite, consistencyOf } from "./reply-rule.ts"
 import { type PartitionWrite, RequestSummary } from "./request-summary.ts"
+import { type StatementSource, findStatement } from "./statement-lookup.ts"
 import { DiscardingReply } from "./discarding-reply.ts"
 
-export interface ReplyFaultsParts extends ReplicaCounts {
+export interface ReplyFaultsParts extends ReplicaCounts, StatementSource {
   readonly handler: RequestHandler
   readonly clock: Clock
-  /** Compiles a statement. Throws a RequestError if it is invalid. */
-  readonly compile: (text: string, keyspace: string | null) => Prepared
-  readonly prepared: () => Iterable<Prepared>
   /** Whether this node is a replica of the partition. */
   readonly isReplica: (write: PartitionWrite) => boolean
   /** Claims a one-time rule. Resolves with true only for the first node that claims it. */
@@ -88,11 +85,11 @@ export class ReplyFaults implements RequestHandler {
   }
 
   #query(text: string, options: QueryOptions, reply: Reply): void {
-    const request = new RequestSummary([{ prepared: this.#compiled(text, options, reply), values: options.values }])
+    const request = this.#summarize([{ query: text, preparedId: null, values: options.values }], options, reply)
     this.#handle(request, options, reply, (...rest) => this.#handler.query(text, ...rest))
   }
   #execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
-    const request = new RequestSummary([{ prepared: this.#prepared(id), values: options.values }])
+    const request = this.#summarize([{ query: null, preparedId: id, values: options.values }], options, reply)
     this.#handle(request, options, reply, (...rest) => this.#handler.execute(id, resultMetadataId, ...rest))
   }
   #batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
@@ -101,27 +98,18 @@ export class ReplyFaults implements RequestHandler {
       preparedId,
       values: copyBoundValues(values),
     }))
-    const statements = copies.map(({ query, preparedId, values }) => ({
-      prepared: query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
-      values,
-    }))
-    this.#handle(new RequestSummary(statements, type), options, reply, (...rest) =>
+    this.#handle(this.#summarize(copies, options, reply, type), options, reply, (...rest) =>
       this.#handler.batch(type, copies, ...rest),
     )
   }
 
-  /** Returns null for an invalid statement, which the wrapped handler will reject. */
-  #compiled(text: string, options: QueryOptions, reply: Reply): Prepared | null {
-    try {
-      return this.#parts.compile(text, options.keyspace ?? reply.client.keyspace)
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error
-      return null
-    }
-  }
-  #prepared(id: string): Prepared | null {
-    for (const prepared of this.#parts.prepared()) if (prepared.id.toString("latin1") === id) return prepared
-    return null
+  #summarize(entries: readonly BatchEntry[], options: QueryOptions, reply: Reply, type?: BatchType): RequestSummary {
+    const keyspace = options.keyspace ?? reply.client.keyspace
+    const statements = entries.map((entry) => ({
+      prepared: findStatement(this.#parts, entry, keyspace),
+      values: entry.values,
+    }))
+    return new RequestSummary(statements, type)
   }
 
   #handle(request: RequestSummary, options: QueryOptions, reply: Reply, run: Run): void {

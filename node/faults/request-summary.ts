@@ -8,6 +8,7 @@ import { isCounterTable } from "../../data/counters.ts"
 import { MutationWriter, mutationKey } from "../../data/mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { tablesOf } from "./statement-lookup.ts"
 
 export interface BoundStatement {
   /** Null for an invalid or unknown statement, which the executor will reject. */
@@ -81,21 +82,5 @@ export class RequestSummary {
       writes.push({ keyspace: this.tables.find(({ id }) => id === table)?.keyspace ?? "", mutation: rest })
     }
     return writes
-  }
-}
-
-function tablesOf(plan: Plan): readonly TableSchema[] {
-  switch (plan.kind) {
-    case "read":
-    case "write":
-    case "cas":
-    case "truncate":
-      return [plan.table]
-    case "viewJob":
-      return [plan.view]
-    case "batch":
-      return plan.statements.map(({ table }) => table)
-    default:
-      return []
   }
 }

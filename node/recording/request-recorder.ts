@@ -6,22 +6,19 @@
 // between them in the request's options, where the executor also finds it. Only valid statements on the user's tables
 // are recorded, and schema changes without their text, so statements about roles never reach the file.
 import { randomBytes } from "node:crypto"
-import { RequestError, consistencyName } from "../../cql/errors.ts"
-import type { Prepared } from "../../cql/plan.ts"
+import { consistencyName } from "../../cql/errors.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import { DisconnectedError } from "../faults/injected-errors.ts"
+import { type StatementSource, findStatement } from "../faults/statement-lookup.ts"
 import { type Outcome, RecordedRequest, monotonicMicros } from "./recorded-request.ts"
 import { tableName } from "./recorded-cells.ts"
 import type { RequestFile } from "./request-file.ts"
-import { summarize, userTablesOf } from "./request-summary.ts"
+import { describeArrival, userTablesOf } from "./arrival.ts"
 import { spied } from "./spied.ts"
 
-export interface RecorderParts {
+export interface RecorderParts extends StatementSource {
   readonly handler: RequestHandler
-  /** Compiles a statement. Throws a RequestError if it is invalid. */
-  readonly compile: (text: string, keyspace: string | null) => Prepared
-  readonly prepared: () => Iterable<Prepared>
 }
 
 type Run = (options: QueryOptions, reply: Reply) => void
@@ -66,7 +63,7 @@ class RequestRecorder {
   ): RecordedRequest | null {
     const arrival = { atMs: Date.now(), startMicros: monotonicMicros() }
     const statements = entries.flatMap((entry) => {
-      const prepared = this.#find(entry, options.keyspace ?? client.keyspace)
+      const prepared = findStatement(this.#parts, entry, options.keyspace ?? client.keyspace)
       return prepared === null ? [] : [{ prepared, values: entry.values }]
     })
     const plans = statements.map(({ prepared }) => prepared.plan)
@@ -87,26 +84,11 @@ class RequestRecorder {
     if (tables.length === 0 || plans.some((plan) => userTablesOf(plan).length === 0)) return null
     const record = {
       ...common,
-      ...summarize(statements, isBatch),
+      ...describeArrival(statements, isBatch),
       ...(options.hasTimestamp ? { timestamp: toNumber(options.timestampHigh, options.timestampLow) } : {}),
       ...(plans[0]?.kind === "truncate" ? { resets: tables.map(tableName) } : {}),
     }
     return new RecordedRequest(this.#file, record, tables)
-  }
-
-  /** Returns null for a statement that is invalid or not prepared, which the executor will reject. */
-  #find({ query, preparedId }: BatchEntry, keyspace: string | null): Prepared | null {
-    if (query === null) {
-      const id = Buffer.from(preparedId ?? "", "latin1")
-      for (const prepared of this.#parts.prepared()) if (prepared.id.equals(id)) return prepared
-      return null
-    }
-    try {
-      return this.#parts.compile(query, keyspace)
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error
-      return null
-    }
   }
 }
 

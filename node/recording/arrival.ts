@@ -6,26 +6,26 @@ import type { BoundValues } from "../../cql/request.ts"
 import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import { type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import { tablesOf } from "../faults/statement-lookup.ts"
 import { tableName, valueText } from "./recorded-cells.ts"
 import { ROW_MARKER, type RequestRecord } from "./request-record.ts"
 
 const MAX_STATEMENT_LENGTH = 1000
 const MAX_VALUES = 32
 
-export interface BoundStatement {
+interface BoundStatement {
   readonly prepared: Prepared
   readonly values: BoundValues
 }
 
-export type RequestSummary = Pick<RequestRecord, "statement" | "values" | "fingerprint" | "isCounter" | "tested">
+type Arrival = Pick<RequestRecord, "statement" | "values" | "fingerprint" | "isCounter" | "tested">
 
 /** Returns the user's tables and views that a statement reads or writes. */
 export function userTablesOf(plan: Plan): TableSchema[] {
-  const tables = plan.kind === "batch" ? plan.statements.map(({ table }) => table) : "table" in plan ? [plan.table] : []
-  return tables.filter(({ keyspace }) => !isBuiltInKeyspace(keyspace))
+  return tablesOf(plan).filter(({ keyspace }) => !isBuiltInKeyspace(keyspace))
 }
 
-export function summarize(statements: readonly BoundStatement[], isBatch: boolean): RequestSummary {
+export function describeArrival(statements: readonly BoundStatement[], isBatch: boolean): Arrival {
   const fingerprint = createHash("sha1")
   const shown: string[] = []
   for (const { prepared, values } of statements) {
