@@ -39,7 +39,7 @@ const RETIRED_IN_NAMES: readonly (readonly [RegExp, string])[] = [
 /** Serialized property names, which are part of a format, with the files that may use them. */
 const SERIALIZED: Readonly<Record<string, RegExp>> = {
   dropShare: /^(cli\/local|console|node\/faults|runtime|simulation)\//,
-  figures: /^(cli\/local|console|cluster-tests\/processes)\//,
+  figures: /^(cli\/(chaos|local)|console|cluster-tests\/processes)\//,
   isTrial: /^node\/raft\//,
   leastUnsettled: /^coordinator\/views\//,
   mended: /^coordinator\/views\/scrub\//,

@@ -39,7 +39,7 @@ export interface LocalNodeSettings {
   /** Returns the arguments that follow `belvedere node`. Called at each start. */
   readonly args: () => readonly string[]
   readonly onLine: (line: string) => void
-  readonly onSpawn: (child: ChildProcess) => void
+  readonly onSpawn?: (child: ChildProcess) => void
   readonly onEnd: (end: NodeEnd) => void
   /** Called when the node starts serving clients. */
   readonly onReady: () => void
@@ -182,7 +182,7 @@ export class LocalNode {
     const args = [LAUNCHER, "node", ...this.#settings.args(), ...extraArgs]
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe", "ipc"] })
     this.#state = "starting"
-    this.#settings.onSpawn(child)
+    this.#settings.onSpawn?.(child)
     const lastLines: string[] = []
     const onLine = (line: string): void => {
       lastLines.push(line)

@@ -44,7 +44,8 @@ function ownCell(first: Request, retry: Request): RecordedCell | undefined {
   const version = (cell: RecordedCell): string => `${cellId(cell)} ${cell.timestamp}`
   const read = new Set(retry.reads?.flatMap(({ cells }) => cells.map(version)))
   const own = first.writes?.flatMap(({ cells }) => cells).filter((cell) => read.has(version(cell))) ?? []
-  return own.findLast(({ value }) => value !== undefined)
+  // Text, which is in quotes, usually names the owner.
+  return own.find(({ value }) => value?.startsWith('"')) ?? own.findLast(({ value }) => value !== undefined)
 }
 
 function isChecked(history: History, partition: RecordedPartition, first: Request, retry: Request): boolean {

@@ -11,6 +11,8 @@ import { type Step, processFault } from "../schedule/schedule.ts"
 import { recordedBytes } from "./temporary-cluster.ts"
 
 const POLL_MS = 10
+/** On a busy machine, a node may not confirm an update of its faults in time. */
+const MAX_ATTEMPTS = 3
 
 export interface Played {
   /** The steps that were started. */
@@ -27,10 +29,10 @@ export async function playSchedule(cluster: LocalCluster, steps: Iterable<Step>,
   const play = async (fault: string, durationMs: number): Promise<void> => {
     const startMs = Date.now()
     try {
-      const heal = await inject(cluster, fault)
+      const heal = await retried(() => inject(cluster, fault))
       if (heal === null) return
       await wait(durationMs)
-      await heal().finally(() => played.faults.push({ fault, startMs, endMs: Date.now() }))
+      await retried(heal).finally(() => played.faults.push({ fault, startMs, endMs: Date.now() }))
     } catch (error) {
       played.problems.push(`the schedule stopped at "${fault}": ${(error as Error).message}`)
     }
@@ -63,4 +65,8 @@ async function inject(cluster: LocalCluster, fault: string): Promise<(() => Prom
     if (target.verb !== "pause" && node.state !== "running") await node.start()
     await cluster.faults.sendTo(node)
   }
+}
+
+function retried<T>(action: () => Promise<T>, attempts = MAX_ATTEMPTS): Promise<T> {
+  return attempts === 1 ? action() : action().catch(() => retried(action, attempts - 1))
 }

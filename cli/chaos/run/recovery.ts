@@ -22,7 +22,7 @@ export async function healEverything(cluster: LocalCluster, signal: AbortSignal)
 export async function waitUntilConnected(cluster: LocalCluster, signal: AbortSignal): Promise<void> {
   for (const deadlineMs = performance.now() + CONNECT_TIMEOUT_MS; ; await sleep(POLL_MS, null, { signal })) {
     const { nodes } = await watchCluster(cluster)
-    const behind = nodes.find((node) => node["figures"]?.up.length !== nodes.length)
+    const behind = nodes.find((node) => node.figures?.up.length !== nodes.length)
     if (behind === undefined) return
     if (performance.now() > deadlineMs)
       throw new Error(`${behind.name} does not reach all nodes after ${CONNECT_TIMEOUT_MS / 1000} s`)

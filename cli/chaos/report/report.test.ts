@@ -1,0 +1,41 @@
+import { expect, test } from "vitest"
+import { htmlReport } from "./html-report.ts"
+import { type Report, type RunReport, mergeFindings } from "./report.ts"
+import { textReport } from "./text-report.ts"
+
+function reportWith(text: string, change: Partial<RunReport> = {}): Report {
+  const run: RunReport = {
+    seed: 1,
+    exitCode: 0,
+    startMs: 0,
+    endMs: 1000,
+    faults: [{ fault: text, startMs: 100, endMs: 600 }],
+    events: [{ atMs: 50, text }],
+    requests: 5,
+    isComplete: true,
+    errors: [{ atMs: 200, node: "node1", type: "WriteTimeout", statement: text }],
+    errorCounts: { WriteTimeout: 1 },
+    findings: [{ kind: "stale-read", title: "", statement: text, count: 2, example: [{ atMs: 1, text }], advice: "" }],
+    convergence: { state: "converged", repairedMutations: 0, verifiedViews: 0, skippedViews: 0, problems: [] },
+    problems: [],
+    scheduleFile: text,
+    ...change,
+  }
+  const runs = [run, { ...run, seed: 2 }]
+  const findings = mergeFindings(runs)
+  return { version: 1, command: [text], profile: "all", exitCode: 0, findings, runs, shrunk: null, replay: text }
+}
+
+test("the application's text stays text", () => {
+  const report = reportWith('"><script>\u001b[2J')
+  expect(htmlReport(report)).not.toContain("<script")
+  expect(htmlReport(report)).toContain("&#34;&#62;&#60;script&#62;")
+  expect(textReport(report)).not.toContain("\u001b")
+})
+
+test.each([textReport, htmlReport])("%o merges the runs' findings, and says when a run proves little", (format) => {
+  expect(format(reportWith("x"))).toContain("4 times, with seeds 1, 2")
+  expect(format(reportWith("x", { requests: 0 }))).toContain("read and wrote no table")
+  expect(format(reportWith("x", { faults: [] }))).toContain("ended before the first fault")
+  expect(format(reportWith("x", { isComplete: false }))).toContain("findings may be missing")
+})
