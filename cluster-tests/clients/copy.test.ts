@@ -197,6 +197,25 @@ test("a row that the server refuses does not take its batch with it", async () =
   ])
 })
 
+test("a row with a list that is sent again does not overwrite a later row for its key", async () => {
+  await load("words", "a,[1]\n,[2]\na,[3]\n", "NULL = '-' AND MAXBATCHSIZE = 2")
+  expect(await take("words")).toEqual([["a", [3]]])
+})
+
+test("a page that fails while the output is blocked is reported", async () => {
+  await load("t", "1,,\n2,,\n")
+  const query = connection.query.bind(connection)
+  const spy = vi.spyOn(connection, "query").mockImplementation(async (text, options) => {
+    if (options?.pagingState) throw new ServerError(ERROR_CODE.invalid, "table dropped", Buffer.alloc(0))
+    return query(text, options)
+  })
+  const flush = () => new Promise<boolean>((resolve) => setImmediate(resolve, true))
+  const { errors } = await copy("COPY t TO STDOUT WITH PAGESIZE = 1", { flush })
+  spy.mockRestore()
+  expect(errors).toContain("The export is incomplete after 1 rows: table dropped")
+  await take("t")
+})
+
 test("a write whose response is lost is repeated, unless it updates a counter", async () => {
   const loseResponse = async (method: "batch" | "execute"): Promise<Partial<CopyContext>> => {
     const doomed = await Connection.open(connection.options)

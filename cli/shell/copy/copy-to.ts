@@ -110,6 +110,8 @@ async function* pages(
       const page: Result = await next
       if (signal.aborted) throw new CopyError("Interrupted")
       next = page.pagingState === null ? null : fetchPage(page.pagingState)
+      // The page may fail while the consumer is blocked. Its error is thrown when it is awaited.
+      next?.catch(() => {})
       yield page
     }
   } finally {

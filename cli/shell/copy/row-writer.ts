@@ -20,6 +20,8 @@ import type { RetryingConnection } from "./retrying-connection.ts"
 const MAX_BATCH_BYTES = 4096
 const CELL_OVERHEAD_BYTES = 16
 const MAX_BYTES_IN_FLIGHT = 16 * 1024 * 1024
+/** A row with a list reserves this many timestamps for its repeats, so that they stay older than the next row. */
+const SPARE_TIMESTAMPS = 7
 
 /** The statement that writes one list of columns. */
 export interface WritePlan {
@@ -36,6 +38,8 @@ export interface PendingRow extends BoundStatement {
   readonly plan: WritePlan
   readonly origin: Origin
   readonly record: CsvRecord
+  readonly timestampMicros: number
+  repeats: number
 }
 
 /** Receives the outcome of rows. `error` is null if they were written. It must not throw. */
@@ -56,6 +60,7 @@ export class RowWriter {
   #wake: (() => void) | null = null
   /** The time before which INGESTRATE allows no further batch. */
   #resumeMs = 0
+  #reservedMicros = 0
 
   constructor(connection: RetryingConnection, consistency: number, options: CopyOptions, onOutcome: OnOutcome) {
     this.#connection = connection
@@ -101,9 +106,10 @@ export class RowWriter {
     const values = plan.indexes.map((index) => converted[index] ?? absent)
     let bytes = 0
     for (const value of values) bytes += CELL_OVERHEAD_BYTES + (value?.length ?? 0)
-    if (!plan.isCounter) values.push(nextTimestamp())
+    const timestampMicros = this.#reserveTimestamps(plan.hasList ? 1 + SPARE_TIMESTAMPS : 1)
+    if (!plan.isCounter) values.push(timestampBytes(timestampMicros))
     if (this.#batchBytes + bytes > MAX_BATCH_BYTES) this.#flush()
-    this.#batch.push({ prepared: plan.prepared, values, plan, origin, record })
+    this.#batch.push({ prepared: plan.prepared, values, plan, origin, record, timestampMicros, repeats: 0 })
     this.#batchBytes += bytes
     if (plan.isCounter || this.#batch.length >= this.#options.maxBatchRows) this.#flush()
   }
@@ -118,6 +124,17 @@ export class RowWriter {
   async finish(): Promise<void> {
     this.#flush()
     while (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#wake = resolve))
+    // A fast import's timestamps can get ahead of the clock, and would then win over the next statement's.
+    const aheadMicros = Math.min(lastTimestampMicros - Date.now() * 1000, this.#reservedMicros)
+    if (aheadMicros > 0) await sleep(Math.ceil(aheadMicros / 1000) + 1)
+  }
+
+  /** Returns the first of `count` consecutive timestamps. */
+  #reserveTimestamps(count: number): number {
+    const first = Math.max(lastTimestampMicros + 1, Date.now() * 1000)
+    lastTimestampMicros = first + count - 1
+    this.#reservedMicros += count
+    return first
   }
 
   #flush(): void {
@@ -155,19 +172,20 @@ export class RowWriter {
   }
 
   #send(connection: Connection, rows: readonly PendingRow[], isRepeat: boolean): Promise<unknown> {
-    if (isRepeat)
-      for (const { plan, values } of rows)
-        if (plan.hasList && !plan.isCounter) values[values.length - 1] = nextTimestamp()
+    for (const row of isRepeat ? rows : []) {
+      if (!row.plan.hasList || row.plan.isCounter) continue
+      const micros = ++row.repeats <= SPARE_TIMESTAMPS ? row.timestampMicros + row.repeats : this.#reserveTimestamps(1)
+      row.values[row.values.length - 1] = timestampBytes(micros)
+    }
     if (rows.length > 1) return connection.batch(BATCH_TYPE.unlogged, rows, this.#request)
     const { prepared, values } = rows[0] as PendingRow
     return connection.execute(prepared, { ...this.#request, values })
   }
 }
 
-function nextTimestamp(): Buffer {
-  lastTimestampMicros = Math.max(lastTimestampMicros + 1, Date.now() * 1000)
+function timestampBytes(micros: number): Buffer {
   const bytes = Buffer.allocUnsafe(8)
-  writeInt32(bytes, 0, Math.floor(lastTimestampMicros / 2 ** 32))
-  writeInt32(bytes, 4, lastTimestampMicros | 0)
+  writeInt32(bytes, 0, Math.floor(micros / 2 ** 32))
+  writeInt32(bytes, 4, micros | 0)
   return bytes
 }

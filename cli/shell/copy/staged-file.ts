@@ -38,7 +38,13 @@ export class StagedFile {
   close(): void {
     const descriptor = this.#descriptor
     this.#descriptor = null
-    if (descriptor !== null) fs.closeSync(descriptor)
+    if (descriptor === null) return
+    try {
+      // Otherwise, a power failure after the rename could leave neither the earlier export nor this one.
+      if (this.#temporary !== null) fs.fsyncSync(descriptor)
+    } finally {
+      fs.closeSync(descriptor)
+    }
   }
 
   commit(): void {
@@ -55,7 +61,8 @@ export class StagedFile {
 
   /** Removes the temporary file, if it still exists. */
   discard(): void {
-    this.close()
+    if (this.#descriptor !== null) fs.closeSync(this.#descriptor)
+    this.#descriptor = null
     if (this.#temporary !== null) fs.rmSync(this.#temporary, { force: true })
   }
 }
