@@ -3,6 +3,7 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Layout } from "./layout.ts"
 import { type Report, rowsText } from "./report.ts"
 import { RowWriter } from "./row-writer.ts"
+import type { CellRow } from "./rows.ts"
 import { scan } from "./scan.ts"
 import type { Reader, Writer } from "./session.ts"
 import type { StateFile, TableState } from "./state-file.ts"
@@ -37,6 +38,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
   const [startMs, startRows] = [performance.now(), state.rows]
   let savedMs = startMs
   let untimedRows = 0
+  let borrowedTtlRows = 0
   const pages = scan(source, pair.source, {
     pagingState: state.position === null ? null : Buffer.from(state.position, "base64"),
     maxRows: maxRows - state.rows,
@@ -47,6 +49,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
       await limiter.take(count)
       await forEachConcurrently(rows, (row) => writer.write(row))
       for (const { cells } of rows) if (cells.every(({ timestamp }) => timestamp === null)) untimedRows++
+      if (untimed.length > 0) borrowedTtlRows += rows.filter(borrowsTtl).length
       const position = pagingState?.toString("base64") ?? null
       state = { ...state, position, rows: state.rows + count, isComplete: position === null }
       const nowMs = performance.now()
@@ -60,6 +63,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
   } finally {
     file.save(name, state)
     if (untimedRows > 0 && !hasCounters) report.note(untimedRowsNote(pair.source, untimedRows))
+    if (borrowedTtlRows > 0) report.note(borrowedTtlNote(name, borrowedTtlRows))
   }
   report.result(`${name}: copied ${rowsText(state.rows)} in ${((performance.now() - startMs) / 1000).toFixed(1)} s`)
 }
@@ -68,6 +72,19 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
 function untimedRowsNote({ name, defaultTtlSeconds }: Layout, count: number): string {
   const ttl = defaultTtlSeconds === 0 ? "no TTL" : `the default TTL of ${defaultTtlSeconds} s`
   return `table ${name}: the source shows no write time or TTL for ${rowsText(count)}; using the start of the import and ${ttl}`
+}
+
+/** True if the row's cells with hidden times get a TTL from its other cells. */
+function borrowsTtl({ cells }: CellRow): boolean {
+  const timed = cells.filter(({ timestamp }) => timestamp !== null)
+  return timed.length > 0 && timed.length < cells.length && timed.every(({ ttlSeconds }) => ttlSeconds > 0)
+}
+
+function borrowedTtlNote(table: string, count: number): string {
+  return (
+    `table ${table}: in ${rowsText(count)}, values with hidden TTLs will expire with the other cells, ` +
+    "even if they are permanent on the source; --verify cannot detect this"
+  )
 }
 
 async function startingState(target: Reader, pair: TablePair, file: StateFile): Promise<TableState> {

@@ -206,6 +206,7 @@ test("from Cassandra 3.11, options are translated, and a collection gets its row
   const speculation = "SELECT speculative_retry FROM system_schema.tables WHERE keyspace_name = 'old'"
   expect(await json(target, speculation)).toEqual([["95p"]])
   expect(out).toContain("the source hides the write times and TTLs of s")
+  expect(out).toContain("old.t: in 1 row, values with hidden TTLs will expire")
   expect(code).toBe(0)
   expect(await json(target, "SELECT writetime(s) FROM old.t")).toEqual([[[7]]])
   expect(await json(target, "SELECT * FROM old.v")).toEqual([[1, 1]])
