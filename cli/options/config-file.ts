@@ -3,6 +3,7 @@ import { existsSync } from "node:fs"
 import { type Command, Option } from "commander"
 import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
+import { variableWarnings } from "./security-variables.ts"
 
 export interface ConfigFileOptions {
   readonly config?: string
@@ -63,7 +64,11 @@ export function settingWarnings(options: ConfigFileOptions & SecurityOptions): s
     names.length > MAX_NAMED
       ? `Ignoring ${names.length} settings that have no effect; --list-ignored-settings lists them`
       : `Ignoring settings that have no effect: ${names.join(", ")}`
-  return [...(names.length === 0 ? [] : [summary]), ...individualWarnings(options)]
+  return [
+    ...(names.length === 0 ? [] : [summary]),
+    ...individualWarnings(options),
+    ...variableWarnings(options, process.env),
+  ]
 }
 
 /** Returns the errors to log at startup. Throws them instead if the node is new (node/settings/yaml-faults.ts). */

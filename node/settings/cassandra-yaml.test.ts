@@ -162,6 +162,9 @@ test.each([
   ["audit_logging_options:\nenabled: true", "enabled belongs to a section and must be indented"],
   ["audit_logging_options: true", "must be followed by indented names and values"],
   ["audit_logging_options: {enabled: true, included_categories: ERROR}", "leave nothing to log"],
+  ["sai_options:\n  authenticator: PasswordAuthenticator", "authenticator is indented under sai_options"],
+  ["audit_logging_options:\n  enabled: no\n  authorizer: CassandraAuthorizer", "authorizer is indented under"],
+  ["memtable:\n  - client_encryption_options: {enabled: true}", "client_encryption_options is indented under"],
   ["authenticater: PasswordAuthenticator", "did you mean authenticator?"],
   ["Client_Encryption_Option: {enabled: true}", "did you mean client_encryption_options?"],
   ["internode_authenticator: {class_name: MutualTlsInternodeAuthenticator}", "is not supported"],
@@ -241,6 +244,14 @@ test.each([
   ["audit: table\naudit_categories: DDL,ADMIN", "--audit-log DDL,OTHER", "written to audit.log"],
   ["client_encryption_options: {enabled: no, require_client_auth: yes}", "", "ignoring require_client_auth"],
   ["server_encryption_options: {enabled: true}", "", "because internode_encryption is none"],
+  ["client_encryption_options: {keystore: a.pem}", "", "ignoring keystore: there is no TLS"],
+  ["server_encryption_options: {certificate: a.pem}", "", "ignoring certificate: there is no TLS"],
+  [
+    "client_encryption_options:\n  enabled: true\n  enabled: false",
+    "",
+    "client_encryption_options.enabled is repeated",
+  ],
+  ["audit_logging_options.enabled: true\naudit_logging_options: {enabled: false}", "", "options.enabled is repeated"],
   ["native_transport_port_ssl: 9142", "", "ignoring native_transport_port_ssl"],
   ["enable_scripted_user_defined_functions: false", "", "only user_defined_functions_enabled: false disables"],
   ["rpc_address: ::1\nrpc_interface: lo", "--native-address ::1", "Set rpc_address OR rpc_interface, not both"],
@@ -254,6 +265,17 @@ test.each([
 ])("%j gives %j and a warning", (text, args, warning) => {
   expect(argsOf(text)).toBe(args)
   expect(read(text)).toMatchObject({ warnings: [expect.stringContaining(warning)], blocking: [] })
+})
+
+test.each([
+  ["/mnt/disk/data", "/var/lib/cassandra", true],
+  ["/var/lib/cassandra2", "/var/lib/cassandra", true],
+  ["/var/lib/cassandra/data", "/var/lib/cassandra/", false],
+  ["/var/lib/cassandra/data", "/var/lib/cassandra/node2", false],
+  ["/mnt/node2", "/mnt/node2", false],
+])("the data directory %s, overridden by %s, gets a warning: %s", (inFile, used, isWarned) => {
+  const { warnings } = read(`data_file_directories: [${inFile}]`, {}, ["--data", used])
+  expect(warnings).toEqual(isWarned ? [expect.stringContaining(`stored in ${used}, not in ${inFile}`)] : [])
 })
 
 test("an interface gives its address", () => {

@@ -4,7 +4,7 @@
 // Users mount complete files written for Cassandra or ScyllaDB into containers, so a setting without effect does not
 // prevent the node from starting. An invalid value may, and so may a protection that the node cannot provide
 // (yaml-faults.ts).
-import { dirname } from "node:path"
+import { dirname, resolve, sep } from "node:path"
 import { pushAll } from "../../data/arrays.ts"
 import { ownValue } from "../../data/own-value.ts"
 import { parseYaml } from "./parse-yaml.ts"
@@ -68,7 +68,9 @@ export function readCassandraYaml(path: string, commandLine: readonly string[] =
       if (convert !== undefined) pushAll(args, attempt(setting, value, report, () => convert(value, context)) ?? [])
       else if (KNOWN_NAMES.has(name)) ignore()
       else unknown.push(name)
+      if (!unknown.includes(name)) orBlock(() => refuseIndentedSecurity(setting, value), block)
     }
+    warnIfDataIsElsewhere(file["data_file_directories"], lastValue(commandLine, "--data"), warn)
     for (const name of unknown) orBlock(() => refuseIfMeantForSecurity(name), block)
     if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
     orBlock(() => {
@@ -108,7 +110,8 @@ function orBlock(step: () => void, block: Report["block"]): void {
 /** Returns the settings of the file. As in Cassandra, `section.key: value` sets one key of a section. */
 function readTopLevel(path: string, warn: Report["warn"]): Map<string, unknown> {
   const parsed = parseYaml(readSettingsFile(path), (name) => {
-    if (Object.hasOwn(SECURITY_SETTINGS, name)) warn(`${name} is repeated; only the last one counts`)
+    if (Object.hasOwn(SECURITY_SETTINGS, name.replace(/\..*/, "")))
+      warn(`${name} is repeated; only the last one counts`)
   })
   if (parsed !== null && !isSection(parsed)) throw new Error("expected names and values, as in `num_tokens: 16`")
   const settings = new Map<string, unknown>()
@@ -153,6 +156,30 @@ function refuseIfMeantForSecurity(name: string): void {
   const typed = name.toLowerCase().replaceAll("-", "_")
   const meant = Object.keys(SECURITY_SETTINGS).find((known) => differsSlightly(typed, known))
   if (meant !== undefined) throw new Error(`unknown setting ${name}; did you mean ${meant}?`)
+}
+
+/** Throws if a security setting is inside another setting. */
+function refuseIndentedSecurity(setting: string, value: unknown): void {
+  // The loop also visits what it adds, and visits a YAML alias only once.
+  const parts = new Set([value])
+  for (const part of parts)
+    for (const [key, inner] of typeof part === "object" ? Object.entries(part ?? {}) : []) {
+      if (Object.hasOwn(SECURITY_SETTINGS, key))
+        throw new Error(`${key} is indented under ${setting}, where it has no effect`)
+      parts.add(inner)
+    }
+}
+
+/** The image always passes --data, so a volume that is mounted at the file's directory would stay empty. */
+function warnIfDataIsElsewhere(directories: unknown, used: string | undefined, warn: Report["warn"]): void {
+  const [first] = [directories].flat()
+  if (typeof first !== "string" || used === undefined) return
+  // With --nodes, each node gets a subdirectory.
+  const root = resolve(used).replace(/[\\/]node\d+$/, "")
+  if (!(resolve(first) + sep).startsWith(root + sep))
+    warn(
+      `ignoring data_file_directories: data is stored in ${used}, not in ${first} (--data, or BELVEDERE_DATA in the image)`,
+    )
 }
 
 /** Whether two names are equal except for a run of at most two characters in each. */

@@ -98,6 +98,9 @@ export function encryptionWarnings(side: Side, text: string | undefined): string
     const idle = ["enabled", "optional", "require_client_auth", "require_endpoint_verification"].filter(
       (key) => !/^(false|no|off)$/i.test(String(options[key] ?? "false")),
     )
+    // Stock files name a keystore too, but they switch encryption off explicitly.
+    if (options[side === "client" ? "enabled" : "internode_encryption"] === undefined)
+      for (const key of ["keystore", "certificate"]) if (options[key] !== undefined) idle.push(key)
     if (idle.length > 0) warn(`ignoring ${idle.join(", ")}: there is no TLS, because ${cause}`)
     return warnings
   }

@@ -12,18 +12,23 @@ const HINT = "The text is not shown because it may hold a password; passwords wi
 const OPTIONS = { schema: "failsafe", merge: true, uniqueKeys: false, logLevel: "error" } as const
 
 /**
- * Parses YAML. The last of a repeated key counts, and `onRepeat` is called with each repeated top-level key. Throws an
- * Error if the text is invalid; the message does not quote a text that mentions a password.
+ * Parses YAML. The last of a repeated key counts, and `onRepeat` is called with each repeated key, as in
+ * `section.key`. Throws an Error if the text is invalid; the message does not quote a text that mentions a password.
  */
 export function parseYaml(text: string, onRepeat?: (key: string) => void): unknown {
   // Load the parser lazily, because most nodes start without needing it.
   const { isMap, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml
   const document = parseDocument(text, { ...OPTIONS, customTags: ["null"] })
   const seen = new Set<string>()
-  for (const { key } of isMap(document.contents) ? document.contents.items : []) {
-    if (seen.has(String(key))) onRepeat?.(String(key))
-    seen.add(String(key))
+  const findRepeats = (node: unknown, prefix: string): void => {
+    for (const { key, value } of isMap(node) ? node.items : []) {
+      const name = prefix + String(key)
+      if (seen.has(name)) onRepeat?.(name)
+      else findRepeats(value, `${name}.`)
+      seen.add(name)
+    }
   }
+  findRepeats(document.contents, "")
   if (!/password/i.test(text)) {
     if (document.errors[0] !== undefined) throw document.errors[0]
     return document.toJS()
