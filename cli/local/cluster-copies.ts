@@ -80,7 +80,7 @@ export function snapshotPath(directory: string, name: string): string {
 }
 
 /** Lists the names of the snapshots, skipping unfinished copies and files that the user has put there. */
-function snapshotsOf(directory: string): string[] {
+export function snapshotsOf(directory: string): string[] {
   const isSnapshot = (name: string): boolean => {
     if (fileNameFault(name, "portable") !== null) return false
     const path = snapshotPath(directory, name)

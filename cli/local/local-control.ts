@@ -5,8 +5,7 @@
 //   DATA/cluster.lock   held by that process, so that only one cluster uses a data directory
 //   DATA/cluster.json   {"url": "http://127.0.0.1:PORT", "token": "…", "pid": N}
 //
-// control/routes.ts lists the routes. Errors are {"error": "…"}, with status 403 for a missing or wrong token, 404 for
-// an unknown path or node, 400 for invalid arguments, 413 for an oversized body, and 409 for an operation that failed.
+// control/routes.ts lists the routes. control/openapi.ts describes the public ones, and the statuses of errors.
 //
 // Every request must carry the token, so that only a user who can read the data directory can control the cluster;
 // other users and arbitrary web pages cannot. Requests from the nodes' status pages carry the token too, and an x-page

@@ -50,6 +50,11 @@ interface Run {
 export async function start(options: StartOptions): Promise<number> {
   // Keep the cluster running if the reader of its output has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
+  if (process.env["BELVEDERE_TEMPORARY"] !== "1") return runCluster(options)
+  return (await import("./start-temporary.ts")).startTemporary(options, runCluster)
+}
+
+async function runCluster(options: StartOptions, stopRequest?: Promise<unknown>): Promise<number> {
   const printError: Printer = (line) => process.stderr.write(line + "\n")
   const print: Printer = options.json ? () => undefined : (line) => process.stdout.write(line + "\n")
   const directory = resolve(options.data)
@@ -95,6 +100,7 @@ export async function start(options: StartOptions): Promise<number> {
     () => stop(0),
     () => void Promise.all(cluster.nodes.map((node) => node.kill())),
   )
+  void stopRequest?.then(() => stop(0))
   const control = await serveControl({ cluster, directory, logs, events, print })
   try {
     print(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
@@ -176,7 +182,7 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"
   const isLoaded = await loadData(run, stopping)
   if (stopping.aborted) return "up"
   if (!isLoaded) return "failed"
-  if (options.json) process.stdout.write(JSON.stringify(describe(cluster)) + "\n")
+  if (options.json) process.stdout.write(JSON.stringify(describe(run)) + "\n")
   else {
     const end = options.shell === true ? "Leaving the shell" : "Ctrl-C"
     print(
@@ -255,9 +261,10 @@ export function contactPoints(cluster: LocalCluster): string[] {
   return cluster.nodes.map((node) => `${node.address}:${node.nativePort}`)
 }
 
-function describe(cluster: LocalCluster): Record<string, unknown> {
+function describe({ cluster, directory }: Run): Record<string, unknown> {
   return {
     contactPoints: contactPoints(cluster),
+    dataDirectory: directory,
     nodes: cluster.nodes.map((node) => ({
       node: node.node,
       address: node.address,

@@ -6,6 +6,7 @@ import { join } from "node:path"
 import { expect, test } from "vitest"
 import { operationLines } from "./admin-operations.ts"
 import { commandLines } from "./commands.ts"
+import { controlApiLines } from "./control-api.ts"
 import { packageLines } from "./package-exports.ts"
 import { runningClusterLines } from "./running-cluster.ts"
 
@@ -24,6 +25,7 @@ test("every recorded name still exists, and every new name is recorded", async (
     ...(await commandLines()),
     ...(await packageLines()),
     ...(await operationLines()),
+    ...controlApiLines(),
     ...(await runningClusterLines()),
   ])
   if (process.env["UPDATE_GOLDENS"] === "1") {

@@ -34,7 +34,7 @@ export type NodeVerb = (typeof NODE_VERBS)[number]
  */
 type NodeAction = (node: LocalNode, cluster: LocalCluster, args: readonly string[]) => Promise<string>
 
-const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
+export const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
   async start(node, cluster, args) {
     if (node.state === "running" && (await failureOf(node)) !== null) return NODE_ACTIONS.restart(node, cluster, args)
     if (node.state === "running" && args.length > 0) {
@@ -116,7 +116,10 @@ export function findNode({ nodes }: LocalCluster, name: string): LocalNode {
 }
 
 export async function addNode(cluster: LocalCluster): Promise<string> {
-  const node = cluster.add()
+  return bootstrapNode(cluster.add())
+}
+
+export async function bootstrapNode(node: LocalNode): Promise<string> {
   await node.start()
   return `${node.name} has joined and bootstrapped: ${node.address}:${node.nativePort} (process ${node.process?.pid})`
 }
@@ -135,7 +138,7 @@ function otherActiveNodes({ nodes }: LocalCluster, node: LocalNode): LocalNode[]
   return nodes.filter((each) => each !== node && each.state === "running" && !each.isPaused)
 }
 
-function targetOf({ address, adminPort }: LocalNode): Target {
+export function targetOf({ address, adminPort }: LocalNode): Target {
   return { host: address, port: String(adminPort) }
 }
 

@@ -14,6 +14,7 @@
 //
 // A POST responds with {"done": "…"} when the operation has finished.
 import { findReplicas, watchCluster } from "../cluster-watch.ts"
+import { resetCluster, snapshotCluster } from "./cluster-actions.ts"
 import { changeFaults, faultsOf } from "./fault-actions.ts"
 import { addNode, commandNode, reportNode } from "./node-actions.ts"
 import { type Route, done } from "./route.ts"
@@ -48,21 +49,13 @@ export const UNVERSIONED_ROUTES: readonly Route[] = [
     method: "POST",
     path: "/reset",
     ignoresBody: true,
-    async handle(context) {
-      await context.cluster.reset()
-      return done(context, `all data was deleted, and ${context.cluster.nodes.length} nodes are running`)
-    },
+    handle: async (context) => done(context, await resetCluster(context.cluster)),
   },
   {
     method: "POST",
     path: "/snapshots/{name}",
     ignoresBody: true,
-    async handle(context) {
-      const name = context.parameters["name"] as string
-      // Import lazily: this module pulls in all the metadata code, which would slow down every start.
-      await (await import("../cluster-copies.ts")).takeSnapshot(context.cluster.nodes, context.directory, name)
-      return done(context, `snapshot ${name} was taken`)
-    },
+    handle: async (context) => done(context, await snapshotCluster(context, context.parameters["name"] as string)),
   },
   {
     method: "GET",
