@@ -14,7 +14,7 @@ export default defineConfig({
       "cluster-tests/scenarios/**",
       "cluster-tests/containers/**",
       "cluster-tests/page/**",
-      "cluster-tests/clients/{drivers,mappers}.test.ts",
+      "cluster-tests/clients/{drivers,mappers,test-frameworks}.test.ts",
       "cluster-tests/processes/main-job.test.ts",
     ],
     pool: "forks",

@@ -52,6 +52,34 @@ export async function buildJava(): Promise<Command> {
   return ["java", "-cp", `${join(directory, "target/classes")}:${readFileSync(join(directory, "classpath"), "utf8")}`]
 }
 
+/** An example of control-api/, ready to run without a network. */
+export interface Example {
+  readonly cwd: string
+  readonly command: Command
+}
+
+export async function buildPytestExample(): Promise<Example> {
+  const directory = copied("../../control-api/pytest", "control-pytest")
+  await run(directory, ["python3", "-m", "venv", "venv"])
+  await run(directory, [join(directory, "venv/bin/pip"), "install", "-q", ".", "cassandra-driver==3.30.1"])
+  return { cwd: join(directory, "example"), command: [join(directory, "venv/bin/pytest")] }
+}
+
+export async function buildJunitExample(): Promise<Example> {
+  const directory = copied("../../control-api/junit", "control-junit")
+  const cwd = join(directory, "example")
+  await run(directory, ["mvn", "-q", "-B", "install"])
+  // Maven downloads its JUnit runner only for a test run, so select a tag that no test has.
+  await run(cwd, ["mvn", "-q", "-B", "test", "-Dgroups=absent"])
+  return { cwd, command: ["mvn", "-B", "--offline", "test"] }
+}
+
+export async function buildGoExample(): Promise<Example> {
+  const cwd = join(copied("../../control-api/go", "control-go"), "example")
+  await run(cwd, ["go", "vet", ".", "belvedere"])
+  return { cwd, command: ["go", "test", "-count=1", "-v"] }
+}
+
 function copied(folder: string, name: string): string {
   const directory = join(CACHE, name)
   mkdirSync(directory, { recursive: true })

@@ -4,7 +4,7 @@ import { defineConfig } from "vitest/config"
 // tools and registries, which takes minutes the first time.
 export default defineConfig({
   test: {
-    include: ["cluster-tests/clients/drivers.test.ts", "cluster-tests/clients/mappers.test.ts"],
+    include: ["cluster-tests/clients/{drivers,mappers,test-frameworks}.test.ts"],
     pool: "forks",
     maxWorkers: 1,
     testTimeout: 1_200_000,

@@ -1,0 +1,12 @@
+module example
+
+go 1.21
+
+require (
+	belvedere v0.0.0
+	github.com/apache/cassandra-gocql-driver/v2 v2.1.2
+)
+
+require gopkg.in/inf.v0 v0.9.1 // indirect
+
+replace belvedere => ../

@@ -1,0 +1,45 @@
+package belvedere.junit;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
+
+/** A cluster on free ports. It stops when its standard input closes, so it does not outlive even a killed JVM. */
+final class TemporaryCluster implements CloseableResource, AutoCloseable {
+  final Path dataDirectory;
+  private final Process process;
+
+  TemporaryCluster(List<String> args) {
+    String program = System.getenv().getOrDefault("BELVEDERE_COMMAND", "");
+    if (program.isEmpty()) program = System.getProperty("os.name").startsWith("Windows") ? "belvedere.cmd" : "belvedere";
+    ProcessBuilder builder = new ProcessBuilder(program, "start", "--json", "--empty");
+    builder.command().addAll(args);
+    builder.environment().put("BELVEDERE_TEMPORARY", "1");
+    try {
+      process = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    } catch (IOException error) {
+      throw new UncheckedIOException(
+          "cannot run " + program + ": put belvedere on the PATH, or set BELVEDERE_COMMAND", error);
+    }
+    try (var output = new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8))) {
+      String line = output.readLine();
+      if (line == null) throw new IOException("it exited before the cluster was ready");
+      dataDirectory = Path.of(Belvedere.JSON.readTree(line).required("dataDirectory").asText());
+    } catch (IOException error) {
+      process.destroy();
+      throw new UncheckedIOException("belvedere start failed: see its standard error", error);
+    }
+  }
+
+  @Override
+  public void close() throws IOException, InterruptedException {
+    process.getOutputStream().close();
+    if (!process.waitFor(Belvedere.TIMEOUT.toSeconds(), TimeUnit.SECONDS)) process.destroyForcibly();
+  }
+}
