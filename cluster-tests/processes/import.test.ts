@@ -21,6 +21,8 @@ import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher
 const [FROM, TO] = [FIRST_ADDRESS, FIRST_ADDRESS.replace(/1$/, "2")]
 const LOGIN = { username: "cassandra", password: "cassandra" }
 const TIMEOUTS = { connectTimeoutMs: 30_000, requestTimeoutMs: 60_000 }
+/** These lines appear on a timer, so their number depends on the machine's speed. */
+const PROGRESS_LINE = /^(shop\.\S+: (verifying the \w+, )?[\d,]+ rows?|(view|index) shop\.\S+:).*\n/gm
 const directory = temporaryDirectory()
 const certificates = makeCertificates()
 const source = new Client({ contactPoints: [FROM], localDataCenter: "datacenter1", credentials: LOGIN })
@@ -93,7 +95,9 @@ test("every type keeps its values, write times and TTLs across a kill", { timeou
   const tls = ["--from-ca", certificates.authority, "--from-cert", certificates.client, "--from-skip-host-check"]
   const { code, out, error } = await belvedere("import", ...argsOf("shop"), ...tls, "--verify")
   // The kill decides which run copies the row of shop.every that has only a key.
-  const notes = error.replace(/^note: table shop.every: the source shows no write time or TTL for 1 row;.*\n/, "")
+  const notes = error
+    .replaceAll(PROGRESS_LINE, "")
+    .replace(/^note: table shop.every: the source shows no write time or TTL for 1 row;.*\n/, "")
   expect(notes).toBe("note: roles and permissions are not copied\n")
   expect(out).toMatch(
     /counts: already copied 91 rows\n[^]*every: resuming after [^]*every: verified 93 rows, all equal/,
