@@ -92,7 +92,9 @@ for argument; do
   esac
   previous=$argument
 done
-if [ -z "$config" ] && [ -f "$conf/cassandra.yaml" ] && ! is_config_redundant; then
+if [ -z "$config" ] && [ ! -f "$conf/cassandra.yaml" ]; then
+  echo "warning: $conf/cassandra.yaml is not a file, so no settings are read from it, including those for security" >&2
+elif [ -z "$config" ] && ! is_config_redundant; then
   config=$conf/cassandra.yaml
   set -- --config "$config" "$@"
 fi
