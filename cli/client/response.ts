@@ -49,11 +49,21 @@ export class ServerError extends Error {
   readonly code: number
   /** The fields that follow the message. Their layout depends on the code and the protocol version. */
   readonly fields: Buffer
+  readonly warnings: readonly string[]
+  readonly traceId: Buffer | null
 
-  constructor(code: number, message: string, fields: Buffer) {
+  constructor(
+    code: number,
+    message: string,
+    fields: Buffer,
+    warnings: readonly string[] = [],
+    traceId: Buffer | null = null,
+  ) {
     super(message)
     this.code = code
     this.fields = fields
+    this.warnings = warnings
+    this.traceId = traceId
   }
 
   /** True if the same request may succeed later. After a timeout or failure, a write may have been applied. */
@@ -91,7 +101,13 @@ export function openResponse({ body, flags, opcode }: ResponseFrame): OpenedResp
       readValue(reader)
     }
   if (opcode === OPCODE.error)
-    throw new ServerError(reader.int32("code"), readString(reader), reader.bytes(reader.remaining, "fields"))
+    throw new ServerError(
+      reader.int32("code"),
+      readString(reader),
+      reader.bytes(reader.remaining, "fields"),
+      warnings,
+      traceId,
+    )
   return { reader, warnings, traceId }
 }
 

@@ -11,6 +11,7 @@
 //   PUT  /faults            fault injection (node/faults/node-faults.ts)
 //   POST /fault             fault injection by query parameters (node/faults/query-faults.ts)
 //   GET  /watch, /replicas  data for the cluster page (node-watch.ts)
+//   POST /stored-rows       this replica's rows, for the process that runs a local cluster (stored-rows-http.ts)
 //   GET  /                  the cluster page (page-http.ts)
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
@@ -45,6 +46,7 @@ export interface TestingState {
   watch(): NodeWatch
   /** Locates a partition on the ring. Throws an Error whose message is meant for the user. */
   findKey(table: string, key: readonly string[] | string): KeyPlace
+  serveStoredRows(request: IncomingMessage, response: ServerResponse): Promise<void>
   readonly dataDirectory: string
 }
 
@@ -205,6 +207,8 @@ function handleTestingRoute(
         url.searchParams.get("text") ?? url.searchParams.getAll("key"),
       ),
     )
+  else if (url.pathname === "/stored-rows")
+    testing.serveStoredRows(request, response).catch((error: Error) => send(response, 500, { error: error.message }))
   else return servePage(request, response, url.pathname, testing.dataDirectory)
   return true
 }

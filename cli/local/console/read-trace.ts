@@ -1,0 +1,91 @@
+// Reads a trace from system_traces, and puts the events of all nodes on one time axis.
+import { setTimeout as sleep } from "node:timers/promises"
+import { timeUuidMs } from "../../../cql/functions/time-functions.ts"
+import { formatInet } from "../../../data/types/inet.ts"
+import type { LocalCluster } from "../../../node/local/local-cluster.ts"
+import type { LocalNode } from "../../../node/local/local-node.ts"
+import type { Connection } from "../../client/connection.ts"
+import type { Row } from "../../client/response.ts"
+import { ControlError, type RouteContext } from "../control/route.ts"
+import { textField } from "./body-fields.ts"
+import type { TraceEvent, TraceResponse } from "./query-responses.ts"
+import { withUserConnection } from "./user-connection.ts"
+
+const MAX_EVENTS = 500
+const WAIT_MS = 10_000
+const POLL_MS = 100
+const SELECT_EVENTS = `SELECT event_id, activity, source, source_port, source_elapsed FROM system_traces.events
+  WHERE session_id = ? LIMIT ${MAX_EVENTS + 1}`
+
+export function readTrace(context: RouteContext): Promise<TraceResponse> {
+  const id = Buffer.from(textField(context.body, "traceId"), "hex")
+  if (id.length !== 16) throw new ControlError(400, "traceId: expected 32 hexadecimal digits")
+  const coordinator = textField(context.body, "node")
+  return withUserConnection(context, coordinator, async (connection) => {
+    const durationMicros = await waitForDuration(connection, id)
+    const { rows } = await connection.query(SELECT_EVENTS, { values: [id] })
+    const events = rows.slice(0, MAX_EVENTS).map((row) => eventOf(context.cluster, row))
+    const first = events.find(({ node }) => node === coordinator) ?? events[0]
+    const startMicros = first === undefined ? 0 : first.atMicros - first.elapsedMicros
+    const shifts = new Map(context.cluster.nodes.map((node) => [node.name, clockShift(events, coordinator, node)]))
+    return {
+      durationMicros,
+      isCut: rows.length > MAX_EVENTS,
+      events: events
+        .map(({ node, activity, atMicros }) => ({
+          node,
+          activity,
+          atMicros: Math.max(0, atMicros + (shifts.get(node) ?? 0) - startMicros),
+        }))
+        .toSorted((a, b) => a.atMicros - b.atMicros),
+    }
+  })
+}
+
+/** The coordinator writes a trace in the background, and its duration last. */
+async function waitForDuration(connection: Connection, id: Buffer): Promise<number> {
+  for (const deadlineMs = performance.now() + WAIT_MS; performance.now() < deadlineMs; await sleep(POLL_MS)) {
+    const { rows } = await connection.query("SELECT duration FROM system_traces.sessions WHERE session_id = ?", {
+      values: [id],
+    })
+    const durationMicros = rows[0]?.[0]?.readInt32BE(0)
+    if (durationMicros !== undefined) return durationMicros
+  }
+  throw new ControlError(409, `it was not stored within ${WAIT_MS / 1000} seconds`)
+}
+
+/**
+ * Even without injected skew, the processes' clocks differ by up to a millisecond, which is longer than a message takes.
+ * Returns the smallest correction that puts a replica's first exchange with the coordinator in causal order.
+ */
+function clockShift(events: readonly TraceEvent[], coordinator: string, { name, address }: LocalNode): number {
+  const timeOf = (node: string, text: string): number | undefined =>
+    events.find((event) => event.node === node && `${event.activity} `.includes(text))?.atMicros
+  const [sent, arrived] = [timeOf(coordinator, `message to /${address} `), timeOf(name, "")]
+  if (name === coordinator || sent === undefined || arrived === undefined) return 0
+  const responded = timeOf(name, "Enqueuing response") ?? arrived
+  const received = timeOf(coordinator, `_RSP message received from /${address} `) ?? Infinity
+  return Math.max(sent + 1 - arrived, Math.min(0, received - 1 - responded))
+}
+
+function eventOf(
+  { nodes, faults }: LocalCluster,
+  [id, activity, source, port, elapsed]: Row,
+): TraceEvent & { readonly elapsedMicros: number } {
+  const address = source ? formatInet(source) : "unknown"
+  const node = nodes.find((each) => each.address === address && each.listenPort === port?.readInt32BE(0))
+  const skewMs = node === undefined ? 0 : (faults.of(node)?.clock.wallMs ?? 0)
+  return {
+    node: node?.name ?? address,
+    activity: activity?.toString() ?? "",
+    atMicros: microsOf(id as Buffer) - skewMs * 1000,
+    elapsedMicros: elapsed?.readInt32BE(0) ?? 0,
+  }
+}
+
+/** The time of a timeuuid, in microseconds since 1970. */
+function microsOf(id: Buffer): number {
+  const high = (id.readUInt16BE(6) & 0x0fff) * 2 ** 16 + id.readUInt16BE(4)
+  const stepsInMs = ((high % 10_000) * 2 ** 32 + id.readUInt32BE(0)) % 10_000
+  return timeUuidMs(id) * 1000 + Math.floor(stepsInMs / 10)
+}

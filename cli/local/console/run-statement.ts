@@ -1,0 +1,89 @@
+// Runs one statement of the Query panel, and formats one page of its result. The statement's own failure is an ordinary
+// response, because it has a coordinator, a duration and perhaps a trace.
+import { CONSISTENCY, ERROR_CODE, consistencyName } from "../../../cql/errors.ts"
+import { typeName } from "../../../data/types/type-name.ts"
+import type { RequestOptions } from "../../client/connection.ts"
+import { ClientTimeoutError, ConnectionError } from "../../client/frame-socket.ts"
+import { type Result, ServerError } from "../../client/response.ts"
+import { ControlError, type RouteContext } from "../control/route.ts"
+import { fieldOf, optionalTextField, textField } from "./body-fields.ts"
+import type { StatementResponse } from "./query-responses.ts"
+import { shownValue } from "./shown-value.ts"
+import { runningNode, withUserConnection } from "./user-connection.ts"
+
+type Outcome = Omit<StatementResponse, "coordinator" | "elapsedMs">
+
+const PAGE_SIZE = 100
+/** The drivers' names for the errors, where they differ from those in ERROR_CODE. */
+const ERROR_NAMES: Readonly<Record<string, string>> = {
+  syntax: "SyntaxException",
+  invalid: "InvalidRequest",
+  config: "ConfigurationException",
+  server: "ServerError",
+  protocol: "ProtocolException",
+  truncate: "TruncateError",
+}
+
+export function runStatement(context: RouteContext): Promise<StatementResponse> {
+  const statement = textField(context.body, "statement")
+  const options = optionsOf(context.body)
+  const { name } = runningNode(context.cluster, optionalTextField(context.body, "node"))
+  return withUserConnection(context, name, async (connection) => {
+    const startMs = performance.now()
+    const result = await connection.query(statement, options).catch((error: Error) => error)
+    const elapsedMs = performance.now() - startMs
+    return {
+      coordinator: name,
+      elapsedMs,
+      ...(result instanceof Error ? failureOf(result) : outcomeOf(statement, result)),
+    }
+  })
+}
+
+function optionsOf(body: unknown): RequestOptions {
+  const level = optionalTextField(body, "consistency") ?? "ONE"
+  const consistency = Object.values(CONSISTENCY).find((each) => consistencyName(each) === level)
+  if (consistency === undefined) throw new ControlError(400, `consistency: ${level} is not a consistency level`)
+  const [keyspace, pagingState] = [optionalTextField(body, "keyspace"), optionalTextField(body, "pagingState")]
+  return {
+    consistency,
+    pageSize: PAGE_SIZE,
+    isTraced: fieldOf(body, "isTraced") === true,
+    ...(keyspace === undefined ? {} : { keyspace }),
+    ...(pagingState === undefined ? {} : { pagingState: Buffer.from(pagingState, "base64") }),
+  }
+}
+
+function outcomeOf(
+  statement: string,
+  { kind, columns, rows, warnings, keyspace, pagingState, traceId }: Result,
+): Outcome {
+  const isDescribe = /^\s*desc(ribe)?\b/i.test(statement)
+  return {
+    kind,
+    error: null,
+    warnings,
+    keyspace,
+    columns: columns.map(({ name, type }) => ({ name, type: typeName(type) })),
+    rows: rows.map((row) =>
+      columns.map(({ name, type }, index) => {
+        const bytes = row[index] ?? null
+        if (bytes === null) return null
+        return isDescribe && name === "create_statement" ? bytes.toString() : shownValue(type, bytes)
+      }),
+    ),
+    pagingState: pagingState?.toString("base64") ?? null,
+    traceId: traceId?.toString("hex") ?? null,
+  }
+}
+
+function failureOf(error: Error): Outcome {
+  const empty = { kind: "error", columns: [], rows: [], pagingState: null, keyspace: null } as const
+  if (error instanceof ConnectionError || error instanceof ClientTimeoutError)
+    return { ...empty, warnings: [], traceId: null, error: `The statement may or may not have run: ${error.message}` }
+  if (!(error instanceof ServerError)) throw error
+  const [key = "error"] = Object.entries(ERROR_CODE).find(([, code]) => code === error.code) ?? []
+  const name = ERROR_NAMES[key] ?? key.charAt(0).toUpperCase() + key.slice(1)
+  const { message, warnings, traceId } = error
+  return { ...empty, warnings, traceId: traceId?.toString("hex") ?? null, error: `${name}: ${message}` }
+}

@@ -1,0 +1,89 @@
+// The CQL editor. Tab accepts a completion, and otherwise moves the focus, so the editor is no trap for the keyboard.
+import { acceptCompletion, autocompletion, closeCompletion } from "@codemirror/autocomplete"
+import { defaultKeymap, history, historyKeymap } from "@codemirror/commands"
+import { SQLDialect } from "@codemirror/lang-sql"
+import { HighlightStyle, bracketMatching, syntaxHighlighting } from "@codemirror/language"
+import { EditorView, keymap, lineNumbers, placeholder } from "@codemirror/view"
+import { tags } from "@lezer/highlight"
+import { KEYWORDS, type Names, TYPES, complete } from "./completion.ts"
+
+export interface Editor {
+  readonly element: HTMLElement
+  /** Returns the selection, or all text if nothing is selected. */
+  script(): string
+  /** Adds a statement at the end, and selects it. */
+  append(statement: string): void
+  /** Inserts text at the cursor. */
+  insert(text: string): void
+}
+
+const CQL = SQLDialect.define({
+  keywords: KEYWORDS.join(" "),
+  types: TYPES,
+  slashComments: true,
+  doubleDollarQuotedStrings: true,
+})
+const HIGHLIGHTS = HighlightStyle.define([
+  { tag: tags.keyword, class: "cql-keyword" },
+  { tag: tags.string, class: "cql-string" },
+  { tag: tags.special(tags.string), class: "cql-name" },
+  { tag: [tags.number, tags.bool, tags.null, tags.typeName], class: "cql-constant" },
+  { tag: tags.comment, class: "cql-comment" },
+])
+
+export function makeEditor(styleNonce: string, names: () => Names, run: () => void): Editor {
+  const runCommand = (target: EditorView): boolean => {
+    closeCompletion(target)
+    run()
+    return true
+  }
+  const view = new EditorView({
+    extensions: [
+      EditorView.cspNonce.of(styleNonce),
+      EditorView.contentAttributes.of({ "aria-label": "CQL statements" }),
+      EditorView.lineWrapping,
+      EditorView.domEventHandlers({ beforeinput: typeOverSelection }),
+      CQL.language,
+      syntaxHighlighting(HIGHLIGHTS),
+      bracketMatching(),
+      lineNumbers(),
+      history(),
+      placeholder("SELECT * FROM system.local;"),
+      autocompletion({ override: [(context) => complete(context, names())], icons: false, interactionDelay: 0 }),
+      keymap.of([
+        { key: "Ctrl-Enter", run: runCommand },
+        { key: "Cmd-Enter", run: runCommand },
+        { key: "Tab", run: acceptCompletion },
+        ...defaultKeymap,
+        ...historyKeymap,
+      ]),
+    ],
+  })
+  return {
+    element: view.dom,
+    script() {
+      const { from, to, empty } = view.state.selection.main
+      return empty ? view.state.doc.toString() : view.state.sliceDoc(from, to)
+    },
+    append(statement) {
+      const { length } = view.state.doc
+      const kept = view.state.doc.toString().trimEnd()
+      const insert = (kept === "" ? "" : kept.endsWith(";") ? "\n" : ";\n") + statement
+      const head = kept.length + insert.length
+      const selection = { anchor: head - statement.length, head }
+      view.dispatch({ changes: { from: kept.length, to: length, insert }, selection, scrollIntoView: true })
+      view.focus()
+    },
+    insert(text) {
+      view.dispatch(view.state.replaceSelection(text))
+      view.focus()
+    },
+  }
+}
+
+/** Chromium would copy the replaced text's colour into a style attribute, which the Content-Security-Policy forbids. */
+function typeOverSelection({ inputType, data }: InputEvent, view: EditorView): boolean {
+  if (inputType !== "insertText" || data === null || view.state.selection.main.empty) return false
+  view.dispatch(view.state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true })
+  return true
+}

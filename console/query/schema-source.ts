@@ -1,0 +1,53 @@
+// Keeps a panel's copy of the schema current, including changes that other clients make.
+import type { SchemaKeyspace, SchemaResponse, SchemaTable } from "../../cli/local/console/query-responses.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { ResponseError } from "../frame/connection.ts"
+import type { PanelContext } from "../frame/panel.ts"
+
+const REFRESH_MS = 5000
+
+export class SchemaSource {
+  keyspaces: readonly SchemaKeyspace[] = []
+  error: Error | null = null
+  readonly #context: PanelContext
+  readonly #onChange: () => void
+  #node: string | undefined
+  #requests = 0
+  #dueMs = 0
+
+  /** The schema is read only while `panel` is shown. */
+  constructor(panel: HTMLElement, context: PanelContext, onChange: () => void) {
+    this.#context = context
+    this.#onChange = onChange
+    context.onLogin(() => void this.refresh())
+    context.onWatch(({ nodes }) => {
+      // A node that is cut off misses schema changes, so ask the one that reaches the most others.
+      this.#node = nodes.toSorted((a, b) => (b.figures?.up.length ?? 0) - (a.figures?.up.length ?? 0))[0]?.name
+      if (panel.hidden) this.#dueMs = 0
+      else if (performance.now() >= this.#dueMs && !isLoginError(this.error)) void this.refresh()
+    })
+  }
+
+  async refresh(): Promise<void> {
+    const number = ++this.#requests
+    this.#dueMs = Infinity
+    const result = await this.#context
+      .request<SchemaResponse>("POST", "/console/schema", { node: this.#node })
+      .catch((error: Error) => error)
+    if (number !== this.#requests) return
+    this.#dueMs = performance.now() + REFRESH_MS
+    this.error = result instanceof Error ? result : null
+    if (!(result instanceof Error)) this.keyspaces = result.keyspaces
+    else if (isLoginError(result)) this.keyspaces = []
+    this.#onChange()
+  }
+}
+
+/** Such a request must not be repeated automatically, because failed logins delay all logins from this address. */
+export function isLoginError(error: unknown): boolean {
+  return error instanceof ResponseError && error.status === 401
+}
+
+export function qualifiedName({ keyspace, name }: SchemaTable): string {
+  return `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}`
+}
