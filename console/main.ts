@@ -43,22 +43,28 @@ document.body.append(
 poller.listen(() => void login.check())
 poller.listen((watch, before) => summary.update(watch, before))
 poller.listen((watch, before) => ring.update(watch, before))
+poller.listen(({ events }) => {
+  // A command from a terminal or another page outdates the result of this page's last one.
+  const text = events.findLast(({ node }) => node === null)?.text
+  if (text !== undefined && status.className === "done" && text !== status.textContent) showStatus("done", text)
+})
 mountTabs(tabs, panels, PANELS, context)
 void poller.run()
 
 async function command(path: string, body: object = {}): Promise<void> {
-  const show = (className: string, text: string): void => {
-    Object.assign(status, { className, textContent: text, title: text })
-  }
-  show("", "Working…")
+  showStatus("", "Working…")
   await connection.request<{ done: string }>("POST", path, body).then(
-    ({ done }) => show("", done),
+    ({ done }) => showStatus("done", done),
     (error: Error) => {
-      show("error", error.message)
+      showStatus("error", error.message)
       if (error instanceof ResponseError && error.status === 401) login.open(error.message)
     },
   )
   await poller.refresh()
+}
+
+function showStatus(className: string, text: string): void {
+  Object.assign(status, { className, textContent: text, title: text })
 }
 
 function fault(...args: string[]): Promise<void> {

@@ -80,10 +80,13 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
     }
     if (report === null) return { ...common, figures: null }
     if (report.stoppedBy !== null) return { ...common, state: "failed", figures: null }
-    const { ring: _, ...stats } = report
+    const { ring: tokens, ...stats } = report
+    // A node that is being added is no replica until it has tokens.
+    const owners = new Set(tokens.map(([, owner]) => owner))
+    const levels = levelsOf(owners.size, stats.up.filter((place) => owners.has(place)).length)
     const up = stats.up.map(nameOf)
     const sent = Object.fromEntries(Object.entries(stats.sent).map(([place, count]) => [nameOf(place), count]))
-    return { ...common, figures: { ...stats, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
+    return { ...common, figures: { ...stats, up, sent, levels } }
   })
   const ring = answers.find((answer) => answer !== null)?.ring ?? []
   return {

@@ -5,7 +5,7 @@
 //     const ui = useConsole({ panel: "traffic" })
 //     test("…", () => ui.page.getByRole("button").click())
 //   })
-import { existsSync } from "node:fs"
+import { existsSync, writeFileSync } from "node:fs"
 import { resolve } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { type Browser, type Page, chromium } from "playwright-core"
@@ -14,6 +14,7 @@ import { sendControlRequest } from "../../cli/local/cluster-command.ts"
 import { superuserCredentials } from "../../cli/local/local-connection.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { type Launched, launch, temporaryDirectory } from "../processes/launcher.ts"
+import { paletteScreenshot } from "./palette-png.ts"
 
 export interface ConsoleOptions {
   /** Defaults to 3. */
@@ -72,7 +73,7 @@ export function useConsole({
     directory = temporaryDirectory()
     const options = ["--empty", "--nodes", String(nodes)]
     launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, options, nodeArguments)
-    browser = await chromium.launch({ executablePath: BROWSER as string, args: ["--no-sandbox"] })
+    browser = await chromium.launch({ executablePath: BROWSER as string, args: ["--no-sandbox", "--disable-lcd-text"] })
     await executeAll(statements)
   })
   beforeEach(async () => {
@@ -103,7 +104,7 @@ export function useConsole({
     faults: async () => ((await control("GET", "/faults"))["faults"] as { words: string }[]).map(({ words }) => words),
     async screenshot(name) {
       if (process.env["SCREENSHOTS"] === undefined) return
-      await page.screenshot({ path: resolve(import.meta.dirname, `../../docs/images/${name}.png`) })
+      writeFileSync(resolve(import.meta.dirname, `../../docs/images/${name}.png`), await paletteScreenshot(page))
     },
   }
 }

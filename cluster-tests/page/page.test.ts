@@ -97,7 +97,10 @@ describe.skipIf(!HAS_BROWSER)("the Cluster panel", () => {
     ] as const) {
       await ui.page.emulateMedia({ colorScheme })
       await ui.page.setViewportSize({ width, height })
-      expect(await ui.page.evaluate("document.documentElement.scrollWidth"), name).toBeLessThanOrEqual(width)
+      for (const tab of ["Traffic", "Cluster"]) {
+        await ui.page.getByRole("tab", { name: tab }).click()
+        expect(await ui.page.evaluate("document.documentElement.scrollWidth"), name).toBeLessThanOrEqual(width)
+      }
       if (name === "page-dark") await ui.screenshot(name)
     }
   })

@@ -1,7 +1,7 @@
 // Asks before a node is removed, because that deletes its data directory.
 import { make } from "../frame/dom.ts"
 
-export function confirmRemoval(node: string, isRunning: boolean): Promise<boolean> {
+export function confirmRemoval(node: string, isRunning: boolean, servesPage: boolean): Promise<boolean> {
   const effect = isRunning
     ? `${node} streams its data to the other nodes and leaves the ring.`
     : `The other nodes take over the ranges of ${node}. It is not running, so data that only it has is lost.`
@@ -12,6 +12,7 @@ export function confirmRemoval(node: string, isRunning: boolean): Promise<boolea
     { "aria-label": `Remove ${node}?` },
     make("h2", {}, `Remove ${node}?`),
     make("p", {}, `${effect} Its data directory is then deleted.`),
+    make("p", { hidden: !servesPage }, "This page then reloads from another node."),
     make("div", { class: "actions" }, cancel, remove),
   )
   document.body.append(dialog)

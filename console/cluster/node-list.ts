@@ -34,7 +34,7 @@ export function makeNodeList(context: PanelContext): HTMLElement {
   return make("section", { tabindex: -1 }, make("div", { class: "heading" }, make("h2", {}, "Nodes"), add), list)
 }
 
-function makeRow({ name, address, nativePort }: WatchedNode, context: PanelContext): Row<Entry> {
+function makeRow({ name, address, nativePort, admin }: WatchedNode, context: PanelContext): Row<Entry> {
   // The label of a button is its verb. Restarting a failed node is also `start`.
   const sendVerb = (label: string): Promise<void> =>
     context.command(`/nodes/${name}/${label === "Restart" ? "start" : label.toLowerCase()}`)
@@ -44,7 +44,7 @@ function makeRow({ name, address, nativePort }: WatchedNode, context: PanelConte
     makeButton(label, () => context.fault(kind, name, ...args)),
   )
   const remove = makeButton("Remove", async () => {
-    if (await confirmRemoval(name, element.dataset["state"] !== "stopped"))
+    if (await confirmRemoval(name, element.dataset["state"] !== "stopped", admin === location.origin))
       await context.command(`/console/nodes/${name}/remove`)
   })
   remove.classList.add("remove")
@@ -91,7 +91,9 @@ function makeButton(label: string, action: (label: string) => unknown): HTMLButt
 function summaryOf({ state, figures }: WatchedNode, watch: Watch): string {
   if (figures === null) return state === "running" ? "no response" : state
   const levels = LEVELS.filter((level) => figures.levels.includes(level))
-  const down = watch.nodes.map(({ name }) => name).filter((name) => !figures.up.includes(name))
+  const down = [...new Set(watch.ring.map(([, owner]) => owner))]
+    .toSorted()
+    .filter((name) => !figures.up.includes(name))
   const pending = [
     figures.hintBytes > 0 ? `${shortCount(figures.hintBytes)} bytes of hints` : "",
     figures.viewUpdates > 0 ? `${shortCount(figures.viewUpdates)} view updates` : "",

@@ -54,6 +54,9 @@ export class Connection {
     }).catch((cause: unknown) => {
       throw new Error("the connection was lost, so the request may or may not have taken effect", { cause })
     })
+    // The cluster accepts requests only from its nodes' pages, so a page cannot outlive the removal of its node.
+    if (response.ok && target === location.origin && path.endsWith("/remove"))
+      location.replace(`${origin}/${location.hash}`)
     return resultOf(response)
   }
 

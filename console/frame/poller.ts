@@ -12,7 +12,7 @@ export class Poller {
   readonly #onError: (error: Error) => void
   readonly #listeners: Listener[] = []
   #latest: Watch | null = null
-  #lastEvent = 0
+  #lastEvent: Watch["events"][number] | undefined
   #pending: Promise<void> = Promise.resolve()
 
   constructor(connection: Connection, onError: (error: Error) => void) {
@@ -34,18 +34,24 @@ export class Poller {
 
   /** Polls once. Polls run one after another, so that no event is delivered twice. */
   refresh(): Promise<void> {
-    this.#pending = this.#pending.then(() =>
-      this.#connection
-        .request<Watch>("GET", `/watch?after=${this.#lastEvent}`)
-        .then((watch) => this.#deliver(watch), this.#onError),
-    )
+    this.#pending = this.#pending.then(() => this.#fetch().then((watch) => this.#deliver(watch), this.#onError))
     return this.#pending
+  }
+
+  /** Asks for the last known event again. If it is gone, the cluster was restarted and numbers its events from 1. */
+  async #fetch(): Promise<Watch> {
+    const last = this.#lastEvent
+    const watch = await this.#connection.request<Watch>("GET", `/watch?after=${(last?.number ?? 1) - 1}`)
+    if (last === undefined) return watch
+    if (watch.events[0]?.atMs === last.atMs) return { ...watch, events: watch.events.slice(1) }
+    this.#lastEvent = undefined
+    return this.#fetch()
   }
 
   #deliver(watch: Watch): void {
     const before = this.#latest
     this.#latest = watch
-    this.#lastEvent = watch.events.at(-1)?.number ?? this.#lastEvent
+    this.#lastEvent = watch.events.at(-1) ?? this.#lastEvent
     this.#connection.setNodes(watch.nodes)
     for (const listener of this.#listeners) {
       try {

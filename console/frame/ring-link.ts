@@ -1,7 +1,7 @@
 // Draws both directions of the link between two nodes. It is a toggle button that cuts and heals the link.
 import { type Row, makeSvg, setAttributes, setText } from "./dom.ts"
 import type { PanelContext } from "./panel.ts"
-import { placeOf } from "./ring-geometry.ts"
+import { SIZE, placeOf } from "./ring-geometry.ts"
 import { type Watch, type WatchedLink, colorOf, rateOf } from "./watch.ts"
 
 export interface Pair {
@@ -39,7 +39,9 @@ export function makeLink(first: Pair, fault: PanelContext["fault"]): Row<Pair> {
       for (const direction of directions) direction.update(pair)
       setAttributes(element, { "aria-pressed": String(isCut) })
       setAttributes(hit, { d: `M${x1},${y1}L${x2},${y2}` })
-      setAttributes(label, { x: (x1 + x2) / 2, y: (y1 + y2) / 2 })
+      // The links between opposite nodes all cross at the centre.
+      const along = Math.hypot(x1 + x2 - SIZE, y1 + y2 - SIZE) < 1 && pair.watch.nodes.length > 2 ? 0.33 : 0.5
+      setAttributes(label, { x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along })
       setText(label, isCut ? "✕" : describe(faults))
     },
   }

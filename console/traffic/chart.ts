@@ -70,7 +70,8 @@ export class Chart {
       ms: 1,
       padding: [8, 0, hasTimeAxis ? 0 : 8, 0],
       legend: { show: false },
-      cursor: { y: false, points: { show: false }, drag: { x: false, y: false }, sync: { key: "traffic" } },
+      // Keep the cursor's points: without them, uPlot throws in delSeries.
+      cursor: { y: false, points: { size: 6 }, drag: { x: false, y: false }, sync: { key: "traffic" } },
       // An invisible series of zeros keeps the axes of a chart that has no other series.
       series: [{}, { points: { show: false } }],
       scales: {
@@ -84,7 +85,7 @@ export class Chart {
           size: hasTimeAxis ? 22 : 0,
           values: (plot, ticks) => ticks.map((atMs) => (hasTimeAxis ? this.#timeLabel(plot, atMs) : "")),
         },
-        { ...axis, space: 20, size: AXIS_WIDTH, values: (_, ticks) => ticks.map(format) },
+        { ...axis, space: 24, size: AXIS_WIDTH, values: (_, ticks) => ticks.map(format) },
       ],
       hooks: { drawAxes: [(plot) => this.#shadeFaults(plot)], setCursor: [(plot) => this.#updateLegend(plot)] },
     }

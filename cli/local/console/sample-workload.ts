@@ -28,7 +28,9 @@ interface Coordinator {
 }
 
 const TICK_MS = 20
-const REQUESTS_PER_TICK = 4
+const REQUEST_INTERVAL_MS = 5
+/** Timers are late on a busy machine. A tick makes up for this much of the delay. */
+const MAX_CATCH_UP_MS = 200
 const MAX_IN_FLIGHT_PER_NODE = 256
 const RECONNECT_MS = 1000
 const MAX_MINUTES = 30
@@ -40,6 +42,7 @@ export class SampleWorkload {
   readonly #endMs = performance.now() + MAX_MINUTES * 60_000
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref()
   #turn = 0
+  #dueMs = performance.now()
   #isStopped = false
 
   constructor(options: WorkloadOptions) {
@@ -64,7 +67,9 @@ export class SampleWorkload {
     const reason = coordinators[0]?.rejection ?? null
     if (reason !== null && coordinators.every(({ rejection }) => rejection !== null)) return this.#end(reason)
     const connected = coordinators.filter(({ connection }) => connection?.isClosed === false)
-    for (let count = 0; count < REQUESTS_PER_TICK && connected.length > 0; count++)
+    const nowMs = performance.now()
+    this.#dueMs = Math.max(this.#dueMs, nowMs - MAX_CATCH_UP_MS)
+    for (; this.#dueMs < nowMs && connected.length > 0; this.#dueMs += REQUEST_INTERVAL_MS)
       void this.#send(connected[this.#turn++ % connected.length] as Coordinator)
   }
 

@@ -41,6 +41,8 @@ export class TrafficHistory {
 
   async #run(): Promise<void> {
     this.#isSampling = true
+    // The charts would join older samples to the new ones across the gap.
+    this.#samples = []
     let before: Reading | null = null
     while (this.#samplesLeft-- > 0) {
       const now = await watchCluster(this.#cluster)
