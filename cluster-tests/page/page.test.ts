@@ -1,5 +1,6 @@
 // Drives the console in a real browser, injecting and healing faults as a user would. SCREENSHOTS=1 regenerates the
 // screenshots in the documentation.
+import type { Locator } from "playwright-core"
 import { describe, expect, test } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { HAS_BROWSER, ORIGIN, useConsole } from "./console-page.ts"
@@ -14,6 +15,8 @@ const statements = [
 describe.skipIf(!HAS_BROWSER)("the Cluster panel", () => {
   const ui = useConsole({ statements })
   const { faults } = ui
+  const inject = (button: Locator): Promise<unknown> =>
+    Promise.all([ui.page.waitForResponse(/\/cluster\/faults$/), button.click()])
 
   test("one click cuts a link, and another heals it", async () => {
     const line = ui.page.locator(".pair", { has: ui.page.locator("title", { hasText: "node1 and node2" }) })
@@ -31,9 +34,9 @@ describe.skipIf(!HAS_BROWSER)("the Cluster panel", () => {
   test("each button injects the fault that it names, and one button heals them all", async () => {
     const node = ui.page.getByRole("group", { name: "node2" })
     for (const name of ["Cut off", "Clock +3s", "Disk full", "Disk slow", "Disk broken"])
-      await node.getByRole("button", { name }).click()
+      await inject(node.getByRole("button", { name }))
     for (const name of ["Delay 50 ms", "Lose 5%", "An hour passes", "One write times out"])
-      await ui.page.getByRole("button", { name }).click()
+      await inject(ui.page.getByRole("button", { name }))
     await expect
       .poll(faults)
       .toEqual([

@@ -66,13 +66,20 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
 
   test("an application's own requests and injected errors are charted", async () => {
     const startMs = Date.now()
-    await ui.execute("INSERT INTO app.t (k) VALUES (1)")
+    // A sample leaves out a node that is slow to respond, so the requests are repeated.
     await expect
-      .poll(async () => (await samplesAfter(startMs)).some(({ writesPerSecond }) => writesPerSecond > 0))
+      .poll(async () => {
+        await ui.execute("INSERT INTO app.t (k) VALUES (1)")
+        return (await samplesAfter(startMs)).some(({ writesPerSecond }) => writesPerSecond > 0)
+      })
       .toBe(true)
     await ui.control("POST", "/faults", ["reply", "--table", "app.t", "--error", "Overloaded"])
-    await expect(ui.execute("INSERT INTO app.t (k) VALUES (2)")).rejects.toThrow(/./)
-    await shows("Errors", /Overloaded/)
+    await expect
+      .poll(async () => {
+        await ui.execute("INSERT INTO app.t (k) VALUES (2)").catch(() => undefined)
+        return ui.page.getByRole("figure", { name: "Errors" }).textContent()
+      })
+      .toContain("Overloaded")
   })
 
   test("the workload uses the selected level, and reconnects to a restarted node", async () => {
