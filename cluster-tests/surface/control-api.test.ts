@@ -129,12 +129,14 @@ test("heal touches only what it is given, and everything if it is given nothing"
 
 test("when heal responds, the nodes of a partition have marked each other as up", async () => {
   const before = (await events()).at(-1)!.number
-  await call("POST /v1/faults", { command: "partition node3" })
+  const { id } = await call("POST /v1/faults", { command: "partition node3" })
   await expect
     .poll(() => events(before), POLL)
     .toContainEqual(expect.objectContaining({ node: "node1", text: "marks node3 as down" }))
-  await call("POST /v1/heal")
-  expect(await (await fetch(`http://${FIRST_ADDRESS}:7199/watch`)).json()).toHaveProperty("up.length", 3)
+  const { nodes } = (await call("GET /v1/nodes")) as { nodes: { address: string }[] }
+  await call("POST /v1/heal", { faults: [id] })
+  const reports = nodes.map(async ({ address }) => (await fetch(`http://${address}:7199/watch`)).json())
+  for (const report of await Promise.all(reports)) expect(report).toHaveProperty("up.length", 3)
 })
 
 test("ending a disk fault restarts the node that it has stopped", async () => {
