@@ -1,5 +1,5 @@
 // Builds the command lines that messages suggest to the user.
-import { resolve } from "node:path"
+import { relative, resolve } from "node:path"
 
 export const DEFAULT_DATA = ".belvedere"
 /**
@@ -8,8 +8,9 @@ export const DEFAULT_DATA = ".belvedere"
  */
 export function commandText(command: "chaos" | "cluster" | "cqlsh" | "start"): string {
   if (!import.meta.url.endsWith(".ts")) return `npx belvedere ${command}`
-  if (command === "chaos" || command === "cluster") return `npm run belvedere -- ${command}`
-  return { cqlsh: "npm run cqlsh --", start: "npm start --" }[command]
+  // An npm script would run the user's command in another directory.
+  if (command === "chaos") return `node ${shellWord(relative(".", process.argv[1] as string))} chaos`
+  return { cluster: "npm run belvedere -- cluster", cqlsh: "npm run cqlsh --", start: "npm start --" }[command]
 }
 
 /** Returns the command line that runs `belvedere cluster` with `args` against the cluster in `directory`. */

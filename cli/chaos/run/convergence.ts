@@ -22,9 +22,13 @@ const MAX_REPAIR_PASSES = 4
 const MAX_ATTEMPTS = 3
 
 /** Heals the cluster and checks it. A check that could not be completed is reported as "unknown". */
-export async function checkConvergence(cluster: LocalCluster, interrupt: AbortSignal): Promise<Convergence> {
+export async function checkConvergence(
+  cluster: LocalCluster,
+  interrupt: AbortSignal,
+  send = askNode,
+): Promise<Convergence> {
   const signal = AbortSignal.any([interrupt, AbortSignal.timeout(TIMEOUT_MS)])
-  const check = new ConvergenceCheck(cluster, signal)
+  const check = new ConvergenceCheck(cluster, signal, send)
   for (let attempt = 1; ; attempt++) {
     try {
       await healEverything(cluster, signal)
@@ -41,10 +45,12 @@ class ConvergenceCheck {
   readonly totals = { repairedMutations: 0, verifiedViews: 0, skippedViews: 0 }
   readonly #cluster: LocalCluster
   readonly #signal: AbortSignal
+  readonly #send: typeof askNode
 
-  constructor(cluster: LocalCluster, signal: AbortSignal) {
+  constructor(cluster: LocalCluster, signal: AbortSignal, send: typeof askNode) {
     this.#cluster = cluster
     this.#signal = signal
+    this.#send = send
   }
 
   async tables(): Promise<string[]> {
@@ -113,6 +119,6 @@ class ConvergenceCheck {
 
   #ask<T>(verb: string, parameters: Record<string, string>, node = this.#cluster.nodes[0] as LocalNode): Promise<T> {
     const target = { host: node.address, port: String(node.adminPort) }
-    return askNode(target, verb, Object.entries(parameters), undefined, this.#signal) as Promise<T>
+    return this.#send(target, verb, Object.entries(parameters), undefined, this.#signal) as Promise<T>
   }
 }
