@@ -8,18 +8,24 @@ import type { ClientClocks } from "./client-clocks.ts"
 import { type Occurrence, cellText, rowName, step } from "./finding.ts"
 import { type History, type Request, cellId, firstFrom, partitionId } from "./history.ts"
 import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
-import { findRetries } from "./retries.ts"
+import { type Retry, findRetries } from "./retries.ts"
 
-/** A later serial read is not taken as a check of the outcome. Under faults, the read itself may need several attempts. */
+/** A later serial read is not taken as a check of the outcome. A paused node may hold the read for seconds. */
 const CHECK_WINDOW_MICROS = 15_000_000
+
+/** Identical requests by fingerprint, in the order of arrival. */
+type Attempts = ReadonlyMap<string, readonly Request[]>
 
 export function findConditionalRetries(history: History, clocks: ClientClocks): Occurrence[] {
   const conditionals = history.requests.filter(({ tested }) => tested !== undefined)
+  const attempts = Map.groupBy(history.requests, ({ fingerprint }) => fingerprint)
   const isHarmful = (first: Request, next: Request): boolean => ownCell(first, next) !== undefined
-  return findRetries(conditionals, clocks, isHarmful).flatMap(({ first, retry }): Occurrence[] => {
+  return findRetries(conditionals, clocks, isHarmful).flatMap((pair): Occurrence[] => {
+    const { first, retry } = pair
     const cell = ownCell(first, retry)
     const partition = first.writes?.[0]
-    if (cell === undefined || partition === undefined || isChecked(history, partition, first, retry)) return []
+    if (cell === undefined || partition === undefined) return []
+    if (isReadSerially(history, attempts, partition, pair) || continuesAsOwner(history, partition, pair)) return []
     return [
       {
         kind: "conditional-retried",
@@ -48,12 +54,33 @@ function ownCell(first: Request, retry: Request): RecordedCell | undefined {
   return own.find(({ value }) => value?.startsWith('"')) ?? own.findLast(({ value }) => value !== undefined)
 }
 
-function isChecked(history: History, partition: RecordedPartition, first: Request, retry: Request): boolean {
-  const { reads = [], writes = [] } = history.partitions.get(partitionId(partition)) ?? {}
-  const serialReads = reads
-    .slice(firstFrom(reads, first.startMicros), firstFrom(reads, retry.endMicros + CHECK_WINDOW_MICROS))
-    .filter(({ request }) => request.tested === undefined && request.consistency.endsWith("SERIAL"))
-  if (serialReads.length > 0) return true
+/**
+ * Whether the application tried a serial read soon after its last attempt at the update. During an outage, both can fail
+ * for a long time. A failed attempt has no partition in its record, so it is recognized by its fingerprint.
+ */
+function isReadSerially(
+  history: History,
+  attempts: Attempts,
+  partition: RecordedPartition,
+  { first, retry }: Retry,
+): boolean {
+  const attemptsOf = (fingerprint: string): readonly Request[] => attempts.get(fingerprint) ?? []
+  let untilMicros = retry.endMicros + CHECK_WINDOW_MICROS
+  for (const { startMicros, endMicros } of attemptsOf(retry.fingerprint))
+    if (startMicros < untilMicros) untilMicros = Math.max(untilMicros, endMicros + CHECK_WINDOW_MICROS)
+  const { reads = [] } = history.partitions.get(partitionId(partition)) ?? {}
+  const isSerialRead = ({ tested, consistency }: Request): boolean =>
+    tested === undefined && consistency.endsWith("SERIAL")
+  const fingerprints = new Set(
+    reads.filter(({ request }) => isSerialRead(request)).map(({ request }) => request.fingerprint),
+  )
+  return [...fingerprints]
+    .flatMap(attemptsOf)
+    .some((read) => isSerialRead(read) && read.startMicros >= first.startMicros && read.startMicros < untilMicros)
+}
+
+function continuesAsOwner(history: History, partition: RecordedPartition, { first, retry }: Retry): boolean {
+  const { writes = [] } = history.partitions.get(partitionId(partition)) ?? {}
   // Text and UUIDs are in quotes. Numbers are left out, because any client can read a version and name it.
   const ids = partition.cells.flatMap(({ value = "" }) => (/^".+"$/s.test(value) ? [value] : []))
   const next = writes
