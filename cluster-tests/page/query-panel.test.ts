@@ -39,6 +39,8 @@ SELECT * FROM orders WHERE id = 1`
     expect(await run(page, "SELECT count(*) FROM numbers")).toContain("Aggregation query used without partition key")
     expect(await run(page, "CREATE TABLE added (k int PRIMARY KEY)")).toBe("")
     await page.locator("#schema").getByText("added").waitFor()
+    const again = createKeyspace("again", 1)
+    expect(await run(page, `${again}; USE again; DROP KEYSPACE again; ${again}`)).toBe("")
   })
 
   test("a script stops at its first error", async () => {

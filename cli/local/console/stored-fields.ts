@@ -98,7 +98,7 @@ export function viewRowFields(
   const all = rowFields(view, live, nowSeconds)
   const ttlSeconds = all.reduce((first, { value }) => Math.min(first, value.ttlSeconds ?? Infinity), Infinity)
   const value: HeldValue = {
-    ...(texts.length === 0 ? { kind: "marker", text: "present" } : { kind: "value", text: texts.join(", ") }),
+    ...(texts.length === 0 ? { kind: "marker", text: "present" } : { kind: "value", text: texts.join("\n") }),
     // A visible entry has at least its witness.
     timestamp: timestampOf(latest(live.cells) as Cell),
     ...(ttlSeconds === Infinity ? {} : { ttlSeconds }),
