@@ -59,7 +59,7 @@ describe.skipIf(!HAS_BROWSER)("the Replicas panel", { timeout: 120_000 }, () => 
     await page.getByLabel("Only differences").uncheck()
     await ui.control("POST", "/faults", ["heal"])
     await eventually(() => verdict(page)).toBe("All replicas agree")
-    expect((await lines()).slice(-3)).toEqual([
+    await eventually(async () => (await lines()).slice(-3)).toEqual([
       everywhere("status", "shipped"),
       "View shop.orders_by_status status = shipped, id = 1042",
       everywhere("(row)", "customer: Acme"),

@@ -43,6 +43,8 @@ export async function readReplicas(context: RouteContext): Promise<ReplicasRespo
   const base = locate(cluster.nodes, answers, newest.base, (each) => each.base)
   const { lines, keyText, isCut } = comparePartition(newest.base.table, key, base.held)
   const groups: ComparedGroup[] = [{ ...base.group, id: "base", key: keyText, lines: lines.slice(0, MAX_LINES) }]
+  // The base rows may have changed since the first round.
+  const current = new Set([...answers.stored.values()].flatMap((each) => each.viewKeys.map(idOf)))
   const keptKeys: ViewKey[] = []
   for (const [index, viewKey] of viewKeys.entries()) {
     const partition = newest.views[index]
@@ -51,7 +53,7 @@ export async function readReplicas(context: RouteContext): Promise<ReplicasRespo
     const derived = base.group.replicas.flatMap((name) => answers.stored.get(name)?.views[index]?.derived ?? [])
     const row = compareViewRow({ ...partition, rows: derived }, viewKey.values, held)
     if (row.isVisible || held.size < group.replicas.length) keptKeys.push(viewKey)
-    if (row.isVisible || produced.some((each) => idOf(each) === idOf(viewKey)))
+    if (row.isVisible || current.has(idOf(viewKey)))
       groups.push({ ...group, id: idOf(viewKey), key: row.keyText, lines: row.lines.slice(0, MAX_LINES) })
   }
   if (newest.masked.length === 0) remember(lookup, keptKeys)
