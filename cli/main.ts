@@ -196,6 +196,16 @@ function addStart(program: Command): void {
     .option("--empty", "do not load the sample data set", false)
     .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
     .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))
+    .addOption(
+      new Option("--temporary", "use free ports; stop and delete the data when standard input closes").conflicts([
+        "data",
+        "shell",
+        "firstAddress",
+        "nativePort",
+        "listenPort",
+        "adminPort",
+      ]),
+    )
     .option("--json", "print one JSON object when the cluster is ready, and nothing else", false)
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
     .option("--listen-port <port>", "internode port", integer(1, 65535), DEFAULTS.listenPort)

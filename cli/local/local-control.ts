@@ -8,7 +8,7 @@
 // control/routes.ts lists the routes. control/openapi.ts describes the public ones, and the statuses of errors.
 //
 // Every request must carry the token, so that only a user who can read the data directory can control the cluster;
-// other users and arbitrary web pages cannot. Requests from the nodes' status pages carry the token too, and an x-page
+// other users and arbitrary web pages cannot. Requests from the console carry the token too, and an x-page
 // header that names the page's node (admin/page-http.ts).
 //
 // The server uses a port because the path of a Unix socket is limited to about a hundred characters.
@@ -29,7 +29,8 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
   const { directory } = parts
   const token = randomUUID()
   const server = createServer((request, response) => {
-    if (!hasToken(request, token)) return send(response, 403, { error: `the token in ${CONTROL_FILE} is missing` })
+    if (!hasToken(request, token))
+      return send(response, 403, { error: `the token in ${CONTROL_FILE} is missing or wrong` })
     const page = request.headers["x-page"]
     if (
       page !== undefined &&

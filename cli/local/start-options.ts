@@ -16,6 +16,8 @@ export interface StartOptions extends Partial<Layout> {
   readonly init?: string
   /** Whether to open the CQL shell once the cluster is ready. */
   readonly shell?: boolean
+  /** Whether to use free ports and a temporary directory, and to stop when standard input closes. */
+  readonly temporary?: boolean
   /** Additional arguments for every node's command line. */
   readonly nodeArguments: readonly string[]
 }

@@ -1,27 +1,19 @@
-// `BELVEDERE_TEMPORARY=1 belvedere start`: a cluster that belongs to the program that started it, such as a test run
+// `belvedere start --temporary`: a cluster that belongs to the program that started it, such as a test run
 // (control-api/). It uses free ports and a temporary directory. It stops and deletes its data when standard input
 // closes, which happens even if that program is killed.
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { DEFAULTS } from "../../node/settings/config.ts"
 import { retryWhileBusy } from "../../runtime/real/windows-files.ts"
 import { findFreePorts } from "./free-addresses.ts"
 import type { StartOptions } from "./start-options.ts"
-
-const PORT_OPTIONS = ["nativePort", "listenPort", "adminPort"] as const
 
 /** Resolves with the process's exit code. */
 export async function startTemporary(
   options: StartOptions,
   runCluster: (options: StartOptions, stopRequest: Promise<unknown>) => Promise<number>,
 ): Promise<number> {
-  const hasPorts = PORT_OPTIONS.some((name) => options[name] !== DEFAULTS[name])
-  if (hasPorts || options.firstAddress !== "127.0.0.1" || options.data !== ".belvedere" || options.shell === true)
-    return fail(
-      "A temporary cluster (BELVEDERE_TEMPORARY=1) accepts no --data, --shell, --first-address or port option.",
-    )
   const ports = await findFreePorts(options.nodes).catch((error: unknown) => error as Error)
   if (ports instanceof Error) return fail(ports.message)
   const data = mkdtempSync(join(tmpdir(), "belvedere-"))

@@ -50,7 +50,7 @@ interface Run {
 export async function start(options: StartOptions): Promise<number> {
   // Keep the cluster running if the reader of its output has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
-  if (process.env["BELVEDERE_TEMPORARY"] !== "1") return runCluster(options)
+  if (options.temporary !== true) return runCluster(options)
   return (await import("./start-temporary.ts")).startTemporary(options, runCluster)
 }
 

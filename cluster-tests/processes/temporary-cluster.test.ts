@@ -6,13 +6,13 @@ import { createInterface } from "node:readline"
 import { expect, onTestFinished, test } from "vitest"
 import { LAUNCHER, survivors, temporaryDirectory } from "./launcher.ts"
 
-const START = [LAUNCHER, "start", "--json", "--empty", "--nodes", "1"]
+const START = [LAUNCHER, "start", "--temporary", "--json", "--empty", "--nodes", "1"]
 
 function environment(): { env: NodeJS.ProcessEnv; clusters(): string[] } {
   const { path, remove } = temporaryDirectory()
   onTestFinished(remove)
   return {
-    env: { ...process.env, BELVEDERE_TEMPORARY: "1", TMPDIR: path },
+    env: { ...process.env, TMPDIR: path },
     clusters: () => readdirSync(path).filter((name) => name.startsWith("belvedere-")),
   }
 }
@@ -36,8 +36,8 @@ test("temporary clusters start side by side, and leave nothing behind when their
 test.each([
   ["its input closes during the start", [], 0, /^$/],
   ["its script is missing", ["--init", "missing.cql"], 1, /no such file/],
-  ["it is given a directory", ["--data", "mine"], 1, /accepts no --data/],
-  ["it is given a port", ["--native-port", "9043"], 1, /port option/],
+  ["it is given a directory", ["--data", "mine"], 1, /cannot be used with option '--data/],
+  ["it is given a port", ["--native-port", "9043"], 1, /cannot be used with option '--native-port/],
 ])("a temporary cluster leaves nothing behind if %s", (_, args, status, message) => {
   const { env, clusters } = environment()
   const result = spawnSync(process.execPath, [...START, ...args], { env, encoding: "utf8", timeout: 120_000 })

@@ -76,8 +76,7 @@ func Start(args ...string) (*Cluster, error) {
 	if program == "" {
 		program = "belvedere"
 	}
-	command := exec.Command(program, append([]string{"start", "--json", "--empty"}, args...)...)
-	command.Env = append(os.Environ(), "BELVEDERE_TEMPORARY=1")
+	command := exec.Command(program, append([]string{"start", "--temporary", "--json", "--empty"}, args...)...)
 	command.Stderr = os.Stderr
 	stdin, inErr := command.StdinPipe()
 	stdout, outErr := command.StdoutPipe()

@@ -97,9 +97,8 @@ def start_cluster(args: Sequence[str] = (), cwd: Path | None = None) -> Iterator
         raise RuntimeError(f"cannot run {name}: put belvedere on the PATH, or set BELVEDERE_COMMAND")
     # The cluster stops when its standard input closes, so it does not outlive even a killed test run.
     process = subprocess.Popen(
-        [os.path.abspath(program), "start", "--json", "--empty", *args],
+        [os.path.abspath(program), "start", "--temporary", "--json", "--empty", *args],
         cwd=cwd,
-        env={**os.environ, "BELVEDERE_TEMPORARY": "1"},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
     )

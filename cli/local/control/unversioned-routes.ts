@@ -1,4 +1,4 @@
-// The routes that `belvedere cluster`, `belvedere fault` and the status page use.
+// The routes that `belvedere cluster`, `belvedere fault` and the console use.
 //
 //   GET  /nodes               {"nodes": [NodeReport, …]}
 //   POST /nodes               adds a node

@@ -18,9 +18,8 @@ final class TemporaryCluster implements CloseableResource, AutoCloseable {
   TemporaryCluster(List<String> args) {
     String program = System.getenv().getOrDefault("BELVEDERE_COMMAND", "");
     if (program.isEmpty()) program = System.getProperty("os.name").startsWith("Windows") ? "belvedere.cmd" : "belvedere";
-    ProcessBuilder builder = new ProcessBuilder(program, "start", "--json", "--empty");
+    ProcessBuilder builder = new ProcessBuilder(program, "start", "--temporary", "--json", "--empty");
     builder.command().addAll(args);
-    builder.environment().put("BELVEDERE_TEMPORARY", "1");
     try {
       process = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
     } catch (IOException error) {
