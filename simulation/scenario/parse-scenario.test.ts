@@ -52,6 +52,7 @@ test.each<[string, string]>([
 
 test.each([
   ["select v from ks.t # note", "select v from ks.t"],
+  ["explain select v from ks.t", "explain select v from ks.t"],
   ["local_quorum Update ks.t set v = 1", "Update ks.t set v = 1"],
   ["drop table ks.t", "drop table ks.t"],
   ["KILL node1 => error syntax", "KILL node1"],

@@ -57,7 +57,8 @@ const TABLE_OPERATIONS = ["flush", "compact", "cleanup"]
 const FAULT_VERBS = new Set(FAULT_USAGE.map(([usage]) => usage.split(" ")[0]))
 const OTHER_VERBS = ["cluster", "wait", "load", "restart", "add", "heal", "check"]
 const STEP_VERBS = new Set([...FAULT_VERBS, ...TABLE_OPERATIONS, ...NODE_VERBS, ...OTHER_VERBS])
-const STATEMENT_VERB = /^(select|insert|update|delete|begin|create|alter|truncate|use|grant|revoke|list|desc|describe)$/
+const STATEMENT_VERB =
+  /^(select|insert|update|delete|begin|create|alter|truncate|use|grant|revoke|list|desc|describe|explain)$/
 const DROP_TARGET =
   /^(keyspace|schema|table|columnfamily|materialized|index|type|function|aggregate|trigger|role|user|identity)$/i
 const VERBATIM_OPTION = /^--(table|statement|path|error|consistency)$/i
