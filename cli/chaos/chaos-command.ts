@@ -8,10 +8,11 @@
 // The runs that have finished are reported even if a later one is interrupted or cannot start.
 import { randomInt } from "node:crypto"
 import { accessSync, constants, mkdirSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
+import { basename } from "node:path"
 import { STOP_SIGNALS } from "../../node/launcher/stop-requests.mjs"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { type ChaosOptions, parseChaosOptions, replayCommand } from "./chaos-options.ts"
+import { reportStem, unusedStem } from "./report/file-names.ts"
 import { htmlReport } from "./report/html-report.ts"
 import {
   type Report,
@@ -32,6 +33,7 @@ import { faultCount, shrinkSteps } from "./schedule/shrink.ts"
 const RANDOM_SEEDS = 1_000_000
 /** The application's timing varies, so a smaller schedule gets this many runs to fail. */
 const SHRINK_ATTEMPTS = 2
+const SHRUNK_EXTENSION = ".shrunk.json"
 
 type Options = ChaosOptions & RunOptions
 
@@ -93,7 +95,7 @@ async function runAll(options: Options, results: Results): Promise<void> {
 /** Returns the path of the schedule. A replayed schedule is not saved again, because this run may have used less of it. */
 function saveFailure({ schedule, log }: Run, options: Options): string {
   const { replay } = options
-  const stem = reportPath(options, `seed-${schedule.seed}`)
+  const stem = unusedStem(options.report, `seed-${schedule.seed}`, [".json", ".log"])
   writeFileSync(`${stem}.log`, `${log.join("\n")}\n`)
   if (replay === undefined) writeSchedule(`${stem}.json`, schedule)
   return replay ?? `${stem}.json`
@@ -101,8 +103,10 @@ function saveFailure({ schedule, log }: Run, options: Options): string {
 
 /** Saves each smaller schedule at once, so that an interruption loses no progress. */
 async function shrink({ schedule }: Run, failure: string, options: Options, results: Results): Promise<void> {
+  const scheduleFile = unusedStem(options.report, `seed-${schedule.seed}`, [SHRUNK_EXTENSION]) + SHRUNK_EXTENSION
   const save = (steps: readonly Step[]): void => {
-    const scheduleFile = reportPath(options, `seed-${schedule.seed}.shrunk.json`)
+    // The command may have deleted the directory.
+    mkdirSync(options.report, { recursive: true })
     writeSchedule(scheduleFile, { ...schedule, steps })
     results.shrunk = {
       scheduleFile,
@@ -145,15 +149,9 @@ async function publish(options: Options, { runs, shrunk }: Results, exitCode: nu
   }
   const formats = { txt: textReport(report), json: `${JSON.stringify(report, null, 2)}\n`, html: htmlReport(report) }
   await new Promise((resolve) => process.stdout.write(options.json ? formats.json : `\n${formats.txt}`, resolve))
-  for (const [extension, text] of Object.entries(formats))
-    writeFileSync(reportPath(options, `report.${extension}`), text)
-  progress(`Wrote ${join(options.report, "report.html")}, report.json and report.txt`)
-}
-
-/** Creates the directory again, because a command such as `mvn clean test` may have deleted it. */
-function reportPath({ report }: Options, name: string): string {
-  mkdirSync(report, { recursive: true })
-  return join(report, name)
+  const stem = reportStem(options.report)
+  for (const [extension, text] of Object.entries(formats)) writeFileSync(`${stem}.${extension}`, text)
+  progress(`Wrote ${stem}.html, ${basename(stem)}.json and ${basename(stem)}.txt`)
 }
 
 function progress(line: string): void {

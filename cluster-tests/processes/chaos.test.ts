@@ -5,6 +5,7 @@ import { once } from "node:events"
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, expect, onTestFinished, test, vi } from "vitest"
+import { reportStem } from "../../cli/chaos/report/file-names.ts"
 import type { Report } from "../../cli/chaos/report/report.ts"
 import { readSchedule, writeSchedule } from "../../cli/chaos/schedule/schedule.ts"
 import { LAUNCHER, belvedere, survivors, temporaryDirectory } from "./launcher.ts"
@@ -57,6 +58,19 @@ test("arguments arrive unchanged, every seed runs, and the failing one sets the 
   expect(report.error).toContain("[$HOME; *][--seed][-Dy=2]")
   expect(report).toMatchObject({ exitCode: 42, runs: [{ exitCode: 42 }, { exitCode: 0, scheduleFile: null }] })
   expect(readSchedule(report.runs[0]!.scheduleFile!).seed).toBe(3)
+})
+
+test("another program's report and edited schedules are not overwritten", async () => {
+  const directory = `${scratch.path}/shared`
+  const names = ["report.html", "seed-7.json", "seed-7.shrunk.json"]
+  mkdirSync(directory)
+  for (const name of names) writeFileSync(`${directory}/${name}`, "mine")
+  const { out } = await belvedere("chaos", "--json", "--report", directory, "--seed", "7", "--shrink", "--", "false")
+  for (const name of names) expect(readFileSync(`${directory}/${name}`, "utf8")).toBe("mine")
+  expect(readFileSync(`${directory}/report-2.json`, "utf8")).toBe(out)
+  const { runs, shrunk } = JSON.parse(out) as Report
+  for (const file of [runs[0]!.scheduleFile!, shrunk!.scheduleFile]) expect(readSchedule(file).seed).toBe(7)
+  expect(reportStem(directory), "the next report replaces this one").toBe(join(directory, "report-2"))
 })
 
 test("a write on one replica is repaired, and shrinking drops a fault that the finding does not need", async () => {

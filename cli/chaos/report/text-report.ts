@@ -32,7 +32,7 @@ function timeline(run: RunReport): string[] {
   const entries = timelineEntries(run)
   const omitted = entries.length - MAX_TIMELINE_LINES
   return [
-    `Timeline of seed ${run.seed}${omitted > 0 ? ` (report.html has ${omitted} earlier lines)` : ""}`,
+    `Timeline of seed ${run.seed}${omitted > 0 ? ` (the HTML report has ${omitted} earlier lines)` : ""}`,
     ...entries.slice(-MAX_TIMELINE_LINES).map(({ time, text }) => `${time.padStart(10)}  ${text}`),
   ]
 }
