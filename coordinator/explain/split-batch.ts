@@ -17,7 +17,8 @@ export function noteInvalidQuery(text: string, error: unknown, client: ClientSta
     client.isInSplitExplain = false
     return new SyntaxError(`The batch was neither explained nor executed. ${ADVICE}`)
   }
-  if (!/\bexplain\b/i.test(text) || !/^explain\s+begin\b.*;$/is.test(splitStatements(text).rest)) return error
+  if (!/\bexplain\b/i.test(text) || !/^explain\b(?=[^;'"$]*\bbegin\b).*;$/is.test(splitStatements(text).rest))
+    return error
   client.isInSplitExplain = true
   return new SyntaxError(`The explained batch lacks APPLY BATCH. ${ADVICE}`)
 }

@@ -30,7 +30,7 @@ export function splitStatements(script: string): Split {
 export class StatementSplitter {
   #text = ""
   #line = 0
-  /** Null until the statement's first word, and "explain" until the word after EXPLAIN. */
+  /** Null until the statement's first word, and "explain" until that of an explained statement. */
   #kind: "command" | "explain" | "batch" | "cql" | null = null
   /** The last characters of a batch, with single spaces between words. */
   #tail = ""
@@ -95,8 +95,8 @@ export class StatementSplitter {
     if (this.#kind === null) {
       const start = code.trimStart()
       if (start === "") return
-      this.#kind = SHELL_COMMAND.test(start) ? "command" : cqlKind(start.replace(/^explain\b/i, ""))
-    } else if (this.#kind === "explain") this.#kind = cqlKind(code)
+      this.#kind = SHELL_COMMAND.test(start) ? "command" : cqlKind(start)
+    } else if (this.#kind === "explain") this.#kind = explainedKind(code)
     this.#text += code
     if (this.#kind === "batch") this.#tail = (this.#tail + code).replaceAll(/\s+/g, " ").slice(-16)
   }
@@ -112,7 +112,16 @@ export class StatementSplitter {
   }
 }
 
-/** Classifies a CQL statement by its first code, not counting EXPLAIN. */
-function cqlKind(code: string): "explain" | "batch" | "cql" {
-  return code.trim() === "" ? "explain" : /^\s*begin\b/i.test(code) ? "batch" : "cql"
+type CqlKind = "explain" | "batch" | "cql"
+
+/** Classifies a CQL statement by its first code. */
+function cqlKind(start: string): CqlKind {
+  if (/^explain\b/i.test(start)) return explainedKind(start)
+  return /^begin\b/i.test(start) ? "batch" : "cql"
+}
+
+/** Skips the options of other databases, such as VERBOSE: splitting the invalid statement would execute its writes. */
+function explainedKind(code: string): CqlKind {
+  const [verb] = /\b(?:begin|select|insert|update|delete)\b/i.exec(code) ?? []
+  return verb === undefined ? "explain" : cqlKind(verb)
 }
