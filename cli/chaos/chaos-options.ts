@@ -27,6 +27,8 @@ export interface ChaosOptions {
 }
 
 const MAX_RUNS = 1000
+/** These would attach the temporary nodes to existing data or to another cluster, or hide them from chaos. */
+const LOCATION_OPTION = /^--(?:data|seeds|address|admin-address|(?:native|listen|admin)-port)(?:=|$)/
 const HELP = `
 Example:
   belvedere chaos --seed 7 --init schema.cql -- mvn test
@@ -54,7 +56,7 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .option("--init <path>", "run a CQL script, or a directory of them, before the command")
     .option("--nodes <count>", "number of nodes", integer(MIN_NODES, MAX_NODES), 3)
     .option("--native-port <port>", "client port (default: a free one)", integer(1, 65535 - MAX_NODES))
-    .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", collect)
+    .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", addNodeOption)
     .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes"]))
     .option("--shrink", "stop at the first failing run, and remove the faults that it does not need")
     .option("--timeout <time>", "end the command after this time, such as 90s or 10m", duration)
@@ -85,7 +87,8 @@ export function replayCommand(options: ChaosOptions, file: string): string {
   return `${commandText("chaos")} ${args.flat().map(shellWord).join(" ")}`
 }
 
-function collect(value: string, before: readonly string[] = []): string[] {
+function addNodeOption(value: string, before: readonly string[] = []): string[] {
+  if (LOCATION_OPTION.test(value)) throw new InvalidArgumentError("chaos sets this option for each node")
   return [...before, value]
 }
 

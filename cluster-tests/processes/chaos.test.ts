@@ -110,6 +110,7 @@ test.each([
   [["--timeout", "50ms", "--", "sleep", "600"], 124, "report.html"],
   [["--init", `${scratch.path}/bad.cql`, "--", "true"], 125, "bad.cql:1"],
   [["--replay", `${scratch.path}/bad.cql`, "--", "true"], 125, "not valid JSON"],
+  [[`--node-option=--data=${scratch.path}/kept`, "--", "true"], 125, "chaos sets this option"],
   [["--seed", "1"], 125, "missing required argument"],
 ])("%j exits with %i", async (args, code, message) => {
   writeFileSync(`${scratch.path}/bad.cql`, "CREATE NOTHING;")
