@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { basename, join } from "node:path"
 import { type LocalCluster, membersIn } from "../../node/local/local-cluster.ts"
-import { connectionOptions } from "./local-connection.ts"
+import { connectionOptions, detectTls } from "./local-connection.ts"
 
 const IS_SCRIPT = /^[^.].*\.cql(\.gz)?$/i
 
@@ -31,6 +31,7 @@ export class InitScripts {
 
   /** Runs the unfinished scripts, and resolves with false if a statement failed. */
   async run(cluster: LocalCluster, { print, printError }: Output): Promise<boolean> {
+    await detectTls(cluster)
     if (!hasPendingScripts(this.#directory)) {
       print(`The --init scripts were not run, because the cluster is not new. To start over, delete ${this.#directory}`)
       return true

@@ -6,7 +6,7 @@ import { Connection } from "../client/connection.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { commandText } from "./command-text.ts"
-import { connectionOptions, superuserCredentials } from "./local-connection.ts"
+import { connectionOptions, detectTls, superuserCredentials } from "./local-connection.ts"
 import { Progress } from "./progress.ts"
 import { builtFraction, runningBuilds } from "./view-builds.ts"
 
@@ -14,11 +14,13 @@ const CONCURRENCY = 256
 
 /** Creates a cassandra-driver client for a local cluster. */
 export function connect(cluster: LocalCluster): Client {
+  const { port, tls } = connectionOptions(cluster)
   return new Client({
     credentials: superuserCredentials(),
     contactPoints: cluster.nodes.map((node) => `${node.address}:${node.nativePort}`),
     // The driver learns only the addresses of peers, and would otherwise contact them on port 9042.
-    protocolOptions: { port: connectionOptions(cluster).port },
+    protocolOptions: { port },
+    ...(tls === undefined ? {} : { sslOptions: tls }),
     localDataCenter: "datacenter1",
     pooling: { maxRequestsPerConnection: 2048 },
     socketOptions: { readTimeout: 30_000 },
@@ -26,6 +28,7 @@ export function connect(cluster: LocalCluster): Client {
 }
 
 export async function runMainJob(cluster: LocalCluster, print: (line: string) => void, hasBar = false): Promise<void> {
+  await detectTls(cluster)
   const client = connect(cluster)
   try {
     await client.connect()

@@ -18,7 +18,7 @@ import { type Layout, resolveLayout } from "../../node/members/local-layout.ts"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { clusterCommandText } from "./command-text.ts"
 import { InitScripts, hasPendingScripts } from "./init-scripts.ts"
-import { connectionOptions } from "./local-connection.ts"
+import { connectionOptions, detectTls } from "./local-connection.ts"
 import { portAdvice } from "./port-advice.ts"
 import type { StartOptions } from "./start-options.ts"
 
@@ -217,8 +217,10 @@ async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
 /** Resolves with the shell's exit code. The user's cqlshrc is not read, because it may describe another cluster. */
 async function openShell({ cluster, printError }: Run): Promise<number> {
   try {
-    const { host, port, credentials } = connectionOptions(cluster)
-    return await (await import("../shell/shell.ts")).runShell(["--cqlshrc", devNull, host, String(port)], credentials)
+    await detectTls(cluster)
+    const { host, port, credentials, tls } = connectionOptions(cluster)
+    const { runShell } = await import("../shell/shell.ts")
+    return await runShell(["--cqlshrc", devNull, host, String(port)], credentials, tls)
   } catch (error) {
     printError((error as Error).message)
     return 1

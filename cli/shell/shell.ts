@@ -25,10 +25,15 @@ import { type ShellSettings, connectionOptions, shellSettings } from "./settings
 
 /**
  * Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. It removes its listeners and
- * restores the terminal's mode, so the calling process can continue. `login` overrides the configured one. */
-export async function runShell(args: readonly string[], login?: Login): Promise<number> {
+ * restores the terminal's mode, so the calling process can continue. `login` and `tls` override the configured ones.
+ */
+export async function runShell(
+  args: readonly string[],
+  login?: Login,
+  tls?: ConnectionOptions["tls"],
+): Promise<number> {
   const output = new StandardOutput()
-  const code = await run(args, output, login).catch((error: unknown) => {
+  const code = await run(args, output, login, tls).catch((error: unknown) => {
     if (error instanceof CommanderError) return error.exitCode
     output.printError(`${(error as Error).message}\n`)
     return error instanceof InterruptError ? 130 : 1
@@ -36,7 +41,12 @@ export async function runShell(args: readonly string[], login?: Login): Promise<
   return (await output.close()) ? code : code || 1
 }
 
-async function run(argv: readonly string[], output: Output, login?: Login): Promise<number> {
+async function run(
+  argv: readonly string[],
+  output: Output,
+  login?: Login,
+  tls?: ConnectionOptions["tls"],
+): Promise<number> {
   const warn = (text: string): void => output.printError(`${text}\n`)
   const args = parseArguments(argv)
   const rc = new Cqlshrc(args.cqlshrc, warn)
@@ -45,7 +55,7 @@ async function run(argv: readonly string[], output: Output, login?: Login): Prom
   const isInteractive = script === null && (args.tty ?? rc.boolean("ui", "tty") ?? process.stdin.isTTY === true)
   const showPrompt = isInteractive ? (prompt: string): void => output.print(prompt) : undefined
   const stdin = new StreamLines(() => process.stdin, settings.encoding, showPrompt)
-  const session = await connect(args, rc, settings, output, stdin, login ?? findLogin(args, rc, warn))
+  const session = await connect(args, rc, settings, output, stdin, login ?? findLogin(args, rc, warn), tls)
   const interrupt = (): void => session.interrupt.abort()
   process.on("SIGINT", interrupt)
   try {
@@ -84,8 +94,9 @@ async function connect(
   output: Output,
   stdin: LineSource,
   login: Login | undefined,
+  tls?: ConnectionOptions["tls"],
 ): Promise<Session> {
-  const target = connectionOptions(args, rc)
+  const target = { ...connectionOptions(args, rc), ...(tls && { tls }) }
   const credentials = login && {
     username: login.username,
     password: login.password ?? ((await requiresLogin(target)) ? await askPassword(stdin) : ""),

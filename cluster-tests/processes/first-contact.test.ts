@@ -9,6 +9,7 @@ import { gzipSync } from "node:zlib"
 import { expect, onTestFinished, test } from "vitest"
 import { connect } from "../../cli/local/main-job.ts"
 import { LocalCluster } from "../../node/local/local-cluster.ts"
+import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { LAUNCHER, temporaryDirectory } from "./launcher.ts"
 
@@ -64,6 +65,16 @@ test("--init runs scripts once and in order, and continues with the one that fai
   const again = await start(args, `${queries}SELECT * FROM atlas.cities;\n`)
   expect(again).toMatchObject({ code: 2, out: expect.stringMatching(results), error: expect.stringContaining("atlas") })
   expect(again.out).toContain("the cluster is not new")
+})
+
+test("--init and --shell use TLS if the nodes require it", async () => {
+  const [root, certificates] = [directory(), makeCertificates()]
+  onTestFinished(() => certificates.remove())
+  writeFileSync(join(root, "schema.cql"), KEYSPACE.replace("3", "1"))
+  const encryption = ["--client-encryption-options", JSON.stringify({ enabled: true, keystore: certificates.server })]
+  const args = ["--data", join(root, "data"), "--init", join(root, "schema.cql"), "--", ...encryption]
+  const result = await start(args, "USE ks;\nSELECT ssl_enabled FROM system_views.clients;\n")
+  expect(result).toMatchObject({ code: 0, error: "", out: expect.stringContaining("True") })
 })
 
 test("a signal during --init reports that the scripts have not finished", async () => {

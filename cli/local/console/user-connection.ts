@@ -3,17 +3,14 @@
 import { ERROR_CODE } from "../../../cql/errors.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
-import { Connection, type ConnectionOptions, LoginRequiredError } from "../../client/connection.ts"
-import { ConnectionError } from "../../client/frame-socket.ts"
+import { type Connection, type ConnectionOptions, LoginRequiredError } from "../../client/connection.ts"
 import { ServerError } from "../../client/response.ts"
 import { ControlError, type RouteContext } from "../control/route.ts"
+import { connectToNode } from "../node-connection.ts"
 
 type UserRequest = Pick<RouteContext, "cluster" | "body">
 
 const TIMEOUTS = { connectTimeoutMs: 10_000, requestTimeoutMs: 60_000 }
-/** The peer is a child of this process, on this machine, and its certificate need not name its local address. */
-const TLS = { rejectUnauthorized: false }
-const encryptedNodes = new WeakSet<LocalNode>()
 
 /**
  * Connects to the node with this name, or to the first one that runs, and logs in with the body's `credentials`. The
@@ -23,7 +20,7 @@ export async function openUserConnection({ cluster, body }: UserRequest, name?: 
   const credentials = credentialsOf(body)
   const node = runningNode(cluster, name)
   try {
-    return await connect(node, { host: node.address, port: node.nativePort, credentials, ...TIMEOUTS })
+    return await connectToNode(node, { host: node.address, port: node.nativePort, credentials, ...TIMEOUTS })
   } catch (error) {
     if (error instanceof LoginRequiredError) throw new ControlError(401, "this cluster requires a login")
     const code = error instanceof ServerError ? error.code : null
@@ -69,25 +66,4 @@ export function runningNode({ nodes }: LocalCluster, name?: string): LocalNode {
       : new ControlError(404, `there is no ${name}`)
   if (!isRunning(node)) throw new ControlError(409, `${node.name} is ${node.isPaused ? "paused" : node.state}`)
   return node
-}
-
-/** Only the node knows its settings. One that requires TLS closes a plain connection before the login is sent. */
-async function connect(node: LocalNode, options: ConnectionOptions): Promise<Connection> {
-  if (!encryptedNodes.has(node)) {
-    try {
-      return await Connection.open(options)
-    } catch (error) {
-      if (!(error instanceof ConnectionError)) throw error
-    }
-  }
-  try {
-    const connection = await Connection.open({ ...options, tls: TLS })
-    encryptedNodes.add(node)
-    return connection
-  } catch (error) {
-    if (!(error instanceof ConnectionError)) throw error
-    encryptedNodes.delete(node)
-    if (!/certificate required/.test(error.message)) throw error
-    throw new ConnectionError("it requires a client certificate, which the console does not have")
-  }
 }
