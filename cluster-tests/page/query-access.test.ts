@@ -120,6 +120,11 @@ describe.skipIf(!HAS_BROWSER)("with logins, permissions and masks", () => {
     }
   })
 
+  test("the key finder names no table without a login", async () => {
+    for (const table of ["bank.names", "bank.missing"])
+      expect((await post("copies", { table, key: "1" })).status).toBe(401)
+  })
+
   test("a node gives its stored rows only to the cluster's process", async () => {
     for (const headers of [{}, { "x-cluster-token": crypto.randomUUID() }])
       expect((await fetch(`${ORIGIN}/stored-rows`, { method: "POST", headers })).status).toBe(403)

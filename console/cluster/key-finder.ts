@@ -14,6 +14,8 @@ export function makeKeyFinder({ request, markKeys, onLogin }: PanelContext): HTM
   const keyLabel = "Partition key, with colons between its columns"
   const key = make("input", { id: "key", value: "3413829", "aria-label": keyLabel, spellcheck: "false" })
   const results = make("div", { id: "copies", "aria-live": "polite" })
+  /** Increases with each search, login and logout, so that a late response is ignored. */
+  let requests = 0
 
   function select(copies: readonly FoundKey[], selected: number): void {
     for (const [index, button] of [...results.children].entries()) button.ariaPressed = String(index === selected)
@@ -21,9 +23,11 @@ export function makeKeyFinder({ request, markKeys, onLogin }: PanelContext): HTM
   }
 
   async function find(): Promise<void> {
+    const number = ++requests
     try {
       const query = { table: table.value.trim(), key: key.value.trim() }
       const { copies } = await request<{ copies: FoundKey[] }>("POST", "/console/copies", query)
+      if (number !== requests) return
       const buttons = copies.map((copy, index) =>
         make(
           "button",
@@ -35,12 +39,14 @@ export function makeKeyFinder({ request, markKeys, onLogin }: PanelContext): HTM
       results.replaceChildren(...buttons)
       select(copies, 0)
     } catch (error) {
+      if (number !== requests) return
       results.replaceChildren(make("p", { class: "error" }, (error as Error).message))
       markKeys([])
     }
   }
 
   onLogin(() => {
+    requests++
     results.replaceChildren()
     markKeys([])
   })

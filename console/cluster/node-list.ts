@@ -44,8 +44,9 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
     makeButton(label, () => context.fault(kind, name, ...args)),
   )
   const remove = makeButton("Remove", async () => {
-    if (await confirmRemoval(name, element.dataset["state"] !== "stopped", admin === location.origin))
-      await context.command(`/console/nodes/${name}/remove`)
+    const mustStream = element.dataset["state"] !== "stopped"
+    if (await confirmRemoval(name, mustStream, admin === location.origin))
+      await context.command(`/console/nodes/${name}/remove`, { mustStream })
   })
   remove.classList.add("remove")
   const summary = make("span", { class: "note summary" })

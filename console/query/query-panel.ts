@@ -10,7 +10,19 @@ import { makeSchemaTree } from "./schema-tree.ts"
 import { makeToolbar } from "./toolbar.ts"
 
 export function mount(element: HTMLElement, context: PanelContext): void {
-  const runButton = make("button", { class: "primary", title: "Ctrl+Enter", click: run }, "Run")
+  const runButton = make("button", { class: "primary", title: "Ctrl+Enter" }, "Run")
+  // A statement can finish before the second click of a double click, or before a held key repeats.
+  runButton.addEventListener("click", ({ detail }) => void (detail > 1 || run()))
+  element.addEventListener(
+    "keydown",
+    (event) => {
+      if (!event.repeat || event.key !== "Enter") return
+      if (!event.ctrlKey && !event.metaKey && event.target !== runButton) return
+      event.preventDefault()
+      event.stopPropagation()
+    },
+    { capture: true },
+  )
   const toolbar = makeToolbar(context, runButton)
   const result = new ResultView(context)
   const names = (): Names => ({ keyspaces: schema.keyspaces, current: toolbar.settings().keyspace ?? "" })

@@ -39,10 +39,12 @@ export const CLUSTER_ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/console/copies",
-    async handle({ cluster, body }) {
+    async handle(context) {
+      const { cluster, body } = context
       const { table, key } = (body ?? {}) as Record<string, unknown>
       if (typeof table !== "string" || typeof key !== "string")
         throw new ControlError(400, "expected a table and a key")
+      await (await import("./login.ts")).checkLogin(context)
       return { copies: await findReplicas(cluster, table, key, body) }
     },
   },

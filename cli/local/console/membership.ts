@@ -1,7 +1,8 @@
 // Adds and removes nodes for the console, one at a time.
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
-import { addNode, commandNode } from "../control/node-actions.ts"
+import { addNode, commandNode, findNode } from "../control/node-actions.ts"
 import { type RouteContext, done } from "../control/route.ts"
+import { fieldOf } from "./body-fields.ts"
 import { requireSuperuser } from "./login.ts"
 
 /** Each node is a process, so a page must not be able to add any number of them. */
@@ -17,7 +18,13 @@ export function add(context: RouteContext): Promise<object> {
 }
 
 export function remove(context: RouteContext): Promise<object> {
-  return change(context, () => commandNode(context, "remove"))
+  return change(context, () => {
+    const { name, state } = findNode(context.cluster, context.parameters["node"] as string)
+    // The user agreed to a decommission. Removing a stopped node instead would lose the data that only it has.
+    if (fieldOf(context.body, "mustStream") === true && state !== "running")
+      throw new Error(`${name} is no longer running, so it cannot stream its data and was not removed`)
+    return commandNode(context, "remove")
+  })
 }
 
 async function change(context: RouteContext, action: () => Promise<string>): Promise<object> {
