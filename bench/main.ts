@@ -10,6 +10,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   node: async (args) => (await import("./node.ts")).benchNode(args),
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
+  reads: async (args) => (await import("./reads.ts")).benchReads(args),
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
