@@ -10,10 +10,12 @@ export const FEATURE_LEVEL = {
   operations: 1,
   /** Views that record which rules for IS NOT NULL and grouping they follow, and other metadata added with them. */
   viewRules: 2,
+  /** The requests and responses that make reads of views and indexes cost no more than their results. */
+  readShortcuts: 3,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewRules
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.readShortcuts
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
