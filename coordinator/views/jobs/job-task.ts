@@ -13,7 +13,7 @@
 // 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
-import { commonRange, fractionWalked, rangeFromToken } from "../../../data/token.ts"
+import { commonRange, compareTokens, fractionWalked, rangeFromToken } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isInScope } from "../../../data/view-scope.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
@@ -179,9 +179,10 @@ export class JobTask {
   /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: TaskPlan): Promise<boolean> {
     for (;;) {
-      for (const number of this.#position.left) {
-        if (!(await this.#step(work, number))) return false
-        this.#position = { ...this.#position, left: this.#position.left.slice(1), token: null }
+      while (this.#position.left.length > 0) {
+        if (!(await this.#walk(work))) return false
+        const left = this.#job.isByRow === true ? [] : this.#position.left.slice(1)
+        this.#position = { ...this.#position, left, token: null }
       }
       this.#endRound()
       const { again, counts, leastUnsettled: minUnsettled } = this.#position
@@ -210,19 +211,21 @@ export class JobTask {
     this.#refresh = null
   }
 
-  async #step({ within, steps, shouldContinue }: TaskPlan, number: number): Promise<boolean> {
+  /** Runs the next step or, if the job works row by row, all remaining steps, which are often tiny. */
+  async #walk({ within, steps, shouldContinue }: TaskPlan): Promise<boolean> {
     const { kind, isDryRun, concurrency, scope } = this.#job
     const { walk, refresh } = this.#deps.scrubber
-    const step = steps[number] as Step
+    const step = steps[this.#position.left[0] as number] as Step
     const { view, base } = step
     const range = rangeFromToken(step, this.#position.token ?? step.start)
     const counts = noCounts()
     const reportAndWait = (token: Token, rows: number): Promise<boolean> => {
+      const number = this.#position.left[0] as number
       this.#throttle.reached(this.#position.leastUnsettled === null ? fractionWalked(steps, number, token) : 1)
       return this.#throttle.wait(rows, shouldContinue)
     }
     const onPageDone = async (token: Token, rows: number): Promise<boolean> => {
-      this.#note(number, token, counts)
+      this.#note(this.#advance(steps, token), counts)
       Object.assign(counts, noCounts(), { findingsBytes: 0 })
       if (this.#deps.clock.monotonicMs() - this.#savedMs >= CHECKPOINT_MS) await this.#save()
       return reportAndWait(token, rows)
@@ -232,14 +235,20 @@ export class JobTask {
       const { key, clustering } = scope.of === "view" ? place : baseKeyOf(base, place)
       return isInScope(scope, scope.of === "view" ? view : base, key, clustering)
     }
-    if (range === null || this.#isSuperseded()) return true
-    if (!(await reportAndWait(range.start, 0))) return false
+    if (this.#isSuperseded()) return true
+    if (!(await reportAndWait(range?.start ?? step.end, 0))) return false
     const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, onPageDone }
     const withKind: WalkParams = kind === "prune" ? { ...params, only: "ghosts" } : params
     if (this.#job.isByRow === true) {
       this.#refresh ??= refresh.round(base, view)
-      return this.#refresh.walk(range, { ...withKind, filtersByViewKey: scope?.of === "view" })
+      const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
+      return this.#refresh.walk(range === null ? later : [range, ...later], {
+        ...withKind,
+        filtersByViewKey: scope?.of === "view",
+        hasRateLimit: () => this.#throttle.rate > 0,
+      })
     }
+    if (range === null) return true
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...params, only: "absent" })
     return walk.fromView(view, range, withKind)
   }
@@ -254,11 +263,24 @@ export class JobTask {
     return this.#deps.metadata.current().viewJobs.jobs.some((job) => isCatchUp(job) && job.isByRow === true)
   }
 
+  /** Moves the position to the token, and returns the steps to which the rows of the last page may belong. */
+  #advance(steps: readonly Step[], token: Token): number[] {
+    const { left } = this.#position
+    if (this.#refresh === null) {
+      this.#position = { ...this.#position, token }
+      return left.slice(0, 1)
+    }
+    const { readUntil } = this.#refresh
+    const unfinished = left.filter((number) => compareTokens(token, (steps[number] as Step).end) <= 0)
+    this.#position = { ...this.#position, left: unfinished, token }
+    return left.filter((number) => compareTokens((steps[number] as Step).start, readUntil) < 0)
+  }
+
   /**
    * Adds one page's results to the totals. A mismatch that is found again, in a later round or on a page that is read
    * twice, is counted only once.
    */
-  #note(number: number, token: Token, { checked, held, unsure, mismatches, findings }: ScrubCounts): void {
+  #note(numbers: readonly number[], { checked, held, unsure, mismatches, findings }: ScrubCounts): void {
     for (const finding of findings) {
       if (this.findings.has(finding)) mismatches[mismatchIn(finding)]--
       else if (this.findings.size < MAX_FINDINGS && this.#findingsBytes < MAX_FINDINGS_BYTES) {
@@ -270,9 +292,8 @@ export class JobTask {
     const unsettled = held + unsure
     this.#position = {
       ...this.#position,
-      token,
       counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
-      again: unsettled === 0 || again.includes(number) ? again : [...again, number],
+      again: unsettled === 0 ? again : [...new Set([...again, ...numbers])].sort((a, b) => a - b),
     }
   }
 
@@ -345,7 +366,9 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
       scope?.of !== of
         ? ranges
         : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
-    return wanted.map((range) => ({ ...range, of, view, base }))
+    // The keys of an IN restriction are not in token order, which a row-by-row job needs.
+    const ordered = isByRow === true ? wanted.toSorted((a, b) => compareTokens(a.start, b.start)) : wanted
+    return ordered.map((range) => ({ ...range, of, view, base }))
   }
   const ofView =
     isByRow === true

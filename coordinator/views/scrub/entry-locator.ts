@@ -18,7 +18,7 @@ import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { type Buckets, bucketOf, bucketsText } from "../../cluster/ring-buckets.ts"
+import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-buckets.ts"
 import { NotAgreedError } from "./agreed-row.ts"
 import { type EntryKey, baseKeyOf } from "./entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
@@ -112,11 +112,13 @@ export class EntryLocator {
       const payload = Buffer.from(JSON.stringify({ ...common, step, range: params.range() } satisfies LocateRequest))
       const ask = (owner: number) => messages.ask(owner, SCRUB_REQUEST.locate, payload, REQUEST_TIMEOUT_MS)
       const answers = await Promise.all(owners.map(ask))
-      for (const answer of answers) {
+      for (const [index, answer] of answers.entries()) {
         if (answer === null || answer.payload[0] === STATE.unknown) {
           throw new NotAgreedError(`a replica of ${view.keyspace}.${view.name} did not list its entries`)
         }
-        readEntryKeys(view, answer.payload, params.found)
+        // Replicas of the same ranges usually send the same list.
+        const isRepeated = answers.slice(0, index).some((other) => other?.payload.equals(answer.payload))
+        if (!isRepeated) readEntryKeys(view, answer.payload, params.found)
       }
       owners = owners.filter((_, index) => answers[index]?.payload[0] === STATE.more)
       if (!(await params.pause())) return false
@@ -131,12 +133,13 @@ export class EntryLocator {
     if (view === null || base === null || snapshot.ringEpoch !== request.ringEpoch) return Buffer.from([STATE.unknown])
     const scan = this.#scanOf(request, snapshot, view)
     if (scan === null) return Buffer.from([STATE.unknown])
-    const buckets = BigInt(request.buckets)
+    // Testing a bit of a bigint would allocate 512 bytes for each entry.
+    const bits = BigInt(request.buckets).toString(2)
     const sink = new EntryKeySink(view, request.skipsMasks, (entryKey) => {
       const { high, low } = tokenOf(baseKeyOf(base, entryKey).key)
       return (
         rangeContains(request.range, high, low) &&
-        (buckets & bucketOf(high)) !== 0n &&
+        bits[bits.length - 1 - bucketIndex(high)] === "1" &&
         snapshot.placement(base.keyspace, high, low).read[0] === request.requester
       )
     })

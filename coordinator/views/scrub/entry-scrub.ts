@@ -22,12 +22,13 @@ import { mergeEntries, projectEntry } from "../../../data/view-entry.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { VIEW_PURGE_AFTER_SECONDS } from "../../../data/view-message-age.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { Buffer, assert } from "../../../runtime/pure.ts"
+import { Buffer, assert, isPromise } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
+import type { Mismatch } from "../../cluster/view-jobs.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import { readOneRow } from "../entries/read-row.ts"
-import { type Verdict, judgeEntry } from "./scrub-verdict.ts"
+import { type Verdict, judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 import { isUnchanged } from "../state/view-state.ts"
 import { mutationOf } from "../entries/entry-mutation.ts"
 
@@ -134,6 +135,30 @@ export class EntryScrub {
       throw error
     } finally {
       if (!isHeld) watch.close()
+    }
+  }
+
+  /**
+   * The common case of `check` with an expected entry, for a refresh: merges `mutation`, which holds that entry, if the
+   * stored one is behind. Resolves with the mismatch that it repaired, or with null if the entry needs the full check.
+   */
+  async catchUp(entryKey: EntryKey, wanted: Row, mutation: Buffer): Promise<Mismatch | "right" | null> {
+    const { view, key, clustering } = entryKey
+    const { epoch } = this.#options.metadata.current()
+    const purgeable = this.purgeableBefore(this.baseOf(view))
+    const watch = this.#scrub.watch(view.id, key, clustering)
+    try {
+      const sink = new EntrySink()
+      const reading = this.#options.store().read(readOneRow(view, key, clustering, 0), sink)
+      if (isPromise(reading)) await reading
+      const verdict = judgeEntry(view, sink.entry, wanted, purgeable)
+      if (verdict === "right") return verdict
+      if (verdict === "ahead" || !this.#isUnchangedSince(view.id, epoch)) return null
+      const applied = this.#scrub.applyUntouched(watch, mutation)
+      if (isPromise(applied)) await applied
+      return applied === null ? null : mismatchOf(view, sink.entry, wanted, purgeable)
+    } finally {
+      watch.close()
     }
   }
 

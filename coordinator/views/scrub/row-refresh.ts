@@ -8,7 +8,7 @@
 // the row's entries together:
 //
 // 1. It collects the view keys at which its rows have entries (entry-locator.ts), for one window of tokens at a time.
-// 2. It reads each base row once, from all replicas.
+// 2. It reads each base row once, from all replicas, in batches that span many ranges (sparse-scan.ts).
 // 3. From that one state it sends the view replicas the row's current entry, and then a retraction for each of the
 //    row's other view keys.
 //
@@ -16,16 +16,16 @@
 // their entries, and then updates all entries of each selected row.
 //
 // INVARIANT: a window contains every view key at which its remaining rows have an entry that the job needs to know of.
-// Concurrent jobs on one view alternate page by page, and each adds the keys that it writes to the other jobs' windows.
+// Concurrent jobs on one view alternate batch by batch, and each adds the keys that it writes to the others' windows.
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { MAX_TOKEN, commonRange, compareTokens, rangeContains } from "../../../data/token.ts"
+import { MAX_TOKEN, MIN_TOKEN, commonRange } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { entryVisible, isWitnessed } from "../../../data/view-entry.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import type { ReadPosition } from "../../reads/read-position.ts"
+import { ALL_BUCKETS } from "../../cluster/ring-buckets.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import type { EntryLocator } from "./entry-locator.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
@@ -33,12 +33,15 @@ import { type EntryKey, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import { type FoundEntry, type ScrubWalk, type WalkParams, filterConcurrently, projectedAt } from "./scrub-walk.ts"
+import { SparseScan } from "./sparse-scan.ts"
 
 /**
  * The page size for rows that have view entries but did not appear in the scan of the base table. Most of them are
  * deleted.
  */
-const UNSCANNED_PER_PAGE = 32
+const UNSCANNED_PER_PAGE = 100
+/** The pages of base rows whose entries are sent together. Each batch costs the view replicas two commit log syncs. */
+const PAGES_PER_BATCH = 8
 
 export interface RowRefreshOptions {
   readonly rows: AgreedRows
@@ -46,11 +49,14 @@ export interface RowRefreshOptions {
   readonly walk: ScrubWalk
   readonly failedRows: FailedRows
   readonly windowBytes: number
+  readonly batchBytes: number
 }
 
 export interface RefreshParams extends WalkParams {
   /** Whether `wants` filters by the view's key, in which case it may accept only some of a row's entries. */
   readonly filtersByViewKey: boolean
+  /** A job with a rate limit works page by page, so that its load is even. */
+  readonly hasRateLimit: () => boolean
 }
 
 /** The state that all jobs on one view share on this node. */
@@ -82,6 +88,8 @@ export class RowRefresh {
 
 /** One job's pass over ascending token ranges of the base table. */
 export class RefreshRound {
+  /** The round has read no row beyond this token. It can be ahead of the progress that `onPageDone` receives. */
+  readUntil: Token = MIN_TOKEN
   readonly #base: TableSchema
   readonly #view: TableSchema
   readonly #options: RowRefreshOptions
@@ -103,19 +111,18 @@ export class RefreshRound {
   }
 
   /**
-   * Refreshes the rows of one range. Resolves with false if `params.onPageDone` stopped it. Rejects with a
+   * Refreshes the rows of the ranges. Resolves with false if `params.onPageDone` stopped it. Rejects with a
    * RequestError, or with NotAgreedError if a view replica does not list its entries or other jobs have overfilled the
-   * window. The round cannot continue in any of these cases. REQUIRES: this node is the primary replica of the range,
-   * and the range comes after those of earlier calls.
+   * window. The round cannot continue in any of these cases. REQUIRES: this node is the primary replica of the ranges,
+   * which are ascending and disjoint.
    */
-  async walk(range: TokenRange, params: RefreshParams): Promise<boolean> {
-    for (let left: TokenRange | null = range; left !== null;) {
-      const isCovered = this.#window !== null && compareTokens(left.start, this.#window.range.end) < 0
-      if (!isCovered && !(await this.#locate(left.start, params))) return false
+  async walk(ranges: readonly TokenRange[], params: RefreshParams): Promise<boolean> {
+    for (let left = ranges; left.length > 0;) {
+      if (!(await this.#locate((left[0] as TokenRange).start, params))) return false
       const window = this.#window as LocationWindow
-      const part: TokenRange = commonRange(left, window.range) as TokenRange
-      if (!(await this.#walkWithin(window, part, params))) return false
-      left = commonRange(left, { start: part.end, end: MAX_TOKEN })
+      const parts = left.flatMap((range) => commonRange(range, window.range) ?? [])
+      if (!(await this.#walkWithin(window, parts, params))) return false
+      left = left.flatMap((range) => commonRange(range, { start: window.range.end, end: MAX_TOKEN }) ?? [])
     }
     return true
   }
@@ -134,50 +141,44 @@ export class RefreshRound {
     }
     const pause = (): Promise<boolean> => params.onPageDone(start, 0)
     const range = (): TokenRange => window.range
-    const skipsRetractions = params.only === "ghosts"
+    // A retraction matters to readers only if the row returns to its key, and the current key is always compared. So
+    // only a job that compares everything revisits the retractions, of which a row leaves one with every move.
+    const skipsRetractions = params.only === "ghosts" || params.within !== ALL_BUCKETS
     if (!(await locator.locate(this.#view, { within: params.within, skipsRetractions, range, found, pause })))
       return false
     window.seal()
     return true
   }
 
-  async #walkWithin(window: LocationWindow, range: TokenRange, params: RefreshParams): Promise<boolean> {
-    for (let from: ReadPosition | null = null; ;) {
-      const start: ReadPosition | null = from
-      const page = await this.#exclusively(async () => {
-        const read = await this.#options.walk.readPage(this.#base, range, start)
+  async #walkWithin(window: LocationWindow, ranges: readonly TokenRange[], params: RefreshParams): Promise<boolean> {
+    const { walk, batchBytes } = this.#options
+    const scan = new SparseScan(ranges, (range, from) => walk.readPage(this.#base, range, from))
+    while (!scan.isDone) {
+      const count = await this.#exclusively(async () => {
+        const rows = await scan.nextBatch(params.hasRateLimit() ? 1 : PAGES_PER_BATCH, batchBytes)
+        this.readUntil = scan.reached
         await this.#refreshRows(
           window,
-          read.rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })),
+          rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })),
           params,
         )
-        return read
+        return rows.length
       })
-      const { end } = page
-      // The partition in which a page ends may have more rows, so its token does not count as passed yet.
-      const isPassed = (token: Token): boolean =>
-        end === null ? compareTokens(token, range.end) <= 0 : compareTokens(token, end.token) < 0
-      if (!(await this.#refreshUnscanned(window, range, isPassed, params))) return false
-      if (!(await params.onPageDone(end?.token ?? range.end, page.rows.length))) return false
-      if (end === null) return true
-      from = end
+      if (!(await this.#refreshUnscanned(window, scan, params))) return false
+      if (!(await params.onPageDone(scan.reached, count))) return false
     }
+    return true
   }
 
   /**
    * Refreshes the located rows that the base scan passed without returning, because a partition or range deletion
    * covers them or they were purged.
    */
-  async #refreshUnscanned(
-    window: LocationWindow,
-    range: TokenRange,
-    isPassed: (token: Token) => boolean,
-    params: RefreshParams,
-  ): Promise<boolean> {
+  async #refreshUnscanned(window: LocationWindow, scan: SparseScan, params: RefreshParams): Promise<boolean> {
     for (;;) {
-      const untaken = window.untaken(isPassed, UNSCANNED_PER_PAGE)
+      const untaken = window.untaken((token) => scan.hasPassed(token), UNSCANNED_PER_PAGE)
       if (untaken.length === 0) return true
-      const keys = untaken.filter(({ token }) => rangeContains(range, token.high, token.low))
+      const keys = untaken.filter(({ token }) => scan.covers(token))
       const last = keys.at(-1)
       if (last === undefined) continue
       await this.#exclusively(async () => {
@@ -212,7 +213,7 @@ export class RefreshRound {
     const unsureBefore = counts.unsure
     await walk.forceEntries(currentEntries, counts)
     // `unsure` counts the entries that a view replica did not confirm. Do not retract a row's old keys until its new
-    // entry is in place. The job's next round repeats the whole token range (jobs/job-task.ts).
+    // entry is in place. The job's next round repeats the batch's token ranges (jobs/job-task.ts).
     if (counts.unsure > unsureBefore) return
     await walk.forceEntries(
       wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)),

@@ -133,6 +133,10 @@ export interface FoundEntry extends EntryKey {
   readonly entry: Row
 }
 
+interface SentEntry extends FoundEntry {
+  readonly mutation: Buffer
+}
+
 export interface BasePage {
   readonly rows: readonly KeyedRow[]
   /** The position at which the next page starts, or null if the range has no more rows. */
@@ -363,7 +367,7 @@ export class ScrubWalk {
    */
   async #compare(payload: Buffer): Promise<ScrubCounts> {
     const counts = noCounts()
-    const wanted: FoundEntry[] = []
+    const wanted: SentEntry[] = []
     for (let at = 1; at < payload.length; at += payload.readUInt32BE(at)) {
       const found = entryOf(payload.subarray(at, at + payload.readUInt32BE(at)), (id) =>
         this.#options.current().schema.tableById(id),
@@ -374,6 +378,14 @@ export class ScrubWalk {
     const { entries, store } = this.#options
     const flags = payload.readUInt8(0)
     const suspects = await filterConcurrently(wanted, DEFAULT_CONCURRENCY, async (found) => {
+      if ((flags & COMPARE.given) !== 0 && !isImmediate(found.view)) {
+        const outcome = await entries.catchUp(found, found.entry, found.mutation)
+        counts.checked++
+        if (outcome === null || outcome === "right") return outcome === null
+        counts.mended++
+        counts.mismatches[outcome]++
+        return false
+      }
       const entry = await entries.readEntry(found)
       if (entry !== null && (flags & COMPARE.onlyAbsent) !== 0) return false
       counts.checked++
@@ -421,7 +433,7 @@ function* inMessages(entries: readonly Buffer[], maxBytes: number): Generator<Bu
 }
 
 /** Decodes the entry in a mutation. Returns null if this node does not know its view. */
-function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null): FoundEntry | null {
+function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null): SentEntry | null {
   let view: TableSchema | null = null
   let entry: Row | null = null
   visitMutation(new ByteReader(mutation), {
@@ -430,7 +442,13 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
   })
   if (view === null || entry === null) return null
   const row = entry as Row
-  return { view, key: Buffer.from(mutationKey(mutation)), clustering: Buffer.from(row.clustering), entry: row }
+  return {
+    view,
+    key: Buffer.from(mutationKey(mutation)),
+    clustering: Buffer.from(row.clustering),
+    entry: row,
+    mutation,
+  }
 }
 
 /**

@@ -145,6 +145,7 @@ export class Scrubber {
       locator,
       walk: this.walk,
       windowBytes: sizes.refreshWindowBytes,
+      batchBytes: sizes.scrubPageBytes,
       failedRows: options.views.failedRows,
     })
     this.dirty = new DirtyScrubs({

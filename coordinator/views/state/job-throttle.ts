@@ -51,6 +51,11 @@ export class JobThrottle {
     return this.#metadata.current().viewJobs.controls[this.#id]?.isPaused === true
   }
 
+  /** The limit in rows per second, or 0 if there is none. */
+  get rate(): number {
+    return this.#metadata.current().viewJobs.controls[this.#id]?.rowsPerSecond ?? this.#defaultRate
+  }
+
   get progress(): JobProgress {
     const fraction = this.#fraction
     const [first] = this.#samples
@@ -78,7 +83,7 @@ export class JobThrottle {
     // clients.
     await turnEnd(clock)
     while (shouldContinue()) {
-      const rate = this.#metadata.current().viewJobs.controls[this.#id]?.rowsPerSecond ?? this.#defaultRate
+      const { rate } = this
       const leftMs = rate === 0 ? 0 : this.#lastWaitEndMs + (1000 * rows) / rate - clock.monotonicMs()
       if (this.isPaused) this.#samples = []
       else if (leftMs < 1) break

@@ -1,0 +1,84 @@
+// Tests refreshes of many small dirty ranges, which are read and written in batches, against a model of the table.
+// @module-tag bulk
+import { expect, test, vi } from "vitest"
+import { VERB } from "../../coordinator/requests/messages.ts"
+import { EntryScrub } from "../../coordinator/views/scrub/entry-scrub.ts"
+import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
+import { forSeeds } from "./seeds.ts"
+import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
+
+const FILE = "cluster-tests/simulated/view-refresh-batches.test.ts"
+const ON_DEMAND = "WITH refresh = 'on_demand'"
+const REFRESH = "REFRESH MATERIALIZED VIEW k.v"
+const ONE = { consistency: CONSISTENCY.one }
+const PARTITIONS = 80
+
+const keysBelow = (count: number): string => Array.from({ length: count }, (_, p) => p).join()
+
+test("a refresh needs few round trips for many ranges, and does not revisit the keys of earlier moves", async () => {
+  const session = await ViewSession.start(600)
+  await session.createView(ON_DEMAND)
+  await session.run(REFRESH)
+  for (const a of [7, 8]) {
+    await session.run(`UPDATE k.t SET a = ${a} WHERE p IN (${keysBelow(600)})`)
+    const spies = [
+      vi.spyOn(ScrubWalk.prototype, "readPage"),
+      vi.spyOn(ScrubWalk.prototype, "forceEntries"),
+      vi.spyOn(EntryScrub.prototype, "check"),
+    ]
+    expect(await session.one(REFRESH)).toMatchObject({ ...NOTHING_FOUND, missing: 1800, ghost: 1800, checked: 3600 })
+    for (const spy of spies) expect(spy.mock.calls.length).toBeLessThan(40)
+    vi.restoreAllMocks()
+  }
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+test("a repair of listed base keys removes all of their deleted rows", async () => {
+  const session = await ViewSession.start(40)
+  await session.createView(ON_DEMAND)
+  await session.run(`DELETE FROM k.t WHERE p IN (${keysBelow(30)})`)
+  await session.run(`REPAIR MATERIALIZED VIEW k.v WHERE p IN (${keysBelow(30)})`)
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+forSeeds("a batched refresh survives lost messages and power losses", FILE, 6, async (seed) => {
+  const random = new SimulatedRandom(`refresh batches ${seed}`)
+  const sizes = drawSizes(seed, (["production", "small", "mixed"] as const)[seed % 3])
+  const session = await ViewSession.start(0, { seed, sizes }, 1 + random.below(3))
+  const { cluster } = session
+  await session.run("CREATE TABLE k.wide (p int, b int, a int, PRIMARY KEY (p, b))")
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.wide PRIMARY KEY (a, p, b) ${ON_DEMAND}`)
+  await session.run(REFRESH)
+  const model = new Map<string, string>()
+  for (let round = 0; round < 3; round++) {
+    for (let count = 0; count < PARTITIONS; count++) {
+      const [p, a, b] = [random.below(PARTITIONS), random.below(4), random.below(3)]
+      const isDeleted = random.below(6) === 0
+      if (isDeleted) for (const each of [0, 1, 2]) model.delete(`${p} ${each}`)
+      else model.set(`${p} ${b}`, `${p} ${a} ${b}`)
+      await session.run(
+        isDeleted ? `DELETE FROM k.wide WHERE p = ${p}` : `UPDATE k.wide SET a = ${a} WHERE p = ${p} AND b = ${b}`,
+      )
+    }
+    for (const { store } of cluster.running)
+      await cluster.wait(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
+    const victim = 2 + random.below(2)
+    const { network } = cluster.node(victim).parts
+    const send = network.send.bind(network)
+    let untilLoss = random.below(12)
+    network.send = (to, lane, bytes) => (bytes[0] === VERB.scrub && untilLoss-- === 0) || send(to, lane, bytes)
+    const refreshed = session.send(REFRESH)
+    if (round === 2) {
+      // The longer wait lets the lost message time out, after which the task saves a checkpoint.
+      await cluster.sleep(30_000 * random.below(2) + 10 + random.below(100))
+      cluster.powerLoss(victim)
+      await cluster.restart(victim)
+    }
+    expect((await cluster.wait(refreshed)).warnings).toEqual([])
+    await cluster.sleep(2000)
+    for (const node of [1, 2, 3]) expect(await session.shown("v", ONE, node)).toEqual([...model.values()].toSorted())
+  }
+})
