@@ -136,6 +136,9 @@ export class NodeCoordinator implements Coordinator {
   get clusterView(): ClusterView {
     return this.#view
   }
+  get incompleteReads(): Exchanges["incompleteReads"] {
+    return this.#exchanges.incompleteReads
+  }
   get batchReplay(): BatchLog["replay"] {
     return this.#batches.replay
   }

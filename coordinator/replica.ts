@@ -27,6 +27,7 @@ import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
 import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
 import { READ_SIZE, pageBytesOfFlags } from "./reads/response-size.ts"
 import { StreamingReadThrottle } from "./reads/streaming-read-throttle.ts"
+import { INCOMPLETE_FLAG, isIncompleteHere } from "./reads/incomplete-views.ts"
 import { writeNearest } from "./reads/nearest-response.ts"
 import { READ_FLAG, decodeReadCommand, decodeReadHead } from "./reads/read-command-codec.ts"
 import { ResponseWriter, digestResponse } from "./reads/read-response.ts"
@@ -210,16 +211,18 @@ export class Replica {
       this.#refuse(requester, VERB.readFailed, error)
     }
     let command: ReadCommand
+    let wasIncomplete: boolean
     let reading: MaybePromise<void>
     try {
       this.#deps.waiting.admit(message)
       command = this.#command(requester, new ByteReader(message.bytes, message.at))
       const { nearestKeys, table } = command
+      wasIncomplete = isIncompleteHere(this.#deps, table)
       reading =
         nearestKeys === undefined
           ? this.#readLocally(command, writer)
           : writeNearest(this.#deps.store, table.id, nearestKeys, writer.out)
-      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags)
+      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags, wasIncomplete)
     } catch (error) {
       failed(error)
       return
@@ -229,7 +232,7 @@ export class Replica {
         message,
         reading,
         writer,
-        () => this.#respondToRead(requester, command, writer, flags),
+        () => this.#respondToRead(requester, command, writer, flags, wasIncomplete),
         failed,
       )
   }
@@ -286,7 +289,13 @@ export class Replica {
     return command
   }
 
-  #respondToRead(requester: Requester, command: ReadCommand, writer: ResponseWriter, flags: number): void {
+  #respondToRead(
+    requester: Requester,
+    command: ReadCommand,
+    writer: ResponseWriter,
+    flags: number,
+    wasIncomplete: boolean,
+  ): void {
     const { router, truncationBarrier, metadata } = this.#deps
     const { id } = command.table
     // Check after the read, because a TRUNCATE may have removed the rows while the read waited for the disk.
@@ -298,7 +307,14 @@ export class Replica {
     const isDigest = (flags & READ_FLAG.digest) !== 0
     if (!isDigest && ENVELOPE_SIZE + writer.out.length > MAX_MESSAGE_SIZE) throw TOO_LARGE
     endTrace(requester, "Enqueuing response")
-    const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, requester.requestId, requester.timeoutMs)
+    // A file can be lost, or its repair can end, while the read waits for the disk.
+    const responseFlags = wasIncomplete || isIncompleteHere(this.#deps, command.table) ? INCOMPLETE_FLAG : 0
+    const out = router.begin(
+      isDigest ? VERB.readDigest : VERB.readData,
+      responseFlags,
+      requester.requestId,
+      requester.timeoutMs,
+    )
     const response = writer.out.view()
     if (isDigest) out.bytes(digestResponse(response, command.table))
     else out.copy(response, 0, response.length)

@@ -45,7 +45,7 @@ export const workload: ReadsWorkload = {
 
 /** Deletes the SSTables of the table with the highest id. */
 function removeNewestTable(directory: string): void {
-  const tables = join(directory, "tables")
+  const tables = join(directory, "data", "tables")
   const newest = readdirSync(tables).reduce((a, b) => (Number(a) > Number(b) ? a : b))
   for (const file of readdirSync(join(tables, newest))) rmSync(join(tables, newest, file))
 }

@@ -16,6 +16,7 @@ import { tableEpoch } from "../requests/mutation-tables.ts"
 import { READ_FLAG, encodeReadCommand } from "./read-command-codec.ts"
 import { flagsOfPageBytes, roundedPageBytes } from "./response-size.ts"
 import { ReadAdmission, overloadedByReads } from "./read-admission.ts"
+import { INCOMPLETE_FLAG, IncompleteReads, isIncompleteHere } from "./incomplete-views.ts"
 import { LocalResponse } from "./local-response.ts"
 import { type ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
@@ -25,6 +26,7 @@ import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.t
 
 export class Exchanges {
   readonly admission: ReadAdmission
+  readonly incompleteReads = new IncompleteReads()
   /** The byte limit of responses, unless a command has a lower one. */
   readonly pageBytes: number
   readonly #deps: CoordinatorDeps
@@ -176,8 +178,10 @@ export class Exchanges {
   #readLocalReplica(exchange: ReadExchange): void {
     const { self } = this.#view
     const writer = new LocalResponse(exchange, this.#maxBytes(exchange))
+    const wasIncomplete = isIncompleteHere(this.#deps, exchange.command.table)
     const finished = (): void => {
-      if (writer.chargeRemainder()) this.#recordResponse(exchange, self, writer.out.view(), false)
+      const isIncomplete = wasIncomplete || isIncompleteHere(this.#deps, exchange.command.table)
+      if (writer.chargeRemainder()) this.#recordResponse(exchange, self, writer.out.view(), false, isIncomplete)
       else this.#finish(exchange, overloadedByReads())
     }
     const failed = (error: unknown): void => {
@@ -202,8 +206,15 @@ export class Exchanges {
     if (exchange.command.isBulk !== true)
       this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
     exchange.trace?.event(`READ_RSP message received from /${this.#view.addressOf(message.from)}`)
+    const isIncomplete = (message.flags & INCOMPLETE_FLAG) !== 0
     if (exchange.hold(message.bytes.length - message.at))
-      this.#recordResponse(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
+      this.#recordResponse(
+        exchange,
+        message.from,
+        Buffer.from(message.bytes.subarray(message.at)),
+        isDigest,
+        isIncomplete,
+      )
     else this.#finish(exchange, overloadedByReads())
   }
 
@@ -215,11 +226,12 @@ export class Exchanges {
     this.#recordFailure(exchange, message.from, code)
   }
 
-  #recordResponse(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
-    if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest)) return
+  #recordResponse(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean, isIncomplete: boolean): void {
+    if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest, isIncomplete)) return
+    if (isIncomplete) exchange.trace?.event(`/${this.#view.addressOf(node)} has lost a file of the view`)
     if (exchange.isSatisfied()) this.#finish(exchange, null)
-    // Every contacted replica has responded, but none with data, so ask a spare.
-    else if (exchange.waiting.length === 0) this.#trySpareOrFail(exchange)
+    // Ask a spare if this response does not count, or if every contacted replica has responded but none with data.
+    else if (isIncomplete || exchange.waiting.length === 0) this.#trySpareOrFail(exchange)
   }
 
   #recordFailure(exchange: ReadExchange, node: NodeId, code: number): void {
@@ -228,7 +240,10 @@ export class Exchanges {
   }
 
   #trySpareOrFail(exchange: ReadExchange): void {
-    if (exchange.isHopeless()) this.#finish(exchange, exchange.failure())
+    if (exchange.fallBackOnIncomplete() && exchange.isSatisfied()) {
+      this.incompleteReads.add(exchange.command.table)
+      this.#finish(exchange, null)
+    } else if (exchange.isHopeless()) this.#finish(exchange, exchange.failure())
     else if (exchange.spares.length > 0) this.#contact(exchange, exchange.spares.shift(), false)
   }
 

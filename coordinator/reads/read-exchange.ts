@@ -50,6 +50,8 @@ export class ReadExchange implements InFlight {
   #chargedBytes: number
   #actualBytes = 0
   #done = false
+  /** The responses of incomplete view replicas (incomplete-views.ts), which do not count while there are spares. */
+  #incomplete: ReplicaResponse[] | null = null
 
   constructor(
     command: ReadCommand,
@@ -95,9 +97,18 @@ export class ReadExchange implements InFlight {
   }
 
   /** Records a response. Returns false if none was expected from this node. */
-  addResponse(node: NodeId, bytes: Buffer, isDigest: boolean): boolean {
+  addResponse(node: NodeId, bytes: Buffer, isDigest: boolean, isIncomplete = false): boolean {
     if (!this.#stopWaiting(node)) return false
-    this.answers.push({ node, bytes, isDigest })
+    const responses = isIncomplete ? (this.#incomplete ??= []) : this.answers
+    responses.push({ node, bytes, isDigest })
+    return true
+  }
+
+  /** Lets the responses of incomplete replicas count once no other can arrive. Returns whether it added any. */
+  fallBackOnIncomplete(): boolean {
+    if (this.#incomplete === null || this.waiting.length + this.spares.length > 0) return false
+    for (const response of this.#incomplete) this.answers.push(response)
+    this.#incomplete = null
     return true
   }
 
@@ -117,7 +128,7 @@ export class ReadExchange implements InFlight {
 
   /** Whether too few replicas remain for the exchange to succeed. */
   isHopeless(): boolean {
-    if (this.spares.length > 0) return false
+    if (this.spares.length > 0 || this.#incomplete !== null) return false
     return this.answers.length + this.waiting.length < this.required || (this.waiting.length === 0 && !this.hasData())
   }
 

@@ -36,6 +36,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
+import { isIncompleteHere } from "./incomplete-views.ts"
 import { overloadedByReads } from "./read-admission.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
@@ -82,7 +83,7 @@ export class ReadPath {
       return
     }
     const placement = snapshot.placement(table.keyspace, target.token.high, target.token.low)
-    if (placement === LOCAL_PLACEMENT || this.#isLocalEnough(table.keyspace, placement, consistency))
+    if (placement === LOCAL_PLACEMENT || this.#isLocalEnough(table, placement, consistency))
       this.#readHere(command, consistency, sink, completion)
     else this.#readReplicas(command, placement.read, consistency, sink, completion)
   }
@@ -103,7 +104,7 @@ export class ReadPath {
    */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const { store } = this.#deps
-    if (store.readDirect === undefined) return false
+    if (store.readDirect === undefined || isIncompleteHere(this.#deps, read.table)) return false
     const placement = this.#view.snapshot().placement(read.table.keyspace, read.tokenHigh, read.tokenLow)
     if (placement !== LOCAL_PLACEMENT && !placement.read.includes(this.#view.self)) return false
     try {
@@ -121,8 +122,12 @@ export class ReadPath {
   }
 
   /** Whether this node's response alone satisfies the consistency level. */
-  #isLocalEnough(keyspace: string, placement: Placement, consistency: Consistency): boolean {
-    return this.isOneEnough(keyspace, consistency) && placement.read.includes(this.#view.self)
+  #isLocalEnough(table: TableSchema, placement: Placement, consistency: Consistency): boolean {
+    return (
+      this.isOneEnough(table.keyspace, consistency) &&
+      placement.read.includes(this.#view.self) &&
+      !isIncompleteHere(this.#deps, table)
+    )
   }
 
   #readVirtual(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
@@ -335,7 +340,7 @@ export class ReadPath {
       return
     }
     const pieces = ringPieces(command, snapshot.ranges(table.keyspace), (node) => this.#view.isAlive(node))
-    if (pieces.every(({ placement }) => this.#isLocalEnough(table.keyspace, placement, consistency))) {
+    if (pieces.every(({ placement }) => this.#isLocalEnough(table, placement, consistency))) {
       if (pieces.length === 0 && snapshot.ranges(table.keyspace).length === 0) {
         completion.done(new UnavailableError(consistency, this.#view.requiredForRead(table.keyspace, consistency), 0))
       } else this.#readHere(command, consistency, sink, completion)
@@ -379,7 +384,7 @@ export class ReadPath {
           this.#view.snapshot().placement(command.table.keyspace, range.end.high, range.end.low).since !==
           placement.since
         if (hasMoved) this.#readRange(part, consistency, counting, completion)
-        else if (this.#isLocalEnough(command.table.keyspace, placement, consistency))
+        else if (this.#isLocalEnough(command.table, placement, consistency))
           this.#readHere(part, consistency, counting, completion)
         else this.#readReplicas(part, placement.read, consistency, counting, completion)
       })

@@ -100,6 +100,7 @@ export class ReadRun implements Completion {
   readonly #latencies: RequestLatencies
   table: TableId = -1
   #isScan = false
+  #incompleteReadsBefore = 0
   #begunMs = 0
 
   constructor(pool: ReadRun[], coordinator: NodeCoordinator, latencies: RequestLatencies) {
@@ -110,6 +111,7 @@ export class ReadRun implements Completion {
 
   static take(pool: ReadRun[], coordinator: NodeCoordinator, latencies: RequestLatencies): ReadRun {
     const run = pool.pop() ?? new ReadRun(pool, coordinator, latencies)
+    run.#incompleteReadsBefore = coordinator.incompleteReads.count
     run.#begunMs = latencies.begin()
     return run
   }
@@ -194,6 +196,8 @@ export class ReadRun implements Completion {
     const { metadata, count, rows, pagingState, warnings } = select.result()
     if (this.checked !== null && this.checked.warnings.length > 0)
       reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]
+    const incomplete = this.#coordinator.incompleteReads.warningSince(this.table, this.#incompleteReadsBefore)
+    if (incomplete !== null) reply.warnings = [...(reply.warnings ?? []), incomplete]
     this.#release()
     if (warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     session?.finish()

@@ -66,7 +66,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     views: () => viewParts,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
-  const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
+  const coordinator = wireCoordinator(base, cluster, storage, system, timeouts, () => viewParts)
   const repairing = wireRepairs({
     self,
     store: local,
@@ -86,7 +86,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     log: (line) => base.log.info(line),
   })
   const mover = wireMover(base, cluster, storage, coordinator)
-  const viewParts = wireViewWork(base, cluster, storage, coordinator)
+  const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator)
   const functions = functionContext(base)
   const logins = wireLogins(base, cluster)
   const executor = wireExecutor(base, cluster, { coordinator, viewParts, functions, logins })
@@ -127,6 +127,7 @@ function wireCoordinator(
   storage: StorageParts,
   system: SystemSource,
   timeouts: Timeouts,
+  viewParts: () => ViewWorkParts,
 ): NodeCoordinator {
   const { local, views, hints } = storage
   const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
@@ -145,6 +146,7 @@ function wireCoordinator(
     waiting,
     derive: views.derive,
     virtualTables: createVirtualTables(system),
+    isViewRestored: (view) => views.gaps.areFilesRestored(view) || !viewParts().viewJobs.hasLostFiles(view),
     viewWaits: views.synchronous,
     timeouts,
     changes: storage.changes,

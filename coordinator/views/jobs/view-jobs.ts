@@ -231,7 +231,7 @@ export class ViewJobs {
 
   ownReport(): NodeReport {
     const tasks = Object.fromEntries([...this.#tasks].map(([id, task]) => [id, task.report]))
-    return ownReport(this.#deps, tasks, (view) => this.#hasLostFiles(view))
+    return ownReport(this.#deps, tasks, (view) => this.hasLostFiles(view))
   }
 
   #follow(snapshot: Snapshot): void {
@@ -279,7 +279,7 @@ export class ViewJobs {
     if (written === undefined) return null
     // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
     // that the node has lost.
-    const isMarkUsable = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
+    const isMarkUsable = since?.[0] === incarnation && (view === undefined || !this.hasLostFiles(view))
     const files = view === undefined ? 0 : (store.scrub?.quarantinedFiles(view) ?? 0)
     if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
       this.#losses.set(view, { files, mark: written.mark })
@@ -294,7 +294,7 @@ export class ViewJobs {
    * Whether this node has quarantined an SSTable of a view that is updated by refreshes, and no refresh that began
    * after that has finished.
    */
-  #hasLostFiles(view: TableId): boolean {
+  hasLostFiles(view: TableId): boolean {
     const { self, incarnation, metadata, store } = this.#deps
     const files = store.scrub?.quarantinedFiles(view) ?? 0
     if (files === 0) return false

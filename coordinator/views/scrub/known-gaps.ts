@@ -18,6 +18,8 @@ export class KnownGaps {
   readonly #dirty: DirtyRanges
   /** For each view, how many of its quarantined files are already reflected in its dirty ranges. */
   readonly #markedFiles = new Map<TableId, number>()
+  /** For each view, how many files had been quarantined when its last successful repair began. */
+  readonly #restoredFiles = new Map<TableId, number>()
 
   constructor(store: () => LocalStore, dirty: DirtyRanges) {
     this.#store = store
@@ -37,6 +39,11 @@ export class KnownGaps {
     return this.#quarantinedFiles(view) > (this.#markedFiles.get(view) ?? 0)
   }
 
+  /** Whether a repair has restored the rows of all quarantined files. Each start of the node checks them again. */
+  areFilesRestored(view: TableId): boolean {
+    return this.#quarantinedFiles(view) <= (this.#restoredFiles.get(view) ?? 0)
+  }
+
   /**
    * Records all known gaps as dirty ranges, and begins a repair by taking a snapshot (a claim) of the view's dirty
    * ranges. Rejects with a DiskError.
@@ -53,11 +60,16 @@ export class KnownGaps {
     // writes that arrived during the wait.
     const saves = [markLate()]
     for (const range of late) scrub?.forgetLate(base.id, range)
-    if (this.hasLostFiles(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
-    this.#markedFiles.set(view, this.#quarantinedFiles(view))
+    if (!this.areFilesRestored(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
+    const files = this.#quarantinedFiles(view)
+    this.#markedFiles.set(view, files)
     const claim = this.#dirty.claim(view)
     await Promise.all(saves)
-    return claim
+    const scrubbed = (): Promise<void> => {
+      this.#restoredFiles.set(view, files)
+      return claim.scrubbed()
+    }
+    return { ...claim, scrubbed }
   }
 
   #lateIn(base: TableId): Buckets {
