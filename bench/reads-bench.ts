@@ -81,7 +81,9 @@ export class ReadsBench {
   /** Runs a statement, and returns the rows of all its pages. */
   async execute(query: string, consistency: number = quorum): Promise<types.Row[]> {
     const result = await this.client.execute(query, [], { consistency })
-    return result.rows === undefined ? [] : Array.fromAsync(result)
+    const rows: types.Row[] = []
+    if (result.rows !== undefined) for await (const row of result) rows.push(row)
+    return rows
   }
 
   /** Executes a statement `count` times, and waits until the views have the writes. */
