@@ -89,9 +89,7 @@ export const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
   },
   async remove(node, cluster) {
     if (node.isPaused) throw new Error(`${node.name} is paused: resume it or kill it first`)
-    const [other] = otherActiveNodes(cluster, node)
-    if (other === undefined) throw new Error(`no other node is running to take over the data of ${node.name}`)
-    await leave(node, other)
+    await leave(cluster, node)
     await cluster.remove(node)
     return `${node.name} has left the ring and was removed`
   },
@@ -155,18 +153,39 @@ async function fetchVoters(nodes: readonly LocalNode[]): Promise<readonly (strin
 
 /**
  * Removes the node from the ring and resolves when the other nodes own its ranges. A running node is decommissioned;
- * otherwise `other` runs removenode for it. Calling this again after an interruption continues the removal.
+ * otherwise another runs removenode for it. Calling this again after an interruption continues the removal.
  */
-async function leave(node: LocalNode, other: LocalNode): Promise<void> {
-  const [leavingTarget, otherTarget] = [targetOf(node), targetOf(other)]
+async function leave(cluster: LocalCluster, node: LocalNode): Promise<void> {
+  // A node that is cut off may not know that this one has joined, so ask the one with the newest metadata.
+  const others = await newestFirst(otherActiveNodes(cluster, node))
+  const [other] = others
+  if (other === undefined) throw new Error(`no other node is running to take over the data of ${node.name}`)
+  const [leavingTarget, otherTarget] = [targetOf(node), targetOf(other.node)]
   const isMember = async (): Promise<boolean> => {
     const { members } = (await askNode(otherTarget, "status", [])) as {
       members: readonly { readonly address: string; readonly port: number }[]
     }
     return members.some(({ address, port }) => address === node.address && port === node.listenPort)
   }
-  if (!(await isMember())) return
+  if (!(await isMember())) {
+    const [own] = node.state === "running" ? await newestFirst([node]) : []
+    if (others.length * 2 > cluster.nodes.length - 1 && (own?.epoch ?? 0) <= other.epoch) return
+    throw new Error(`${node.name} was not removed: it may still own data. Start the other nodes and heal the faults`)
+  }
   if (node.state === "running") await askNode(leavingTarget, "decommission", [])
   else await askNode(otherTarget, "removenode", [["host", `${node.address}:${node.listenPort}`]])
   while (await isMember()) await new Promise((resolve) => setTimeout(resolve, MEMBER_POLL_MS))
+}
+
+/** Returns the nodes that respond, in descending order of their metadata epochs. */
+async function newestFirst(nodes: readonly LocalNode[]): Promise<{ node: LocalNode; epoch: number }[]> {
+  const results = await Promise.allSettled(
+    nodes.map(async (node) => ({
+      node,
+      epoch: Number((await askNode(targetOf(node), "describecluster", []))["epoch"]),
+    })),
+  )
+  return results
+    .flatMap((result) => (result.status === "fulfilled" ? [result.value] : []))
+    .sort((a, b) => b.epoch - a.epoch)
 }
