@@ -8,6 +8,7 @@ import { afterAll, expect, onTestFinished, test, vi } from "vitest"
 import { reportStem } from "../../cli/chaos/report/file-names.ts"
 import type { Report } from "../../cli/chaos/report/report.ts"
 import { readSchedule, writeSchedule } from "../../cli/chaos/schedule/schedule.ts"
+import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { LAUNCHER, belvedere, survivors, temporaryDirectory } from "./launcher.ts"
 
 vi.setConfig({ testTimeout: 600_000 })
@@ -50,6 +51,14 @@ test("a client at QUORUM gets no error under the default profile", async () => {
   const client = join(import.meta.dirname, "testdata/quorum-client.mjs")
   const { runs, error } = await chaos("--seed", "1", ...LONG_TIMEOUTS, "--", NODE, client, "3")
   expect(runs, error).toMatchObject([{ exitCode: 0, errors: [], findings: [], problems: [] }])
+})
+
+test("the nodes may require TLS", async () => {
+  const certificates = makeCertificates()
+  onTestFinished(() => certificates.remove())
+  const encryption = JSON.stringify({ enabled: true, keystore: certificates.server })
+  const { runs } = await chaos(`--node-option=--client-encryption-options=${encryption}`, "--", "true")
+  expect(runs).toMatchObject([{ exitCode: 0, convergence: { state: "converged" } }])
 })
 
 test("arguments arrive unchanged, every seed runs, and the failing one sets the exit code", async () => {

@@ -10,7 +10,7 @@ import { Connection } from "../../client/connection.ts"
 import { findFreePorts } from "../../local/free-addresses.ts"
 import { InitScripts } from "../../local/init-scripts.ts"
 import { Journal } from "../../local/journal.ts"
-import { connectionOptions } from "../../local/local-connection.ts"
+import { connectionOptions, detectTls } from "../../local/local-connection.ts"
 import { serveControl } from "../../local/local-control.ts"
 import { waitForViewBuilds } from "../../local/view-builds.ts"
 import { waitUntilConnected } from "./recovery.ts"
@@ -109,6 +109,7 @@ async function bringUp(cluster: LocalCluster, directory: string, { init, interru
 
 async function variablesOf(cluster: LocalCluster, directory: string): Promise<Record<string, string>> {
   const { url, token } = readControlEndpoint(directory) as ControlEndpoint
+  await detectTls(cluster)
   const options = connectionOptions(cluster)
   const connection = await Connection.open(options)
   const { rows } = await connection.query("SELECT data_center FROM system.local").finally(() => connection.close())
