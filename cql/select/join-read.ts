@@ -4,6 +4,7 @@
 //
 // The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one replica
 // may have only the left row and another only the right row. Each side is read in pages, which bounds the memory used.
+// A scan reads the right rows of many partitions at once (join-read-ahead.ts).
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -13,25 +14,10 @@ import { decodeRow, encodeRow } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Select } from "../plan.ts"
+import { RightReadAhead } from "./join-read-ahead.ts"
+import type { Partition, SidePage, SideRow } from "./join-sides.ts"
 import { leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
 import { type JoinTables, joinedRow } from "./joined-row.ts"
-
-interface Partition {
-  readonly token: Token
-  readonly key: Buffer
-}
-
-interface SideRow {
-  readonly partition: Partition
-  readonly row: Row
-}
-
-/** The live rows returned by one read of one side of the join. */
-interface SidePage {
-  readonly rows: readonly SideRow[]
-  /** True if the read stopped at `joinCommandBytes`, so more rows may follow although the row limit was not reached. */
-  readonly isCut: boolean
-}
 
 /** A coroutine that yields read commands and is resumed with their results. */
 type Reads = Generator<ReadCommand, void, SidePage>
@@ -128,13 +114,25 @@ class NestedLoop {
     for (let limit = Math.min(this.#wanted, maxRows); this.#wanted > 0; limit = Math.min(4 * limit, maxRows)) {
       if (target.kind === "partition" && after?.clustering === null) break
       const { rows, isCut } = yield { ...this.#command, table: left, slices, after, limit, perPartitionLimit: NO_LIMIT }
-      for (const row of rows) if (this.#wanted > 0) yield* this.#join(row, null)
+      yield* this.#joinPage(rows)
       if (rows.length < limit && !isCut) break
       const { partition, row } = rows.at(-1) as SideRow
       const isFinished = this.#wantedOfPartition === 0 || left.clustering.length === 0
       after = { ...partition, clustering: isFinished ? null : row.clustering }
     }
     if (this.#partition !== null) this.#sink.partitionEnd()
+  }
+
+  *#joinPage(rows: readonly SideRow[]): Reads {
+    const { left, right } = this.#tables
+    const ahead = new RightReadAhead({ ...this.#command, table: right }, rows, this.#maxRows)
+    for (let index = 0; index < rows.length && this.#wanted > 0; index++) {
+      const row = rows[index] as SideRow
+      this.#enter(row.partition)
+      if (this.#allRight === null && rightSlices(left, this.#command.slices, row.row.clustering) === null)
+        this.#allRight = yield* ahead.rowsFor(index)
+      yield* this.#join(row, null)
+    }
   }
 
   /** Resumes a left row whose right rows were only partly returned by the previous page. */

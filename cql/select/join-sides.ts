@@ -1,0 +1,21 @@
+// The rows that a read returns from one side of a view that joins two tables.
+import type { Row } from "../../data/row.ts"
+import type { Token } from "../../data/topology.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+
+export interface Partition {
+  readonly token: Token
+  readonly key: Buffer
+}
+
+export interface SideRow {
+  readonly partition: Partition
+  readonly row: Row
+}
+
+/** The live rows returned by one read of one side of the join. */
+export interface SidePage {
+  readonly rows: readonly SideRow[]
+  /** True if the read stopped at `joinCommandBytes`, so more rows may follow although the row limit was not reached. */
+  readonly isCut: boolean
+}
