@@ -53,6 +53,7 @@ import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadFailures } from "./tables/read-failures.ts"
 import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
+import { TermReader, isTermSearch } from "./read/term-reader.ts"
 import { StoreOperations } from "./store-operations.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
@@ -75,6 +76,7 @@ export class Store implements LocalStore {
   readonly #idleRuns: ReadRun[] = []
   readonly #directReader: DirectReader
   readonly #nearestReader: NearestReader
+  readonly #termReader: TermReader
   /** Holds on replayed commit log segments whose obligations the outbox has not taken over yet. */
   readonly #replayHolds: SegmentHold[]
   readonly #failures: ReadFailures
@@ -94,6 +96,7 @@ export class Store implements LocalStore {
     this.#replayHolds = replayHolds
     this.#failures = new ReadFailures(state)
     this.#nearestReader = new NearestReader(state)
+    this.#termReader = new TermReader(state, (command, sink) => this.read(command, sink))
     this.#writes = new DerivedWrites(state, files, this.#failures)
     this.operations = new StoreOperations(state, files)
     this.entries = new ObservedEntries(state, this.#failures, (view) =>
@@ -223,6 +226,8 @@ export class Store implements LocalStore {
     const { id } = command.table
     const table = this.#table(id, "a read")
     const { target } = command
+    if (target.kind === "range" && isTermSearch(command, target.range))
+      return this.#termReader.read(table, command, target.range, sink)
     if (target.kind === "range") return this.#range(table, command, sink, null)
     if (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()) {
       const commandCopy = copyReadCommand(command)

@@ -2,6 +2,7 @@
 // written to the commit log: replay recreates them from the write's record.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
+import { shardOf } from "../../data/index-table.ts"
 import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import { FLAG, decodeRow, encodeRow } from "../../data/row-format.ts"
@@ -46,9 +47,14 @@ export function applyIndexEntries(
   }
 }
 
-function putEntry({ active }: TableStore, { shardToken, shardKey, row }: IndexEntry, position: LogPosition): void {
+function putEntry(
+  { active, terms }: TableStore,
+  { shardToken, shardKey, row }: IndexEntry,
+  position: LogPosition,
+): void {
   if (position.segment < active.firstSegment) active.firstSegment = position.segment
   const partition = active.findOrCreate(shardToken.high, shardToken.low, shardKey, 0, shardKey.length)
+  terms?.add(shardOf(shardToken), row.clustering)
   scratch.reset()
   encodeRow(row, scratch)
   active.putRow(partition, scratch.buffer, 0)

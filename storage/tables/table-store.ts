@@ -20,6 +20,7 @@ import { SSTableCursor, SSTableSource } from "../sstable/sstable-source.ts"
 import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "../vectors/vector-cache.ts"
 import { RowWatches } from "./row-watches.ts"
+import type { TermFilters } from "./term-filters.ts"
 import { isWholeRow } from "./whole-row.ts"
 import { DeferredDeletions } from "./deferred-deletions.ts"
 import type { WriteMarks } from "./write-marks.ts"
@@ -83,6 +84,8 @@ export class TableStore {
   readonly deferred = new DeferredDeletions()
   /** The vector caches of columns that have been searched. Every write adds its vectors to them. */
   vectors: readonly VectorCache[] = []
+  /** Set for a secondary index that has been searched for a single term. */
+  terms: TermFilters | null = null
   readonly #space: MemorySpace
   readonly tombstones: RangeTombstoneCache
   /** Pools of partition sources that no read is using. */

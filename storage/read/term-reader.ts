@@ -1,0 +1,170 @@
+// Searches a secondary index for one term. Instead of seeking in all 64 shards, it reads those whose filters may contain
+// the term (tables/term-filters.ts).
+//
+// The searches themselves fill the filters: while a shard lacks one, each search first scans a few more entries. An
+// index that is never searched therefore costs nothing, and there is no background work.
+import { componentCount, componentEnd } from "../../data/comparator.ts"
+import { shardEnd, shardKey, shardOf, shardStart, shardToken } from "../../data/index-table.ts"
+import type { LocalStore, RowSink } from "../../data/local-store.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
+import { type ClusteringSlice, NO_LIMIT, type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
+import type { Deletion, RangeTombstone } from "../../data/row.ts"
+import { clusteringStart } from "../../data/row-format.ts"
+import { compareTokens, rangeContains } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
+import { ROW_BYTES_SHIFT, TurnBudget } from "../../runtime/turn-budget.ts"
+import type { StoreState } from "../tables/store-state.ts"
+import type { TableStore } from "../tables/table-store.ts"
+import { type Filling, TermFilters } from "../tables/term-filters.ts"
+
+/** The memory for the filters of all indexes. */
+const MAX_BYTES = 32 << 20
+/** One step of filling scans this fraction of a read's chunk. */
+const STEP_FRACTION = 1 / 10
+const OPEN = Buffer.alloc(0)
+
+/** Whether `TermReader` serves this read of a token range. */
+export function isTermSearch({ table, slices }: ReadCommand, range: TokenRange): boolean {
+  if (table.kind !== "index" || slices?.length !== 1 || compareTokens(range.start, range.end) >= 0) return false
+  const { start, end } = slices[0] as ClusteringSlice
+  return componentCount(start, 0, start.length) === 2 && Buffer.compare(start, end) === 0 && TermFilters.supports(table)
+}
+
+export class TermReader {
+  readonly #state: StoreState
+  readonly #read: LocalStore["read"]
+  #isFilling = false
+
+  constructor(state: StoreState, read: LocalStore["read"]) {
+    this.#state = state
+    this.#read = read
+  }
+
+  /** Has the contract of `LocalStore.read`. REQUIRES: `isTermSearch`. */
+  read(table: TableStore, command: ReadCommand, range: TokenRange, sink: RowSink): MaybePromise<void> {
+    if (table.terms?.changes !== table.changes) table.terms = new TermFilters(table.schema, table.changes)
+    const { terms } = table
+    const [{ start }] = command.slices as readonly [ClusteringSlice]
+    const hash = terms.hashOf(start, 0)
+    const shards: number[] = []
+    for (let shard = shardOf(range.end), first = shardOf(range.start); shard >= first; shard--) {
+      const { high, low } = shardToken(shard)
+      if (terms.mayContain(shard, hash) && rangeContains(range, high, low)) shards.push(shard)
+    }
+    const out = new ShardsSink(sink)
+    const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk)
+    const filling = this.#isFilling ? null : terms.beginStep()
+    if (filling === null) return this.#readShards(command, shards, out, budget)
+    const copy = copyReadCommand(command)
+    return this.#fill(copy, terms, filling).then(() => this.#readShards(copy, shards, out, budget))
+  }
+
+  /** Reads the shards, which are in descending order, from the end of the list. */
+  #readShards(command: ReadCommand, shards: number[], out: ShardsSink, budget: TurnBudget): MaybePromise<void> {
+    while (shards.length > 0 && !out.isStopped && out.live < command.limit) {
+      const shard = shards.pop() as number
+      const target = { kind: "partition", token: shardToken(shard), key: shardKey(shard) } as const
+      const order = command.after === null ? 1 : compareTokens(target.token, command.after.token)
+      if (order < 0) continue
+      const { rows, bytes } = out
+      const after = order === 0 ? command.after : null
+      const waiting =
+        this.#read({ ...command, target, after, limit: command.limit - out.live }, out) ??
+        budget.spend(out.rows - rows, out.bytes - bytes)
+      if (!isPromise(waiting)) continue
+      const copy = copyReadCommand(command)
+      return waiting.then(() => this.#readShards(copy, shards, out, budget))
+    }
+  }
+
+  /** Scans the next entries of a shard. It resumes after the last term, and so skips the rest of a frequent one. */
+  async #fill({ table, nowSeconds }: ReadCommand, terms: TermFilters, filling: Filling): Promise<void> {
+    const { shard, after } = filling
+    const sink = new FillingSink(terms, filling, this.#state.options.rowsPerChunk * STEP_FRACTION)
+    const target = { kind: "range", range: { start: shardStart(shard), end: shardEnd(shard) } } as const
+    const slices = after === null ? null : [{ start: after, startInclusive: false, end: OPEN, endInclusive: true }]
+    const unlimited = { reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null }
+    this.#isFilling = true
+    try {
+      const reading = this.#read({ table, nowSeconds, target, slices, ...unlimited }, sink)
+      if (isPromise(reading)) await reading
+      const bytes = [...this.#state.tables.values()].reduce((sum, each) => sum + (each.terms?.bytes ?? 0), 0)
+      terms.endStep(filling, bytes > MAX_BYTES ? "abandoned" : sink.isFull ? "more" : "complete")
+    } catch (error) {
+      terms.endStep(filling, "abandoned")
+      // The store has reported the damaged file. The search fails only if it needs the same block.
+      if (kindOfError(error) !== "expected") throw error
+    } finally {
+      this.#isFilling = false
+    }
+  }
+}
+
+/** Collects the hashes of the terms that one step of filling scans. */
+class FillingSink implements RowSink {
+  readonly #terms: TermFilters
+  readonly #filling: Filling
+  #rowsLeft: number
+
+  constructor(terms: TermFilters, filling: Filling, rows: number) {
+    this.#terms = terms
+    this.#filling = filling
+    this.#rowsLeft = rows
+  }
+
+  get isFull(): boolean {
+    return this.#rowsLeft <= 0
+  }
+
+  partition(): void {}
+  rangeTombstone(): void {}
+  row(bytes: Uint8Array, from: number, to: number): boolean {
+    const at = clusteringStart(from)
+    const hash = this.#terms.hashOf(bytes, at)
+    if (this.#filling.hashes.at(-1) !== hash) this.#filling.hashes.push(hash)
+    this.#rowsLeft -= 1 + ((to - from) >>> ROW_BYTES_SHIFT)
+    if (this.isFull) this.#filling.after = Buffer.from(bytes.subarray(at, componentEnd(bytes, componentEnd(bytes, at))))
+    return !this.isFull
+  }
+  partitionEnd(): void {}
+}
+
+/** Forwards the reads of several shards, which share one row limit and one byte limit. */
+class ShardsSink implements RowSink {
+  live = 0
+  rows = 0
+  bytes = 0
+  isStopped = false
+  readonly #sink: RowSink
+
+  constructor(sink: RowSink) {
+    this.#sink = sink
+  }
+
+  get maxBytes(): number {
+    return Math.max(1, (this.#sink.maxBytes ?? Infinity) - this.bytes)
+  }
+
+  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
+    this.#sink.partition(token, key, deletion)
+  }
+  rangeTombstone(tombstone: RangeTombstone): void {
+    this.#sink.rangeTombstone(tombstone)
+  }
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    if (live) this.live++
+    this.rows++
+    this.bytes += to - from
+    this.isStopped = !this.#sink.row(bytes, from, to, live)
+    return !this.isStopped
+  }
+  partitionEnd(): void {
+    this.#sink.partitionEnd()
+  }
+  cut(bound: Bound | null): void {
+    this.isStopped = true
+    this.#sink.cut?.(bound)
+  }
+}

@@ -1,0 +1,120 @@
+// In-memory Bloom filters of the terms in each shard of a secondary index (data/index-table.ts). A search for one term
+// reads only the shards whose filters may contain it. read/term-reader.ts fills and uses them.
+//
+// INVARIANT: a shard's filter contains the term of every entry in the shard, live or dead. Base writes add their terms,
+// also to the filter that is being filled. Flushes and compactions add no entries. Every other change increments
+// `TableStore.changes`, and the reader then replaces all filters of the index.
+import { asBuffer } from "../../data/bytes.ts"
+import { componentEnd } from "../../data/comparator.ts"
+import { allShards } from "../../data/index-table.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { BloomFilter } from "../sstable/bloom-filter.ts"
+
+const FALSE_POSITIVES = 0.01
+const MIN_CAPACITY = 16
+/** A shard with more terms gets no filter, because creating it would hold the event loop for too long. */
+const MAX_TERMS = 200_000
+/** The memory for each term of the filter that is being filled. */
+const HASH_BYTES = 8
+/** Filling starts over if this many entries are written to the shard between two steps, which bounds its memory. */
+const MAX_WRITES_PER_STEP = 4096
+
+/** The scan of a shard that has no filter yet. */
+export interface Filling {
+  readonly shard: number
+  readonly hashes: number[]
+  /** The (class, term) prefix up to which the shard has been scanned. */
+  after: Buffer | null
+  writesSinceStep: number
+}
+
+export class TermFilters {
+  /** The value of `TableStore.changes` for which the filters hold. */
+  readonly changes: number
+  readonly #form: KeyForm | null
+  readonly #filters: (BloomFilter | null)[] = allShards().map(() => null)
+  /** The number of further terms that each filter was sized for. */
+  readonly #room: number[] = allShards().map(() => 0)
+  readonly #unfilled: number[] = [...allShards()]
+  #filling: Filling | null = null
+
+  /** Whether equal terms of this index always have equal hashes. For tuples and custom orders, they may not. */
+  static supports(index: TableSchema): boolean {
+    const { type } = index.clustering[1] as ColumnSchema
+    return type.kind === "native" && type.custom === undefined
+  }
+
+  constructor(index: TableSchema, changes: number) {
+    this.changes = changes
+    this.#form = keyFormOf((index.clustering[1] as ColumnSchema).type)
+  }
+
+  get bytes(): number {
+    const filling = (this.#filling?.hashes.length ?? 0) * HASH_BYTES
+    return this.#filters.reduce((sum, filter) => sum + (filter?.byteLength ?? 0), filling)
+  }
+
+  /** Hashes the term of the entry clustering, or (class, term) prefix, that starts at `at`. */
+  hashOf(bytes: Uint8Array, at: number): number {
+    const term = componentEnd(bytes, at)
+    const end = componentEnd(bytes, term)
+    if (this.#form === null) return hashBytes(bytes, term + 4, end)
+    const form = this.#form(asBuffer(bytes).subarray(term + 4, end))
+    return hashBytes(form, 0, form.length)
+  }
+
+  mayContain(shard: number, hash: number): boolean {
+    return this.#filters[shard]?.mayContain(hash, hash) ?? true
+  }
+
+  /** Records a new entry. A filter that outgrows its size is dropped, to be filled again. */
+  add(shard: number, clustering: Uint8Array): void {
+    const hash = this.hashOf(clustering, 0)
+    const filter = this.#filters[shard] ?? null
+    if (this.#filling?.shard === shard) {
+      this.#filling.hashes.push(hash)
+      if (++this.#filling.writesSinceStep <= MAX_WRITES_PER_STEP) return
+      this.#filling = null
+    } else {
+      if (filter === null || filter.mayContain(hash, hash)) return
+      filter.add(hash, hash)
+      this.#room[shard] = (this.#room[shard] as number) - 1
+      if (this.#room[shard] > 0) return
+      this.#filters[shard] = null
+    }
+    this.#unfilled.push(shard)
+  }
+
+  /** Returns the scan to continue, or null if no shard needs one. */
+  beginStep(): Filling | null {
+    const shard = this.#filling === null ? this.#unfilled.shift() : undefined
+    if (shard !== undefined) this.#filling = { shard, hashes: [], after: null, writesSinceStep: 0 }
+    return this.#filling
+  }
+
+  /** Ends a step of the scan. An abandoned shard gets no filter, so every search reads it. */
+  endStep(filling: Filling, outcome: "more" | "complete" | "abandoned"): void {
+    if (filling !== this.#filling) return
+    const { shard, hashes } = filling
+    filling.writesSinceStep = 0
+    if (outcome === "more" && hashes.length <= MAX_TERMS) return
+    this.#filling = null
+    if (outcome !== "complete") return
+    const capacity = Math.max(2 * hashes.length, MIN_CAPACITY)
+    const filter = BloomFilter.create(capacity, FALSE_POSITIVES)
+    for (const hash of hashes) filter.add(hash, hash)
+    this.#filters[shard] = filter
+    this.#room[shard] = capacity - hashes.length
+  }
+}
+
+function hashBytes(bytes: Uint8Array, from: number, to: number): number {
+  let hash = to - from
+  for (let at = from; at < to; at++) {
+    hash = Math.imul(hash ^ (bytes[at] as number), 0x9e3779b1)
+    hash ^= hash >>> 15
+  }
+  return hash
+}
