@@ -56,6 +56,9 @@ export const DEFAULT_SIZES = {
   indexSortedBytes: 4 << 20,
   /** Rows of one partition that are looked up with one command. */
   indexCommandRows: 500,
+  /** The limits on the lookups that an index read sends to a replica in one message, and on their response. */
+  indexBatchLookups: 1000,
+  indexBatchBytes: 1 << 20,
   /** Partitions that an index read looks up concurrently. */
   indexConcurrentReads: 32,
   /** Bytes that each of those lookups may buffer. Larger responses are streamed one at a time. */

@@ -57,6 +57,11 @@ export interface ReadCommand {
    * command for the index and then one for the rows.
    */
   readonly index?: IndexSearch | undefined
+  /**
+   * If set, the replica runs these partition reads of the same table instead, and returns a response for each
+   * (coordinator/indexes/lookup-response.ts). The command's other fields are those of the first.
+   */
+  readonly lookups?: readonly ReadCommand[] | undefined
   /** Marks a vector search: rows other than the nearest ones may be left out. Only the coordinator uses it. */
   readonly nearest?: Nearest | undefined
   /**

@@ -17,6 +17,9 @@
 //                 any clustering)
 //   [aggregates]  u8 level; only with slices
 //
+// A batch of lookups has the flags 32 and 128, which no single command combines. They are followed only by each lookup's
+// u32 size and its complete encoding.
+//
 // The flags in the message envelope are separate:
 //
 // - 1 requests a digest instead of the data.
@@ -28,17 +31,20 @@
 // Versions: negotiated by the transport's handshake; 1 is the current one.
 //
 // Drawback: the whole command is sent to every replica again for each page.
-import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../data/clustering-size.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { type Nearest, SIMILARITIES, QueryVector } from "../../data/vector-similarity.ts"
+import { Buffer } from "../../runtime/pure.ts"
 
 export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 
 const MAX_SHORT = 0xffff
 const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, aggregates: 32, nearest: 128 } as const
+const FLAGS_AT = 20
+const BATCH_FLAGS = FLAG.aggregates | FLAG.nearest
 
 export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, out: ByteWriter): void {
   const { table, target, slices, after } = command
@@ -47,6 +53,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   out.uint32(command.nowSeconds)
   out.uint32(command.limit)
   out.uint32(command.perPartitionLimit)
+  if (command.lookups !== undefined) return encodeBatch(command.lookups, requiredEpoch, out)
   out.uint8(
     (target.kind === "range" ? FLAG.range : 0) |
       (command.reversed ? FLAG.reversed : 0) |
@@ -100,6 +107,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
   const limit = reader.uint32("limit")
   const perPartitionLimit = reader.uint32("limit per partition")
   const flags = reader.uint8("flags")
+  if (flags === BATCH_FLAGS) return decodeBatch(table, reader)
   const target: ReadCommand["target"] =
     (flags & FLAG.range) === 0
       ? { kind: "partition", token: decodeToken(reader), key: bytes(reader) }
@@ -144,6 +152,27 @@ function decodeNearest(reader: ByteReader): Nearest {
   const similarity = SIMILARITIES[reader.uint8("similarity")] ?? reader.fail("a similarity")
   const dimension = reader.uint32("dimension")
   return { column, count, wanted: new QueryVector(reader.bytes(4 * dimension, "vector"), dimension, similarity) }
+}
+
+function encodeBatch(lookups: readonly ReadCommand[], requiredEpoch: number, out: ByteWriter): void {
+  out.uint8(BATCH_FLAGS)
+  for (const lookup of lookups) {
+    const at = out.grow(4)
+    encodeReadCommand(lookup, requiredEpoch, out)
+    out.buffer.writeUInt32BE(out.length - at - 4, at)
+  }
+}
+
+/** The lookups are copied, because the replica may serve them over several turns of the event loop. */
+function decodeBatch(table: TableSchema, reader: ByteReader): ReadCommand {
+  const lookups: ReadCommand[] = []
+  do {
+    const lookup = new ByteReader(Buffer.from(reader.bytes(reader.uint32("size"), "lookup")))
+    if (lookup.buffer[FLAGS_AT] === BATCH_FLAGS) lookup.fail("a lookup, found a batch")
+    decodeReadHead(lookup)
+    lookups.push(decodeReadCommand(table, lookup))
+  } while (reader.remaining > 0)
+  return { ...(lookups[0] as ReadCommand), lookups }
 }
 
 function decodeSlices(reader: ByteReader): ClusteringSlice[] {
