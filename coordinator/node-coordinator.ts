@@ -29,6 +29,7 @@ import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
 import { Exchanges } from "./reads/exchanges.ts"
 import { IndexReads } from "./indexes/index-reads.ts"
+import { serveLookups } from "./indexes/lookup-response.ts"
 import { NearestReads } from "./indexes/nearest-reads.ts"
 import { PaxosProposer } from "./paxos/paxos-proposer.ts"
 import { PaxosReplica } from "./paxos/paxos-replica.ts"
@@ -112,7 +113,9 @@ export class NodeCoordinator implements Coordinator {
     this.aggregateCache = new AggregateCache(deps)
     const readLocally = (command: ReadCommand, sink: RowSink): MaybePromise<void> =>
       command.aggregateLevel === undefined
-        ? deps.store.read(command, sink)
+        ? command.lookups === undefined
+          ? deps.store.read(command, sink)
+          : serveLookups(deps, command.lookups, sink)
         : this.aggregateCache.read(command, command.aggregateLevel, sink)
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#exchanges = exchanges

@@ -56,7 +56,7 @@ export interface EntryQuery {
 }
 
 /** The entries that one round found, and the position at which the next round resumes (null at the end). */
-interface Round {
+export interface Round {
   readonly positions: EntryPosition[]
   readonly after: ReadCommand["after"]
 }
@@ -96,7 +96,7 @@ export class EntrySearch {
    * Yields the live entries round by round, in the hidden table's order. Rejects with a RequestError, or with
    * EntriesMovedError if token ownership changes.
    */
-  async *search(query: EntryQuery): AsyncGenerator<readonly EntryPosition[], void> {
+  async *search(query: EntryQuery): AsyncGenerator<Round, void> {
     const { indexCommandEntries } = this.#parts.deps.sizes
     let after = query.after
     let limit = Math.min(query.batch, indexCommandEntries)
@@ -120,7 +120,7 @@ export class EntrySearch {
       const round: Round = await this.#parts.deps.router.tracing.run(query.trace, () =>
         query.isLocal ? this.#readHere(command) : this.#readReplicas(command, query),
       )
-      yield round.positions
+      yield round
       after = round.after
       limit = Math.min(2 * limit, indexCommandEntries)
     } while (after !== null)

@@ -12,7 +12,7 @@
 // Rows are returned in token order and then in clustering order (candidates.ts, row-lookups.ts). The coordinator scans
 // a subrange of the base table instead if a replica has not built the index yet, or if there are too many entries to
 // sort.
-import { CONSISTENCY, type Consistency, ReadFailureError } from "../../cql/errors.ts"
+import { type Consistency, ReadFailureError } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import {
   type EntryPosition,
@@ -29,7 +29,7 @@ import {
 import type { RowSink } from "../../data/local-store.ts"
 import type { IndexSearch, ReadCommand } from "../../data/read-command.ts"
 import { encodeClustering } from "../../data/row-format.ts"
-import { rangeContains, unwrap } from "../../data/token.ts"
+import { MIN_TOKEN, rangeContains, tokenBefore, unwrap } from "../../data/token.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
@@ -38,13 +38,12 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
 import { FAILURE } from "../requests/failure.ts"
-import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import { LOCAL_PLACEMENT, type PlacedRange } from "../cluster/placement.ts"
 import { type RingPiece, ringPieces } from "../cluster/ring-pieces.ts"
 import { Candidate, Candidates } from "./candidates.ts"
-import { EntriesMovedError, type EntryQuery, EntrySearch, type EntrySearchDeps } from "./entry-search.ts"
-import { RowLookups, prefixSlice, tokenBefore } from "./row-lookups.ts"
-
-type Read = (command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion) => void
+import { EntriesMovedError, type EntryQuery, EntrySearch, type EntrySearchDeps, type Round } from "./entry-search.ts"
+import { LookupReader, type PlainRead, isLocalReadEnough } from "./lookup-reader.ts"
+import { RowLookups, prefixSlice } from "./row-lookups.ts"
 
 /** The number of subranges of the ring that are searched concurrently. */
 const PIECES_AHEAD = 8
@@ -60,8 +59,8 @@ interface PartitionKey {
 
 /** An entry search whose first round has already been requested. */
 interface BegunSearch {
-  readonly first: Promise<IteratorResult<readonly EntryPosition[], void>>
-  readonly rest: AsyncGenerator<readonly EntryPosition[], void>
+  readonly first: Promise<IteratorResult<Round, void>>
+  readonly rest: AsyncGenerator<Round, void>
 }
 
 /** The state of one index read. */
@@ -78,10 +77,13 @@ export class IndexReads {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #entries: EntrySearch
-  readonly #read: Read
+  readonly #parts: EntrySearchDeps
+  readonly #read: PlainRead
+  /** The result of `simplified` for the ring that each placement belongs to. */
+  readonly #rings = new WeakMap<Placement, readonly PlacedRange[]>()
 
-  /** `read` executes an ordinary read command, without an index. */
-  constructor(parts: EntrySearchDeps, read: Read) {
+  constructor(parts: EntrySearchDeps, read: PlainRead) {
+    this.#parts = parts
     this.#deps = parts.deps
     this.#view = parts.view
     this.#entries = new EntrySearch(parts)
@@ -94,14 +96,10 @@ export class IndexReads {
     trace?.event(
       `Executing read on ${command.table.keyspace}.${command.table.name} using index ${command.index?.index.name ?? ""}`,
     )
-    const { clock, router, sizes } = this.#deps
-    const readRows = (plain: ReadCommand, into: RowSink): Promise<void> =>
-      new Promise((resolve, reject) => {
-        const done: Completion["done"] = (error) => (error === null ? resolve() : reject(error))
-        router.tracing.run(trace, () => this.#read(plain, consistency, into, { done }))
-      })
+    const { clock, sizes } = this.#deps
+    const reader = new LookupReader(this.#parts, this.#read, consistency, trace)
     const budget = new TurnBudget(clock, sizes.rowsPerChunk)
-    const rows = new RowLookups(command, sink, readRows, sizes, budget)
+    const rows = new RowLookups(command, sink, reader, sizes, budget)
     const read: IndexRead = { command, search: command.index as IndexSearch, consistency, rows, budget, trace }
     this.#run(read)
       .then(() => rows.out.close())
@@ -183,7 +181,7 @@ export class IndexReads {
       nowSeconds: command.nowSeconds,
       consistency,
       placement,
-      isLocal: this.#isLocalReadEnough(read, placement),
+      isLocal: isLocalReadEnough(this.#view, command.table.keyspace, placement, consistency),
       slices: search.slices,
     }
   }
@@ -191,9 +189,11 @@ export class IndexReads {
   #pieces(command: ReadCommand, range: TokenRange): readonly RingPiece[] {
     const snapshot = this.#view.snapshot()
     const { keyspace } = command.table
-    const placement = snapshot.placement(keyspace, range.end.high, range.end.low)
+    const placement = snapshot.placement(keyspace, 0, 0)
     if (placement === LOCAL_PLACEMENT) return unwrap(range).map((part) => ({ range: part, placement }))
-    return ringPieces(command, snapshot.ranges(keyspace), (node) => this.#view.isAlive(node))
+    let ring = this.#rings.get(placement)
+    if (ring === undefined) this.#rings.set(placement, (ring = simplified(snapshot.ranges(keyspace))))
+    return ringPieces(command, ring, (node) => this.#view.isAlive(node))
   }
 
   /** Whether every live replica of the range has finished building the index. */
@@ -202,14 +202,6 @@ export class IndexReads {
     const nodes =
       placement === LOCAL_PLACEMENT ? [this.#view.self] : placement.read.filter((node) => this.#view.isAlive(node))
     return nodes.every((node) => built?.get(node) === "SUCCESS")
-  }
-
-  /** Whether reading this node's index alone satisfies the consistency level. */
-  #isLocalReadEnough({ command, consistency }: IndexRead, placement: Placement): boolean {
-    if (placement === LOCAL_PLACEMENT) return true
-    if (consistency === CONSISTENCY.eachQuorum || this.#view.requiredForRead(command.table.keyspace, consistency) !== 1)
-      return false
-    return placement.read.includes(this.#view.self)
   }
 
   async #runPartition(read: IndexRead, { token, key }: PartitionKey, placement: Placement): Promise<void> {
@@ -238,7 +230,7 @@ export class IndexReads {
       after: null,
       batch: this.#firstBatch(read),
     })
-    for await (const positions of rounds) {
+    for await (const { positions } of rounds) {
       for (const { key, clustering } of positions) {
         if (key.length === 0) candidate.add(ANY_ROW)
         else if (key.equals(candidate.key)) candidate.add(clustering)
@@ -275,12 +267,12 @@ export class IndexReads {
     // The entries of a single term arrive in token order, so each partition is read as soon as its entries are
     // complete.
     for (let round = await begun.first; round.done !== true; round = await begun.rest.next()) {
-      candidates.add(round.value.filter(({ token }) => rangeContains(part, token.high, token.low)))
-      await rows.read(candidates.take(false))
-      await this.#afterRound(read, round.value, candidates.last)
-      if (rows.isDone) return
+      const { positions, after } = round.value
+      candidates.add(positions.filter(({ token }) => rangeContains(part, token.high, token.low)))
+      await rows.read(candidates.take(after === null))
+      await this.#afterRound(read, positions, candidates.last)
+      if (rows.isDone || after === null) return
     }
-    await rows.read(candidates.take(true))
   }
 
   /**
@@ -298,24 +290,26 @@ export class IndexReads {
     let shard = -1
     let positions: EntryPosition[] = []
     let bytes = 0
-    const flush = async (): Promise<void> => {
+    const endShard = (): void => {
       // Only the partitions need sorting here, because a candidate sorts its own rows.
       candidates.add(positions.sort((a, b) => comparePositions(a, b, () => 0)))
       positions = []
       bytes = 0
-      await read.rows.read(candidates.take(true))
     }
     const target = { kind: "range", range: shardRange(part) } as const
-    for await (const found of this.#entries.search({ ...this.#query(read, placement), target, after: null, batch })) {
+    const rounds = this.#entries.search({ ...this.#query(read, placement), target, after: null, batch })
+    for await (const { positions: found, after } of rounds) {
       for (const position of found) {
         if (!rangeContains(part, position.token.high, position.token.low)) continue
         const positionShard = shardOf(position.token)
-        if (positionShard !== shard) await flush()
-        if (read.rows.isDone) return null
+        if (positionShard !== shard) endShard()
         shard = positionShard
         positions.push(position)
         bytes += position.key.length + position.clustering.length
       }
+      if (after === null) endShard()
+      await read.rows.read(candidates.take(true))
+      if (read.rows.isDone) return null
       await read.budget.spend(found.length, bytesOf(found))
       if (positions.length <= indexSortedEntries && bytes <= indexSortedBytes) continue
       // Scan at least as many rows as there were entries. The next command reads these entries again, and that would
@@ -323,9 +317,15 @@ export class IndexReads {
       await read.rows.scan(partOfShard(shard, part), positions.length)
       return shardOf(part.end) === shard ? null : { start: shardEnd(shard), end: part.end }
     }
-    await flush()
     return null
   }
+}
+
+/** Replaces a ring whose ranges all have the same replicas with a single range, which is much cheaper to split. */
+function simplified(ring: readonly PlacedRange[]): readonly PlacedRange[] {
+  if (new Set(ring.map(({ placement }) => placement.read.toSorted((a, b) => a - b).join())).size !== 1) return ring
+  const { high, low } = MIN_TOKEN
+  return [{ ...(ring[0] as PlacedRange), startHigh: high, startLow: low, endHigh: high, endLow: low }]
 }
 
 function bytesOf(positions: readonly EntryPosition[]): number {

@@ -7,43 +7,43 @@ import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
-import { equalTokens, rangeContains } from "../../data/token.ts"
+import { equalTokens, rangeContains, tokenBefore } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { TurnBudget } from "../../runtime/turn-budget.ts"
-import { ResponseWriter, replayResponse } from "../reads/read-response.ts"
+import { replayResponse } from "../reads/read-response.ts"
 import type { Candidate } from "./candidates.ts"
 import { GroupSink } from "./group-sink.ts"
+import type { LookupReader } from "./lookup-reader.ts"
+import { LookupBuffer } from "./lookup-response.ts"
 
 /** The fixed cost of one read command, in rows, that is charged to the event loop budget. */
 const COMMAND_ROWS = 20
 
-/** Reads without an index, at the consistency level of the request. */
-type Read = (command: ReadCommand, sink: RowSink) => Promise<void>
-
+/** A command, and its complete response once that is known. */
 interface Lookup {
   readonly command: ReadCommand
-  readonly buffer: LookupBuffer
-  readonly done: Promise<void>
+  response: Buffer | null
 }
 
 export class RowLookups {
   readonly out: GroupSink
   /** The request's command, without the index. */
   readonly #command: ReadCommand
-  readonly #read: Read
+  readonly #reader: LookupReader
   readonly #sizes: InternalSizes
   readonly #budget: TurnBudget
   /** The command's limit, plus the rows that `scanAhead` has read. */
   #limit: number
   /** Set once a lookup has overflowed its buffer. Commands then run one at a time, straight into the sink. */
   #isStreaming = false
+  /** Whether a read has had to wait. Until then, local lookups gain nothing from running concurrently. */
+  #hasWaited = false
 
-  constructor(command: ReadCommand, sink: RowSink, read: Read, sizes: InternalSizes, budget: TurnBudget) {
-    const { index: _index, ...plain } = command
-    this.#command = plain
+  constructor(command: ReadCommand, sink: RowSink, reader: LookupReader, sizes: InternalSizes, budget: TurnBudget) {
+    this.#command = { ...command, index: undefined }
     this.out = new GroupSink(sink)
-    this.#read = read
+    this.#reader = reader
     this.#sizes = sizes
     this.#budget = budget
     this.#limit = command.limit
@@ -60,23 +60,20 @@ export class RowLookups {
   /** Reads the rows of the candidates, several lookups at a time. REQUIRES: all of their entries have been seen. */
   async read(candidates: readonly Candidate[]): Promise<void> {
     const commands = this.#commandsOf(candidates)
-    for (let next = commands.next(); next.done !== true && !this.isDone;) {
-      const lookups: Lookup[] = []
-      // The number of rows that these lookups are expected to return. Reading past the limit would be wasted work.
-      let rows = 0
-      while (next.done !== true && !this.#isStreaming && rows < this.#left) {
-        const command = next.value
-        const buffer = new LookupBuffer(this.#sizes.indexLookupBytes)
-        lookups.push({ command, buffer, done: this.#read(command, buffer) })
-        rows += command.limit === NO_LIMIT ? (command.slices?.length ?? 1) : 1
-        next = commands.next()
-        if (buffer.isStopped || lookups.length === this.#sizes.indexConcurrentReads) break
+    const queue: ReadCommand[] = []
+    while (!this.isDone) {
+      const command = queue.shift() ?? commands.next().value
+      if (command === undefined) return
+      if (this.#isStreaming || (!this.#hasWaited && this.#reader.isLocal(command))) {
+        const streaming = this.#stream(command)
+        if (isPromise(streaming)) await streaming
+        continue
       }
-      if (lookups.length > 0) await this.#forwardInOrder(lookups)
-      else {
-        await this.#stream(next.value as ReadCommand)
-        next = commands.next()
-      }
+      queue.unshift(command)
+      this.#fillBatch(queue, commands)
+      const responses = await this.#reader.readBatch(queue)
+      const served = queue.splice(0, responses.length)
+      await this.#forwardInOrder(served.map((each, at) => ({ command: each, response: responses[at] ?? null })))
     }
   }
 
@@ -107,23 +104,59 @@ export class RowLookups {
     this.out.close()
   }
 
-  async #forwardInOrder(lookups: readonly Lookup[]): Promise<void> {
-    await Promise.all(lookups.map(({ done }) => done))
+  /** Adds commands until the batch is full or is expected to reach the limit. Reading past it would be wasted work. */
+  #fillBatch(batch: ReadCommand[], commands: Generator<ReadCommand, void>): void {
+    const { indexBatchLookups, indexBatchBytes } = this.#sizes
+    let rows = 0
     let bytes = 0
-    for (const { command, buffer } of lookups) {
-      if (this.isDone) return
-      bytes += buffer.out.length
-      this.#isStreaming ||= buffer.isStopped
-      if (buffer.isStopped) await this.#stream(command)
-      else replayResponse(buffer.out.view(), this.out)
+    for (let at = 0; at < indexBatchLookups && rows < this.#left && bytes < indexBatchBytes; at++) {
+      const command = batch[at] ?? commands.next().value
+      if (command === undefined) return
+      batch[at] = command
+      rows += command.limit === NO_LIMIT ? (command.slices?.length ?? 1) : 1
+      bytes += keyBytesOf(command)
     }
-    await this.#budget.spend(COMMAND_ROWS * lookups.length, bytes)
   }
 
-  async #stream(command: ReadCommand, sink: RowSink = this.out): Promise<void> {
+  async #forwardInOrder(lookups: readonly Lookup[]): Promise<void> {
+    for (let at = 0; at < lookups.length && !this.isDone; at++) {
+      const lookup = lookups[at] as Lookup
+      if (lookup.response === null && !this.#isStreaming) await this.#readConcurrently(lookups.slice(at))
+      const { command, response } = lookup
+      // Release the buffer, so that only one group of concurrent reads is held at a time.
+      lookup.response = null
+      if (response !== null) replayResponse(response, this.out)
+      const waiting = response === null ? this.#stream(command) : this.#budget.spend(COMMAND_ROWS, response.length)
+      if (isPromise(waiting)) await waiting
+    }
+  }
+
+  /** Runs ordinary reads for the first few lookups that have no response. */
+  async #readConcurrently(lookups: readonly Lookup[]): Promise<void> {
+    const reads: Promise<void>[] = []
+    for (const lookup of lookups) {
+      if (lookup.response === null) reads.push(this.#readBuffered(lookup))
+      if (this.#isStreaming || reads.length === this.#sizes.indexConcurrentReads) break
+    }
+    await Promise.all(reads)
+  }
+
+  async #readBuffered(lookup: Lookup): Promise<void> {
+    const buffer = new LookupBuffer(this.#sizes.indexLookupBytes, true)
+    const reading = this.#reader.read(lookup.command, buffer)
+    if (isPromise(reading)) await reading
+    if (buffer.isStopped) this.#isStreaming = true
+    else lookup.response = buffer.out.view()
+  }
+
+  #stream(command: ReadCommand, sink: RowSink = this.out): MaybePromise<void> {
     const { passed, passedBytes } = this.out
-    await this.#read(command, sink)
-    await this.#budget.spend(COMMAND_ROWS + this.out.passed - passed, this.out.passedBytes - passedBytes)
+    const spend = (): MaybePromise<void> =>
+      this.#budget.spend(COMMAND_ROWS + this.out.passed - passed, this.out.passedBytes - passedBytes)
+    const reading = this.#reader.read(command, sink)
+    if (!isPromise(reading)) return spend()
+    this.#hasWaited = true
+    return reading.then(spend)
   }
 
   *#commandsOf(candidates: readonly Candidate[]): Generator<ReadCommand, void> {
@@ -157,27 +190,6 @@ export class RowLookups {
   }
 }
 
-/**
- * Buffers a lookup's rows until the earlier lookups have been forwarded. It stops the read rather than exceed its
- * capacity.
- */
-class LookupBuffer extends ResponseWriter {
-  readonly #capacity: number
-
-  constructor(capacity: number) {
-    super(512)
-    this.#capacity = capacity
-  }
-
-  /** Range tombstones are not buffered, since GroupSink ignores them. */
-  override rangeTombstone(): void {}
-
-  override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
-    if (this.out.length + to - from > this.#capacity) this.stop()
-    return !this.isStopped && super.row(bytes, from, to, live)
-  }
-}
-
 /** Forwards the rows of one partition, and records their number and the last live clustering. */
 class PositionSink implements RowSink {
   /** The number of live rows, excluding the static row. */
@@ -208,7 +220,8 @@ export function prefixSlice(prefix: Uint8Array): ClusteringSlice {
   return { start: prefix, startInclusive: true, end: prefix, endInclusive: true }
 }
 
-/** The preceding token. REQUIRES: the argument is not the minimum token, which no key has. */
-export function tokenBefore({ high, low }: Token): Token {
-  return low > 0 ? { high, low: low - 1 } : { high: high - 1, low: 0xffffffff }
+/** The bytes of the keys and bounds that a command adds to a message. */
+function keyBytesOf({ target, slices, after }: ReadCommand): number {
+  const keys = (target.kind === "partition" ? target.key.length : 0) + (after?.clustering?.length ?? 0)
+  return slices?.reduce((sum, { start, end }) => sum + start.length + end.length, keys) ?? keys
 }
