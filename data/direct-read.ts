@@ -2,7 +2,7 @@
 // into the client's response, without a ReadCommand or an object per row. If the store cannot serve a read this way
 // (storage/read/direct-reader.ts), it returns false, and the caller restarts the read on the general path.
 import type { Buffer } from "../runtime/pure.ts"
-import type { ClusteringSlice } from "./read-command.ts"
+import type { ClusteringSlice, ReadOmissions } from "./read-command.ts"
 import type { TableSchema } from "./schema.ts"
 
 /**
@@ -28,10 +28,14 @@ export interface DirectRead {
    * clients see.
    */
   readonly isExact?: boolean
+  /** What the store may leave out. */
+  readonly omissions?: ReadOmissions | undefined
 }
 
 /** Receives the rows of a direct read. */
 export interface DirectSink {
+  /** The number of rows that the sink found visible. The store learns from it which entries of a view are hidden. */
+  readonly count?: number
   /**
    * Receives the live row at `bytes[at, …)`, which is valid until the next call. Unless `isExact` is set, its
    * timestamps may differ from those of the stored cells. Returns false to end the read.

@@ -28,6 +28,8 @@ export const DEFAULT_SIZES = {
   cursorStepBytes: 4 << 20,
   /** The maximum size of an SSTable block, regardless of the table's chunk length. */
   maxBlockBytes: 64 << 10,
+  /** A replica remembers a run of at least this many hidden view entries, so that later reads seek past it. */
+  hiddenRunEntries: 32,
 
   /** Rows that a SELECT reads with one command. */
   selectCommandRows: 10_000,

@@ -9,7 +9,7 @@ import type { ByteWriter } from "./bytes.ts"
 import type { DirectRead, DirectSink } from "./direct-read.ts"
 import type { FlatRow } from "./flat-row.ts"
 import type { MutationWriter } from "./mutation.ts"
-import type { ReadCommand } from "./read-command.ts"
+import type { ReadCommand, ReadOmissions } from "./read-command.ts"
 import type { Bound } from "./range-tombstones.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
@@ -124,6 +124,8 @@ export interface DerivedWriter {
 export interface RowSink {
   /** If true, the store may skip the calls to `rangeTombstone`, of which there can be very many. */
   readonly ignoresRangeTombstones?: boolean
+  /** What the sink does not need from a coordinator's read. It may still receive it. */
+  readonly omissions?: ReadOmissions | undefined
   /**
    * Reports, for metrics, how many SSTables may hold data for a single-partition read. It is called before the rows.
    */

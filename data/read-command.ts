@@ -1,7 +1,7 @@
 // A read of one table, as the coordinator sends it to a replica. It covers one partition, or a token range in ring
 // order.
 import { Buffer } from "../runtime/pure.ts"
-import type { IndexSchema, TableSchema } from "./schema.ts"
+import type { ColumnId, IndexSchema, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
 import type { Nearest } from "./vector-similarity.ts"
 
@@ -24,6 +24,17 @@ export interface IndexSearch {
   /** Set if the search is for a single term, whose entries are then in token order. */
   readonly term: Uint8Array | null
 }
+
+/**
+ * What replicas leave out of a response, because a SELECT has no use for it. Such responses are never the basis of a
+ * read repair.
+ *
+ * - `hiddenEntries`: the entries of a view that are not visible on the replica.
+ * - `collections`: these multi-cell columns of a table, from each row that is live without them.
+ */
+export type ReadOmissions =
+  | { readonly kind: "hiddenEntries" }
+  | { readonly kind: "collections"; readonly columns: readonly ColumnId[] }
 
 export interface ReadCommand {
   readonly table: TableSchema
@@ -83,6 +94,8 @@ export interface ReadCommand {
   readonly isBulk?: true
   /** Marks the read of a Paxos round. A replica that is truncating the table rejects it. */
   readonly isSerial?: true
+  /** Set by the coordinator's read path, from `RowSink.omissions`. */
+  readonly omissions?: ReadOmissions | undefined
 }
 
 export const NO_LIMIT = 0x7fffffff

@@ -51,6 +51,7 @@ import { ScrubbedRows } from "./apply/scrubbed-rows.ts"
 import { applyMutation, checkMutation } from "./apply/mutation-apply.ts"
 import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadFailures } from "./tables/read-failures.ts"
+import { ReadCaches } from "./read/read-caches.ts"
 import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
 import { TermReader, isTermSearch } from "./read/term-reader.ts"
@@ -74,6 +75,7 @@ export class Store implements LocalStore {
   readonly #writes: DerivedWrites
   /** A pool of idle ReadRuns. Several may be needed at once, because a sink may start another read. */
   readonly #idleRuns: ReadRun[] = []
+  readonly #readCaches: ReadCaches
   readonly #directReader: DirectReader
   readonly #nearestReader: NearestReader
   readonly #termReader: TermReader
@@ -88,7 +90,8 @@ export class Store implements LocalStore {
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
-    this.#directReader = new DirectReader(state.options.rowsPerChunk)
+    this.#readCaches = new ReadCaches(state.options.hiddenRunEntries)
+    this.#directReader = new DirectReader(state.options.rowsPerChunk, this.#readCaches)
     this.#log = state.log
     this.#tables = state.tables
     this.#space = state.space
@@ -387,7 +390,8 @@ export class Store implements LocalStore {
   }
 
   #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): MaybePromise<void> {
-    const run = this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerChunk, this.#state.clock)
+    const run =
+      this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerChunk, this.#state.clock, this.#readCaches)
     run.begin(command, sink, isEnough)
     if (!this.#runChunk(run, command)) return this.#runRemainingChunks(run, command)
     this.#idleRuns.push(run)

@@ -9,6 +9,8 @@ export interface MergedRow {
   readonly row: Row
   readonly bytes: Buffer
   readonly live: boolean
+  /** Whether every response had a version of the row. */
+  readonly isFromAll: boolean
 }
 
 export interface MergedPartition {

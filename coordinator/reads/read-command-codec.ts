@@ -16,6 +16,8 @@
 //                 bounds: 1: start inclusive, 2: end inclusive, 4: sizes are u32 (a bound may be longer than
 //                 any clustering)
 //   [aggregates]  u8 level; only with slices
+//   [omissions]   if bytes remain: u8 1 (hidden entries), or u8 2 (collections), u16 count, u16 column × count.
+//                 Sent only once every member has FEATURE_LEVEL.readShortcuts
 //
 // A batch of lookups has the flags 32 and 128, which no single command combines. They are followed only by each lookup's
 // u32 size and its complete encoding.
@@ -33,7 +35,7 @@
 // Drawback: the whole command is sent to every replica again for each page.
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../data/clustering-size.ts"
-import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
+import type { ClusteringSlice, ReadCommand, ReadOmissions } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { type Nearest, SIMILARITIES, QueryVector } from "../../data/vector-similarity.ts"
@@ -42,6 +44,7 @@ import { Buffer } from "../../runtime/pure.ts"
 export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 
 const MAX_SHORT = 0xffff
+const OMITTED = { hiddenEntries: 1, collections: 2 } as const
 const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, aggregates: 32, nearest: 128 } as const
 const FLAGS_AT = 20
 const BATCH_FLAGS = FLAG.aggregates | FLAG.nearest
@@ -79,7 +82,14 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       out.bytes(after.clustering)
     }
   }
-  if (slices === null) return
+  if (slices !== null) {
+    encodeSlices(slices, out)
+    if (command.aggregateLevel !== undefined) out.uint8(command.aggregateLevel)
+  }
+  if (command.omissions !== undefined) encodeOmissions(command.omissions, out)
+}
+
+function encodeSlices(slices: readonly ClusteringSlice[], out: ByteWriter): void {
   out.uint32(slices.length)
   for (const slice of slices) {
     const isLong = slice.start.length > MAX_SHORT || slice.end.length > MAX_SHORT
@@ -90,7 +100,6 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       out.bytes(limit)
     }
   }
-  if (command.aggregateLevel !== undefined) out.uint8(command.aggregateLevel)
 }
 
 /** Decodes the first two fields, which determine whether this node has the metadata to decode the rest. */
@@ -123,6 +132,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
         }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
   const aggregateLevel = (flags & FLAG.aggregates) === 0 ? undefined : reader.uint8("aggregate level")
+  const omissions = reader.remaining === 0 ? undefined : decodeOmissions(table, reader)
   if (reader.remaining !== 0) reader.fail("the end of a read command")
   return {
     table,
@@ -135,7 +145,23 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     after,
     nearestKeys,
     aggregateLevel,
+    omissions,
   }
+}
+
+function encodeOmissions(omissions: ReadOmissions, out: ByteWriter): void {
+  out.uint8(OMITTED[omissions.kind])
+  if (omissions.kind !== "collections") return
+  out.uint16(omissions.columns.length)
+  for (const column of omissions.columns) out.uint16(column)
+}
+
+function decodeOmissions(table: TableSchema, reader: ByteReader): ReadOmissions {
+  const kind = reader.uint8("omissions")
+  if (kind === OMITTED.hiddenEntries && table.kind === "view") return { kind: "hiddenEntries" }
+  if (kind !== OMITTED.collections || table.kind !== "table") reader.fail("the end of a read command")
+  const columns = Array.from({ length: reader.uint16("omitted columns") }, () => reader.uint16("column"))
+  return { kind: "collections", columns }
 }
 
 function encodeNearest({ column, count, wanted: { similarity, floats } }: Nearest, out: ByteWriter): void {

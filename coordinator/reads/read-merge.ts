@@ -202,6 +202,7 @@ class Merger {
       const row = this.#mergeRow(
         group.map((member) => member.row),
         merged,
+        group.length === versions.length,
       )
       if (row === null) continue
       merged.rows.push(row)
@@ -214,7 +215,7 @@ class Merger {
     return this.#compareClusterings(rowClustering(a.bytes), rowClustering(b.bytes))
   }
 
-  #mergeRow(versions: Row[], merged: MergedPartition): MergedRow | null {
+  #mergeRow(versions: Row[], merged: MergedPartition, isFromAll: boolean): MergedRow | null {
     const { table, nowSeconds } = this.#command
     const first = versions[0] as Row
     const { clustering } = first
@@ -228,7 +229,9 @@ class Merger {
         versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
       row = mergeEntries(table, versions)
     } else row = mergeRows(versions, covering)
-    return row === null ? null : { row, bytes: rowBytes(row), live: isRowLive(table, merged.key, row, nowSeconds) }
+    return row === null
+      ? null
+      : { row, bytes: rowBytes(row), live: isRowLive(table, merged.key, row, nowSeconds), isFromAll }
   }
 }
 

@@ -70,8 +70,11 @@ export class ReadPath {
   }
 
   /** Implements Coordinator.read for plain partition and range reads. */
-  read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
+  read(requested: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
+    const { omissions } = sink
+    const mayOmit = omissions !== undefined && this.#deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null
+    const command = mayOmit ? { ...requested, omissions } : requested
     const { table, target } = command
     if (table.kind === "virtual") {
       this.#readVirtual(command, consistency, sink, completion)

@@ -17,6 +17,7 @@ import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { settleDisputed } from "./disputed-entries.ts"
 import type { Exchanges } from "./exchanges.ts"
 import { withFailedReplica } from "./failed-replica.ts"
 import { VERB } from "../requests/messages.ts"
@@ -88,7 +89,22 @@ export class ReadReconciler {
     if (open !== null) emit(open)
   }
 
+  /** Reads one round. Only a read of one view partition keeps its omissions: a read repair must write whole rows. */
   async #round(
+    command: ReadCommand,
+    replicas: ReadReplicas,
+    consistency: Consistency,
+    trace: Trace | null,
+  ): Promise<MergeResult> {
+    const read = (part: ReadCommand): Promise<MergeResult> => this.#mergeAndRepair(part, replicas, consistency, trace)
+    if (command.omissions?.kind === "hiddenEntries" && command.target.kind === "partition") {
+      const settled = await settleDisputed(command, await read(command), read)
+      if (settled !== null) return settled
+    }
+    return read({ ...command, omissions: undefined })
+  }
+
+  async #mergeAndRepair(
     command: ReadCommand,
     replicas: ReadReplicas,
     consistency: Consistency,

@@ -8,7 +8,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
-import { type ClusteringSlice, NO_LIMIT } from "../../data/read-command.ts"
+import { type ClusteringSlice, NO_LIMIT, type ReadOmissions } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
@@ -20,6 +20,7 @@ import { decodePagingState, encodePagingState } from "./paging-state.ts"
 import { RowProjector } from "./row-projector.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { boundLimit } from "./select-limit.ts"
+import { omissionsOf } from "./select-omissions.ts"
 import { boundSlices } from "./select-targets.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
 
@@ -32,6 +33,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly table: TableSchema
   readonly metadata: ResultMetadata
   readonly reversed: boolean
+  readonly omissions: ReadOmissions | undefined
   tokenHigh = 0
   tokenLow = 0
   key: Buffer = NO_BYTES
@@ -79,6 +81,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     this.reversed = definition.reversed
     this.isOneRow =
       table.clustering.length === 0 || (equalClustering !== null && where.clustering.length === table.clustering.length)
+    this.omissions = omissionsOf(definition)
     this.#definition = definition
     this.#variables = variables
     this.#equalKey = equalKey

@@ -17,7 +17,13 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { componentCount } from "../../data/comparator.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
-import { type ClusteringSlice, type IndexSearch, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import {
+  type ClusteringSlice,
+  type IndexSearch,
+  NO_LIMIT,
+  type ReadCommand,
+  type ReadOmissions,
+} from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { FULL_RANGE, rangeContains, tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -31,6 +37,7 @@ import { type PagingState, decodePagingState, encodePagingState } from "./paging
 import type { SelectDefinition } from "./select-definition.ts"
 import { AggregateReadPlanner } from "./select-partial-aggregates.ts"
 import { boundLimit } from "./select-limit.ts"
+import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import type { AggregatesSink, GroupAggregates } from "./view-aggregates.ts"
 
@@ -47,6 +54,7 @@ export type Target =
 export class SelectRun implements Select, AggregatesSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
+  readonly omissions: ReadOmissions | undefined
   readonly #definition: SelectDefinition
   readonly #release: (run: SelectRun) => void
   readonly #page: Page
@@ -96,6 +104,7 @@ export class SelectRun implements Select, AggregatesSink {
   #isPagedAndSorted = false
 
   constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
+    this.omissions = omissionsOf(definition)
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)

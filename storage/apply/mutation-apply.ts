@@ -138,6 +138,7 @@ export function putInMemtable(
   if (position.segment < memtable.firstSegment) memtable.firstSegment = position.segment
   if (table.observed === null) putUpdate(memtable, bytes, mutation, update, part)
   else table.observed.put(bytes, mutation, update, part)
+  table.hiddenRanges?.written(bytes, mutation, update)
   table.changes++
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
   if (table.late.horizon !== null && table.schema.views.length > 0) table.late.check(bytes, mutation, update)

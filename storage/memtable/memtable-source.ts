@@ -124,6 +124,9 @@ export class MemtableSource implements PartitionSource {
     return true
   }
 
+  get rowOwner(): object {
+    return this.#memtable as MemtableRows
+  }
   addRow(into: Fragments): void {
     addFragments(this.#arena, this.#row, into)
   }

@@ -22,7 +22,8 @@ import {
 import type { CellFilter, TableSchema } from "../../data/schema.ts"
 import type { PartitionSource } from "./partition-source.ts"
 import { type RangeTombstoneCache, disjointTombstonesOf } from "./range-tombstone-cache.ts"
-import { Fragments, compareTimestampAt, mergeToBytes, supersedingFragment } from "./row-merge.ts"
+import { Fragments, compareTimestampAt, isLiveRow, mergeToBytes, supersedingFragment } from "./row-merge.ts"
+import type { RowNarrowing } from "./row-narrowing.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const NO_TOMBSTONES: readonly RangeTombstone[] = []
@@ -49,6 +50,8 @@ export class PartitionMerge {
   deletion: Deletion | null = null
   /** The range tombstones that supersede `deletion`, disjoint and in clustering order. */
   tombstones: readonly RangeTombstone[] = NO_TOMBSTONES
+  /** Set this after `open` to leave collections out of the rows that are live without them. */
+  narrowing: RowNarrowing | null = null
   #table: TableSchema | null = null
   /** The filter that removes the cells of dropped columns from rows. */
   #hidden: CellFilter | null = null
@@ -93,6 +96,7 @@ export class PartitionMerge {
   ): void {
     this.#table = table
     this.#hidden = hidden
+    this.narrowing = null
     // `forValues` loses timestamps, which are needed to decide whether a cell predates its column's DROP, and which
     // view rows are visible.
     this.#forValues = forValues && hidden === null && table.kind !== "view"
@@ -198,8 +202,9 @@ export class PartitionMerge {
       source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#hasRequestedForm(bytes, at)
     this.placeBytes = bytes
     this.placeAt = at
+    // Narrowing is not charged as a merge, so that it does not reduce the rows that a read sees at one point in time.
     this.work += isAlone ? 1 : MERGED_ROW
-    if (isAlone) {
+    if (isAlone && (this.narrowing === null || (itemFlags(bytes, at) & FLAG.simple) !== 0)) {
       const size = itemSize(bytes, at)
       this.work += size >>> ROW_BYTES_SHIFT
       this.bytes = bytes
@@ -209,8 +214,8 @@ export class PartitionMerge {
       return this.#hidden === null || this.#hide(this.#hidden)
     }
     this.#fragments.clear()
-    source.addRow(this.#fragments)
-    const found = this.#emit(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
+    this.#addRow(source)
+    const found = this.#emitRow(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
     this.#advance(index)
     return found
   }
@@ -236,12 +241,12 @@ export class PartitionMerge {
     if (count === 1) return this.#stepSingleSource(taken[0] as number)
     const fragments = this.#fragments
     fragments.clear()
-    for (let index = 0; index < count; index++) (sources[taken[index] as number] as PartitionSource).addRow(fragments)
+    for (let index = 0; index < count; index++) this.#addRow(sources[taken[index] as number] as PartitionSource)
     const { bytes, at } = first
     this.placeBytes = bytes
     this.placeAt = at
     this.work += MERGED_ROW
-    const found = this.#emit(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
+    const found = this.#emitRow(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
     while (count > 0) this.#advance(taken[--count] as number)
     return found
   }
@@ -264,6 +269,26 @@ export class PartitionMerge {
     // Shift by hand: `copyWithin` calls out of compiled code, and this runs for every partition that is read to its
     // end.
     for (let at = index; at < this.#count; at++) sources[at] = sources[at + 1] as PartitionSource
+  }
+
+  #addRow(source: PartitionSource): void {
+    const from = this.#fragments.count
+    source.addRow(this.#fragments)
+    this.narrowing?.add(this.#fragments, from, source.rowOwner)
+  }
+
+  /** Like `#emit`, but tries the narrowed fragments first. If they are not live, an omitted element may still be. */
+  #emitRow(covering: Deletion | null): boolean {
+    const { narrowing } = this
+    if (narrowing !== null && narrowing.isNarrowed) {
+      const isLeft =
+        this.#mergeAll(narrowing.fragments, covering) && (this.#hidden === null || this.#hide(this.#hidden))
+      if (isLeft && isLiveRow(this.bytes, this.at, narrowing.nowSeconds)) {
+        this.work += narrowing.examinedBytes >>> ROW_BYTES_SHIFT
+        return true
+      }
+    }
+    return this.#emit(covering)
   }
 
   /** Merges the fragments into the current row, without shadowed and hidden cells. Returns false if nothing is left. */
@@ -308,6 +333,10 @@ export class PartitionMerge {
       }
       if (isSimple) return false
     }
+    return this.#mergeAll(fragments, covering)
+  }
+
+  #mergeAll(fragments: Fragments, covering: Deletion | null): boolean {
     const out = this.#scratch
     out.reset()
     if (!mergeToBytes(this.#table as TableSchema, fragments, covering, out, this.#forValues)) return false

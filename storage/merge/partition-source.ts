@@ -45,6 +45,8 @@ export interface PartitionSource {
   readonly at: number
   /** Whether the current row consists of only that fragment. */
   readonly isSingle: boolean
+  /** The memtable or SSTable block that stores the current row. It is a cache key (column-runs.ts). */
+  readonly rowOwner: object
   /** Adds the fragments of the current row, newest first. */
   addRow(into: Fragments): void
   /** Releases the source's references. It can be opened again afterwards. */

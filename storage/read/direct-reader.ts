@@ -15,22 +15,32 @@
 // general path from the start.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
-import { FLAG, itemFlags, simpleTimestampAt } from "../../data/row-format.ts"
+import { FLAG, itemFlags, itemSize, simpleTimestampAt } from "../../data/row-format.ts"
 import type { Memtable } from "../memtable/memtable.ts"
 import { PartitionMerge, STEP } from "../merge/partition-merge.ts"
 import type { PartitionSource } from "../merge/partition-source.ts"
+import type { RowNarrowing } from "../merge/row-narrowing.ts"
+import type { HiddenWalk } from "./hidden-walk.ts"
+import type { ReadCaches } from "./read-caches.ts"
 import { slicesAfter } from "./read-run.ts"
 import { compareTimestampAt, isLiveRow } from "../merge/row-merge.ts"
 import { isRuledOut, sieve } from "../sstable/filter-sieve.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
+/** A smaller row is passed on with the collections that the read does not need, which is cheaper than a merge. */
+const MIN_NARROWED_BYTES = 256
+
 export class DirectReader {
   readonly #merge = new PartitionMerge()
   readonly #maxWork: number
+  readonly #walk: HiddenWalk
+  readonly #narrowing: RowNarrowing
 
   /** `maxWork` limits the live and deleted rows that one read may examine, in the units of PartitionMerge.work. */
-  constructor(maxWork: number) {
+  constructor(maxWork: number, caches: ReadCaches) {
+    this.#walk = caches.newWalk()
+    this.#narrowing = caches.newNarrowing()
     this.#maxWork = maxWork
   }
 
@@ -52,28 +62,31 @@ export class DirectReader {
   #merged(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
     const merge = this.#merge
     merge.open(store.schema, store.schema.dropped?.hidden ?? null, true)
+    const { omissions } = read
+    if (omissions?.kind === "collections") merge.narrowing = this.#narrowing.begin(omissions.columns, read.nowSeconds)
+    const wanted = read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table)
+    const walk =
+      omissions?.kind === "hiddenEntries" && wanted.length === 1 && sink.count !== undefined ? this.#walk : null
+    const slices = walk?.begin(store, read.tokenHigh, read.key, wanted, read) ?? wanted
     try {
-      store.addStored(merge, read.tokenHigh, read.tokenLow, read.key, read.slices)
+      store.addStored(merge, read.tokenHigh, read.tokenLow, read.key, walk === null ? read.slices : slices)
       if (merge.isEmpty) return true
-      merge.begin(
-        read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table),
-        read.reversed,
-        store.tombstones,
-      )
+      merge.begin(slices, read.reversed, store.tombstones)
       if (store.schema.statics.length > 0 && merge.static()) return false
       merge.work = 0
       for (;;) {
         const step = merge.step()
-        if (step === STEP.end) return true
-        if (
+        const { count } = sink
+        const isFull =
           step === STEP.row &&
           isLiveRow(merge.bytes, merge.at, read.nowSeconds) &&
           !sink.directRow(merge.bytes, merge.at)
-        )
-          return true
+        walk?.stepped(merge, step, sink.count !== count)
+        if (isFull || step === STEP.end) return true
         if (merge.work > this.#maxWork) return false
       }
     } finally {
+      walk?.end()
       merge.close()
     }
   }
@@ -133,6 +146,12 @@ function readRow(
   source.openRows(read.slices, false)
   if (!source.nextRow()) return readFiles(store, older, read, sink)
   const { bytes, at } = source
+  if (
+    read.omissions?.kind === "collections" &&
+    itemSize(bytes, at) >= MIN_NARROWED_BYTES &&
+    (itemFlags(bytes, at) & FLAG.simple) === 0
+  )
+    return false
   if (!source.isSingle || hasHiddenCells(store, bytes, at)) return false
   if (!isNewerThanFiles(store, older, read, bytes, at, sink) && isInFiles(store, older, read)) return false
   if (isLiveRow(bytes, at, read.nowSeconds)) sink.directRow(bytes, at)

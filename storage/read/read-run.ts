@@ -38,6 +38,9 @@ import { isLiveRow } from "../merge/row-merge.ts"
 import { SSTableSource } from "../sstable/sstable-source.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import type { RowNarrowing } from "../merge/row-narrowing.ts"
+import type { HiddenWalk } from "./hidden-walk.ts"
+import { ReadCaches } from "./read-caches.ts"
 
 /** The work that is charged for each partition, in rows. */
 const PARTITION_WORK = 2
@@ -61,6 +64,9 @@ export class ReadRun {
   #checkAt = 0
   readonly #merge = new PartitionMerge()
   readonly #output = new PartitionOutput()
+  readonly #caches: ReadCaches
+  #walk: HiddenWalk | null = null
+  #narrowing: RowNarrowing | null = null
   #command: ReadCommand | null = null
   #sink: RowSink | null = null
   #isEnough: (() => boolean) | null = null
@@ -89,7 +95,8 @@ export class ReadRun {
   #tombstonesEnd: Bound | null = null
 
   /** Without a clock, chunks have no time limit. */
-  constructor(rowsPerChunk: number, clock: Pick<Clock, "monotonicMs"> | null = null) {
+  constructor(rowsPerChunk: number, clock: Pick<Clock, "monotonicMs"> | null = null, caches = new ReadCaches()) {
+    this.#caches = caches
     this.#clock = clock
     this.#rowsPerChunk = rowsPerChunk
   }
@@ -203,10 +210,27 @@ export class ReadRun {
       after === null
         ? (command.slices ?? EVERY_ROW)
         : slicesAfter(command.slices ?? EVERY_ROW, after, command.reversed, command.table)
+    const { omissions } = command
+    if (omissions?.kind === "collections")
+      merge.narrowing = (this.#narrowing ??= this.#caches.newNarrowing()).begin(omissions.columns, command.nowSeconds)
+    const walk =
+      omissions?.kind === "hiddenEntries" && slices.length === 1 ? (this.#walk ??= this.#caches.newWalk()) : null
     const maxWork = merge.work + this.#rowsPerChunk
-    merge.begin(slices, command.reversed, store.tombstones)
+    merge.begin(
+      walk?.begin(store, token.high, asBuffer(key), slices, command) ?? slices,
+      command.reversed,
+      store.tombstones,
+    )
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)
     this.#isInPartition = false
+    this.#rows(token, key, maxWork, walk)
+    walk?.end()
+  }
+
+  /** Sends the rows of the open partition, until it ends, a limit is reached or the merge has done `maxWork`. */
+  #rows(token: Token, key: Uint8Array, maxWork: number, walk: HiddenWalk | null): void {
+    const command = this.#command as ReadCommand
+    const merge = this.#merge
     const sink = this.#sink as RowSink
     let live = this.#live
     const maxRows = Math.min(this.#left, command.perPartitionLimit)
@@ -216,11 +240,12 @@ export class ReadRun {
         this.#cut(this.#tombstonesEnd)
         return
       }
+      const isLive = step === STEP.row && this.#rowIsLive(key)
+      walk?.stepped(merge, step, isLive)
       if (step === STEP.end) break
       this.#examinedBytes += step === STEP.row ? merge.end - merge.at : itemSize(merge.placeBytes, merge.placeAt)
-      if (step === STEP.row) {
+      if (isLive || (step === STEP.row && walk === null)) {
         this.#output.announce()
-        const isLive = this.#rowIsLive(key)
         if (isLive) live++
         if (!sink.row(merge.bytes, merge.at, merge.end, isLive)) this.#stopped = true
       }

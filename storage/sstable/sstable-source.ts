@@ -138,6 +138,9 @@ export class SSTableSource implements PartitionSource {
   addStatic(into: Fragments): void {
     if (this.#staticBlock !== null) into.add(this.#staticBlock.bytes, this.#staticAt)
   }
+  get rowOwner(): object {
+    return this.#block as SSTableBlock
+  }
   addRow(into: Fragments): void {
     into.add(this.bytes, this.at)
   }

@@ -219,7 +219,7 @@ export class CompactionRunner {
     if (!isLive) return false
     for (const entry of added) table.manifestEntries.set(entry.number, entry)
     if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayRevealOldWrite(purged)))
-      table.observed?.lost()
+      table.invalidateCaches()
     else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
     if (choice.owned !== undefined) table.watches.touchAll()
@@ -255,7 +255,7 @@ export class CompactionRunner {
     if (!wasCommitted) return
     table.sstables = table.sstables.filter((other) => !inputs.includes(other))
     table.watches.touchAll()
-    table.observed?.lost()
+    table.invalidateCaches()
     this.#files.remove(table, inputs)
     this.#report(task, 0, [])
   }

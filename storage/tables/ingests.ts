@@ -92,7 +92,7 @@ export class Ingests {
     table.manifestEntries.set(entry.number, entry)
     table.sstables = [sstable, ...table.sstables]
     table.changes++
-    table.observed?.lost()
+    table.invalidateCaches()
     table.tombstones.clear()
     return true
   }

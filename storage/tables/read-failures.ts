@@ -28,7 +28,7 @@ export class ReadFailures {
       table.sstables = table.sstables.filter((sstable) => sstable !== failed)
       table.quarantinedFiles++
       table.changes++
-      table.observed?.lost()
+      table.invalidateCaches()
       failed.retire()
     }
   }

@@ -13,7 +13,13 @@ export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "igno
 
 type StoreSizes = Pick<
   InternalSizes,
-  "rowsPerChunk" | "deletedRowsPerChunk" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes" | "largeRowBytes"
+  | "rowsPerChunk"
+  | "deletedRowsPerChunk"
+  | "cursorStepRows"
+  | "cursorStepBytes"
+  | "maxBlockBytes"
+  | "largeRowBytes"
+  | "hiddenRunEntries"
 >
 
 export interface StoreOptions extends StoreSizes {
@@ -107,7 +113,15 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
 
 export function storeSizes(sizes: InternalSizes): StoreSizes {
   const { rowsPerChunk, deletedRowsPerChunk, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes } = sizes
-  return { rowsPerChunk, deletedRowsPerChunk, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes }
+  return {
+    rowsPerChunk,
+    deletedRowsPerChunk,
+    cursorStepRows,
+    cursorStepBytes,
+    maxBlockBytes,
+    largeRowBytes,
+    hiddenRunEntries: sizes.hiddenRunEntries,
+  }
 }
 
 /**

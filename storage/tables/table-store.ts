@@ -12,6 +12,7 @@ import type { MemorySpace } from "../memtable/memory-space.ts"
 import { MemtableCursor, MemtableSource } from "../memtable/memtable-source.ts"
 import { Memtable } from "../memtable/memtable.ts"
 import type { Part } from "../memtable/put-update.ts"
+import type { HiddenRanges } from "../merge/hidden-ranges.ts"
 import type { PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionCursor } from "../merge/partition-source.ts"
 import { RangeTombstoneCache, type TombstoneSpace } from "../merge/range-tombstone-cache.ts"
@@ -73,9 +74,11 @@ export class TableStore {
   readonly watches = new RowWatches()
   /**
    * Set for an aggregate view with cached partial aggregates. Code that changes the table's contents other than by a
-   * write must call `lost`, which invalidates them.
+   * write must call `invalidateCaches`.
    */
   observed: Observation | null = null
+  /** Set for a view in which reads have met long runs of hidden entries. The same rule applies. */
+  hiddenRanges: HiddenRanges | null = null
   /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
   changes = 0
   /** Tracks where on the ring the table was written. Null until one of its views is refreshed. */
@@ -103,9 +106,20 @@ export class TableStore {
   setSchema(schema: TableSchema): void {
     // The cells of a dropped column disappear from the view's entries without a write.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
+    this.#forgetHiddenRanges()
     this.schema = schema
     this.active.setTable(schema)
     this.deferred.memtable?.setTable(schema)
+  }
+
+  /** Forgets what is cached about a view's entries, after they have changed other than by a write. */
+  invalidateCaches(): void {
+    this.observed?.lost()
+    this.#forgetHiddenRanges()
+  }
+  #forgetHiddenRanges(): void {
+    this.hiddenRanges?.clear()
+    this.hiddenRanges = null
   }
 
   /** Freezes the active memtable, moves it to `flushing`, and returns it. A new memtable becomes active. */
@@ -160,7 +174,7 @@ export class TableStore {
     this.late.clear()
     this.deferred.clear()
     this.watches.touchAll()
-    this.observed?.lost()
+    this.invalidateCaches()
     this.changes++
     this.generation++
     return sstables

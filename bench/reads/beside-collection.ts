@@ -1,0 +1,31 @@
+// Reads one column of a row that also has a set of 10,000 elements, beside a row whose set has 10.
+import { strictEqual } from "node:assert"
+import { types } from "cassandra-driver"
+import type { ReadsWorkload } from "../reads-bench.ts"
+
+const { one, quorum } = types.consistencies
+
+export const workload: ReadsWorkload = {
+  nodes: 3,
+  runsOnCassandra: true,
+  async run(bench) {
+    const sizes = [10, bench.scaled(10_000)]
+    await bench.execute("CREATE TABLE bench.users (id int PRIMARY KEY, followers set<text>, name text)")
+    for (const size of sizes) {
+      await bench.execute(`INSERT INTO bench.users (id, name) VALUES (${size}, 'Ada')`)
+      const query = `UPDATE bench.users SET followers = followers + {?} WHERE id = ${size}`
+      await bench.fill({ query, values: `s${size}` }, size)
+    }
+    for (const place of bench.isCassandra ? ["memtable"] : ["memtable", "SSTable"]) {
+      if (place === "SSTable") await bench.nodetool("flush")
+      await bench.settle()
+      for (const [level, consistency] of Object.entries({ ONE: one, QUORUM: quorum })) {
+        for (const size of sizes) {
+          const query = `SELECT name FROM bench.users WHERE id = ${size}`
+          await bench.concurrent(`${size} elements, ${place}, ${level}`, { query, values: "" }, consistency)
+          strictEqual((await bench.execute(query, consistency))[0]?.["name"], "Ada")
+        }
+      }
+    }
+  },
+}

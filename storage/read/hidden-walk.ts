@@ -1,0 +1,188 @@
+// One read's use of the hidden ranges (merge/hidden-ranges.ts) of a view partition. It cuts the known ranges out of the read's
+// slice, and adds the runs of hidden entries that the read still meets.
+//
+// A range reaches from a run's first entry to its last, not to the visible neighbours, so appending to a queue does not
+// split it. A run is joined with all known ranges between those neighbours, which also heals splits.
+//
+// REQUIRES: everything from `begin` to `end` is synchronous, and every entry that the merge examines is reported.
+import { Buffer } from "../../runtime/pure.ts"
+import { type Bound, compareBounds, sliceEnd, sliceStart } from "../../data/range-tombstones.ts"
+import type { ClusteringSlice } from "../../data/read-command.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags, someCell } from "../../data/row-format.ts"
+import { viewShape } from "../../data/view-shape.ts"
+import { ViewVisibility } from "../../data/view-visibility.ts"
+import { type PartitionMerge, STEP, type Step } from "../merge/partition-merge.ts"
+import type { TableStore } from "../tables/table-store.ts"
+import { type HiddenRange, type HiddenRangeSpace, HiddenRanges, NO_RANGES, unpooled } from "../merge/hidden-ranges.ts"
+
+/** An expired entry joins a range only after this long, so that coordinators whose clocks lag can still use the range. */
+const CLOCK_SKEW_SECONDS = 2
+const NO_BYTES = Buffer.alloc(0)
+
+/** Refers to an examined entry without copying it. */
+class Place {
+  bytes: Buffer = NO_BYTES
+  at = 0
+
+  take({ placeBytes, placeAt }: PartitionMerge): void {
+    this.bytes = placeBytes
+    this.at = placeAt
+  }
+  bound(side: number): Bound {
+    return { prefix: unpooled(this.bytes.subarray(clusteringStart(this.at), clusteringEnd(this.bytes, this.at))), side }
+  }
+}
+
+export class HiddenWalk {
+  readonly #space: HiddenRangeSpace
+  readonly #minEntries: number
+  #store: TableStore | null = null
+  #visibility: ViewVisibility | null = null
+  #witness = 0
+  readonly #isWitness = (column: number): boolean => column === this.#witness
+  #tokenHigh = 0
+  #key: Buffer = NO_BYTES
+  #slice: ClusteringSlice | null = null
+  #reversed = false
+  #nowSeconds = 0
+  #ranges = NO_RANGES
+  /** The current run's length, its first and last entries, and the visible entries around it, all in reading order. */
+  #entries = 0
+  readonly #first = new Place()
+  readonly #last = new Place()
+  readonly #previous = new Place()
+  readonly #next = new Place()
+  #sinceSeconds = 0
+
+  /** A run of fewer than `minEntries` is added only if it extends a known range. */
+  constructor(space: HiddenRangeSpace, minEntries: number) {
+    this.#space = space
+    this.#minEntries = minEntries
+  }
+
+  /** Returns the parts of the slice that must be read. REQUIRES: there is exactly one slice. */
+  begin(
+    store: TableStore,
+    tokenHigh: number,
+    key: Buffer,
+    slices: readonly ClusteringSlice[],
+    { reversed, nowSeconds }: { readonly reversed: boolean; readonly nowSeconds: number },
+  ): readonly ClusteringSlice[] {
+    this.#store = store
+    this.#tokenHigh = tokenHigh
+    this.#key = key
+    this.#slice = slices[0] as ClusteringSlice
+    this.#reversed = reversed
+    this.#nowSeconds = nowSeconds
+    this.#entries = 0
+    this.#previous.bytes = NO_BYTES
+    this.#ranges = store.hiddenRanges?.get(tokenHigh, key) ?? NO_RANGES
+    if (this.#ranges.length === 0) return slices
+    this.#ranges = this.#ranges.filter(({ sinceSeconds }) => sinceSeconds <= nowSeconds)
+    return this.#outsideRanges(this.#slice)
+  }
+
+  /** Reports a step of the merge, and whether it produced a visible entry. */
+  stepped(merge: PartitionMerge, step: Step, isVisible: boolean): void {
+    if (step === STEP.end) {
+      if (this.#entries > 0) this.#endRun(null)
+      return
+    }
+    const sinceSeconds = isVisible ? -1 : step === STEP.row ? this.#hiddenSince(merge.bytes, merge.at) : 0
+    if (sinceSeconds < 0) {
+      if (this.#entries > 0) {
+        this.#next.take(merge)
+        this.#endRun(this.#next)
+      }
+      this.#previous.take(merge)
+      return
+    }
+    if (this.#entries++ === 0) {
+      this.#first.take(merge)
+      this.#sinceSeconds = 0
+    }
+    this.#last.take(merge)
+    this.#sinceSeconds = Math.max(this.#sinceSeconds, sinceSeconds)
+  }
+
+  /** Ends the walk, which may have stopped inside a run. */
+  end(): void {
+    if (this.#entries > 0) this.#endRun(this.#last)
+    this.#store = null
+    this.#first.bytes = this.#last.bytes = this.#previous.bytes = this.#next.bytes = NO_BYTES
+  }
+
+  #outsideRanges(slice: ClusteringSlice): ClusteringSlice[] {
+    const parts: ClusteringSlice[] = []
+    const end = sliceEnd(slice)
+    let start = sliceStart(slice)
+    for (const range of this.#ranges) {
+      if (!this.#isBefore(start, range.end)) continue
+      if (!this.#isBefore(range.start, end)) break
+      if (this.#isBefore(start, range.start)) parts.push(sliceBetween(start, range.start))
+      start = range.end
+    }
+    if (this.#isBefore(start, end)) parts.push(sliceBetween(start, end))
+    return parts
+  }
+
+  /** Returns a time from which a hidden entry has been hidden, or -1 if it has only just expired. */
+  #hiddenSince(bytes: Buffer, at: number): number {
+    if ((itemFlags(bytes, at) & FLAG.simple) !== 0) return 0
+    const { schema } = this.#store as TableStore
+    if (this.#visibility?.view !== schema) {
+      this.#visibility = new ViewVisibility(schema)
+      this.#witness = viewShape(schema).witness
+    }
+    if (!someCell(bytes, at, this.#isWitness) || !this.#visibility.isVisible(this.#key, bytes, at, 0)) return 0
+    const sinceSeconds = this.#nowSeconds - CLOCK_SKEW_SECONDS
+    return this.#visibility.isVisible(this.#key, bytes, at, sinceSeconds) ? -1 : sinceSeconds
+  }
+
+  /** Nothing is visible between `#previous` and `reached`, which is null for the end of the slice. */
+  #endRun(reached: Place | null): void {
+    const isLong = this.#entries >= this.#minEntries
+    this.#entries = 0
+    if (!isLong && this.#ranges.length === 0) return
+    const reversed = this.#reversed
+    const slice = this.#slice as ClusteringSlice
+    const previous = this.#previous.bytes === NO_BYTES ? null : this.#previous
+    const low = (reversed ? reached : previous)?.bound(1) ?? sliceStart(slice)
+    const high = (reversed ? previous : reached)?.bound(-1) ?? sliceEnd(slice)
+    const from = this.#countWhile(({ end }) => this.#isBefore(end, low))
+    const to = this.#countWhile(({ start }) => !this.#isBefore(high, start))
+    if (!isLong && from === to) return
+    let start = (reversed ? this.#last : this.#first).bound(-1)
+    let end = (reversed ? this.#first : this.#last).bound(1)
+    let sinceSeconds = this.#sinceSeconds
+    for (const joined of this.#ranges.slice(from, to)) {
+      if (this.#isBefore(joined.start, start)) start = joined.start
+      if (this.#isBefore(end, joined.end)) end = joined.end
+      sinceSeconds = Math.max(sinceSeconds, joined.sinceSeconds)
+    }
+    // `#ranges` must keep every range that this read skips, even if the cache drops some: a run takes their times.
+    this.#ranges = this.#ranges.toSpliced(from, to - from, { start, end, sinceSeconds })
+    const store = this.#store as TableStore
+    store.hiddenRanges ??= new HiddenRanges(store.schema, this.#space)
+    store.hiddenRanges.set(this.#tokenHigh, this.#key, this.#ranges, reversed)
+  }
+
+  /** Counts the leading ranges that pass the test, by binary search. */
+  #countWhile(test: (range: HiddenRange) => boolean): number {
+    let low = 0
+    for (let high = this.#ranges.length; low < high;) {
+      const middle = (low + high) >>> 1
+      if (test(this.#ranges[middle] as HiddenRange)) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #isBefore(a: Bound, b: Bound): boolean {
+    return compareBounds(a, b, (this.#store as TableStore).schema.compareClustering) < 0
+  }
+}
+
+function sliceBetween(start: Bound, end: Bound): ClusteringSlice {
+  return { start: start.prefix, startInclusive: start.side < 0, end: end.prefix, endInclusive: end.side > 0 }
+}
