@@ -25,6 +25,8 @@ import { BatchLog, type BatchPart } from "./batchlog/batch-log.ts"
 import { BatchTracker } from "./batchlog/batch-tracker.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
 import { GroupRead, type GroupReadParts } from "./views/aggregates/group-reads.ts"
+import { GroupScan } from "./views/aggregates/group-scans.ts"
+import { SCAN_LEVEL } from "../data/view-groups.ts"
 import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
 import { Exchanges } from "./reads/exchanges.ts"
@@ -169,6 +171,8 @@ export class NodeCoordinator implements Coordinator {
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
+    else if (command.aggregateLevel === SCAN_LEVEL)
+      new GroupScan(this.#groupReads, command, consistency).start(sink as RowSink & AggregatesSink, completion)
     else if (command.aggregateLevel !== undefined)
       new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & AggregatesSink, completion)
     else if (nearest !== undefined && command.target.kind === "range")

@@ -37,6 +37,22 @@ export const WHOLE_TABLE_KEY = "all"
 
 /** Spans are nested in levels, from 0 for the smallest. A span on this level is a whole group. */
 export const GROUP_LEVEL = 3
+/**
+ * A command with this level scans the groups of its target and its single slice. Its limit is an estimate of the number
+ * of groups needed.
+ */
+export const SCAN_LEVEL = 4
+
+/**
+ * A position just before (side -1) or after (side 1) the entries of a partition that have a clustering prefix, which may
+ * be empty. Without a key, it is before or after all partitions with the token.
+ */
+export interface ScanPosition {
+  readonly token: Token
+  readonly key: Buffer | null
+  readonly prefix: Buffer
+  readonly side: -1 | 1
+}
 
 /**
  * The sizes of the aggregate cache. Simulations make them small. Nodes with different sizes return the same results,
@@ -50,7 +66,10 @@ export interface AggregateSizes {
   readonly fanoutBits: number
   /** After a replica has aggregated this many entries for one request, it responds with what it has so far. */
   readonly entriesPerRead: number
-  /** The memory limit for all cached spans on a node. */
+  /** The results of consecutive groups that a replica caches as one block, and that it sends in one response. */
+  readonly blockBytes: number
+  readonly pageBytes: number
+  /** The memory limit for all cached spans on a node. The cached results of whole groups may take as much again. */
   readonly maxBytes: number
 }
 
@@ -84,7 +103,7 @@ export interface EntryObserver {
   lost(): void
 }
 
-/** The storage operations that the aggregate cache needs. Both methods throw UnknownTableError. */
+/** The storage operations that the aggregate cache needs. All methods throw UnknownTableError. */
 export interface EntryStore {
   /** Sets the view's observer, replacing any previous one. */
   observe(view: TableId, observer: EntryObserver): void
@@ -98,5 +117,15 @@ export interface EntryStore {
     key: Buffer,
     slice: ClusteringSlice,
     visit: (bytes: Buffer, at: number) => boolean,
+  ): void
+  /**
+   * Like `scan`, for all entries between two positions. The entries of a partition share one `key` object, which the
+   * caller may keep. REQUIRES: `start` is before `end`.
+   */
+  scanBetween(
+    view: TableId,
+    start: ScanPosition,
+    end: ScanPosition,
+    visit: (token: Token, key: Buffer, bytes: Buffer, at: number) => boolean,
   ): void
 }

@@ -4,7 +4,7 @@
 // entries.
 //
 // It checks two invariants:
-// - At any moment, every replica's cached partial aggregates equal a recount of its view entries.
+// - At any moment, every replica's cached partial aggregates and pages of groups equal a recount of its view entries.
 // - After healing, each view equals its query over the base rows byte for byte, at every consistency level and as cells
 //   expire.
 import { expect } from "vitest"
@@ -14,6 +14,7 @@ import {
   sliceOf,
   entryRangeOf,
 } from "../../coordinator/views/aggregates/aggregate-messages.ts"
+import { readRecords, receivedPage, resultsOf } from "../../coordinator/views/aggregates/group-records.ts"
 import { EntryAggregator, type PartialAggregate } from "../../coordinator/views/aggregates/partial-aggregate.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
@@ -23,8 +24,8 @@ import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { tokenOf } from "../../data/token.ts"
-import { GROUP_LEVEL, groupDepth } from "../../data/view-groups.ts"
+import { MAX_TOKEN, MIN_TOKEN, tokenOf } from "../../data/token.ts"
+import { GROUP_LEVEL, SCAN_LEVEL, groupDepth } from "../../data/view-groups.ts"
 import { Buffer, isPromise } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -110,6 +111,8 @@ export class GroupHistory {
       fanoutBits: 1,
       entriesPerRead: random.below(3) === 0 ? 5 : 1000,
       maxBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
+      blockBytes: random.below(2) === 0 ? 1 : 10_000,
+      pageBytes: random.below(2) === 0 ? 1 : 10_000,
     }
     const cluster = await environment.start({
       simulation: { bodies: { flush, compact } },
@@ -327,6 +330,7 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
     reading.catch(() => undefined)
     return 0
   }
+  if (level % 2 === 0) expectPages(node, view, nowSeconds, groups)
   for (const [name, { command, recount }] of groups) {
     const kept = counter.empty()
     let stretch = entryRangeOf(command)
@@ -341,6 +345,36 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
     expect(textOf(kept), `node ${node.node}, ${view.name}, group ${name}, level ${level}`).toBe(textOf(recount))
   }
   return groups.size
+}
+
+/** Compares the node's pages of groups with the recounts, which are in scan order. */
+function expectPages(
+  node: SimulatedNode,
+  view: TableSchema,
+  nowSeconds: number,
+  groups: ReadonlyMap<string, { readonly recount: PartialAggregate }>,
+): void {
+  const target = { kind: "range", range: { start: MIN_TOKEN, end: MAX_TOKEN } } as const
+  const hasRows = (name: string): boolean => (groups.get(name)?.recount.rows ?? 0) > 0
+  const listed: string[] = []
+  let after: ReadCommand["after"] = null
+  do {
+    const answer = new ResponseWriter()
+    node.coordinator.aggregateCache.read({ ...wholeTable(view), target, nowSeconds, after }, SCAN_LEVEL, answer)
+    const { records, last } = receivedPage(answer.out.view())
+    for (const record of readRecords(records)) {
+      const name = `${record.group.key.toString("hex")} ${record.group.prefix.toString("hex")}`
+      const results = resultsOf(record)
+      if (results !== null || hasRows(name)) listed.push(name)
+      if (results === null) continue
+      expect(
+        results.states.map((state) => state.compute()?.join()),
+        `node ${node.node}, ${view.name}, record of ${name}`,
+      ).toEqual(groups.get(name)?.recount.states.map((state) => state.compute()?.join()))
+    }
+    after = last === null ? null : { ...last, clustering: last.prefix }
+  } while (after !== null)
+  expect(listed, `node ${node.node}, groups of ${view.name}`).toEqual([...groups.keys()].filter(hasRows))
 }
 
 function textOf({ rows, fingerprint, states }: PartialAggregate): string {

@@ -19,7 +19,14 @@ import { mutationOf } from "../../coordinator/views/entries/entry-mutation.ts"
 
 const ROWS = 300
 const KEY = Buffer.from("a")
-const SIZES: AggregateSizes = { leafBits: 2, fanoutBits: 2, entriesPerRead: 100, maxBytes: 1 << 20 }
+const SIZES: AggregateSizes = {
+  leafBits: 2,
+  fanoutBits: 2,
+  entriesPerRead: 100,
+  blockBytes: 200,
+  pageBytes: 500,
+  maxBytes: 1 << 20,
+}
 
 /** Starts a cluster with one group of ROWS rows, whose partial aggregates are cached on every node. */
 async function start(nodes: number, sizes: (node: number) => Partial<AggregateSizes> = () => ({})) {
@@ -27,7 +34,12 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
     seed: 1,
     nodes,
     simulation: { bodies: { flush, compact, ingest } },
-    configure: (node) => ({ hasViewExtensions: true, tuning: { aggregateSizes: { ...SIZES, ...sizes(node) } } }),
+    configure: (node) => ({
+      hasViewExtensions: true,
+      // This guardrail wraps every SELECT, and must pass the aggregates on.
+      guardrails: { tombstone_warn_threshold: 1000 },
+      tuning: { aggregateSizes: { ...SIZES, ...sizes(node) } },
+    }),
   })
   const run = (text: string, options: ClientOptions = {}, node = 1) =>
     cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.all, ...options }))
@@ -41,8 +53,12 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
     const page = rows.map((row) => row.map((value) => value?.readInt32BE(value.length - 4)).join(" "))
     return pagingState === null ? page : [...page, ...(await ints(text, { ...options, pagingState }, node))]
   }
-  const shown = (consistency: Consistency = CONSISTENCY.all, node = 1) =>
-    ints("SELECT count, sum_n, max_n FROM k.v WHERE g = 'a'", { consistency }, node)
+  /** Reads the group by its key, and checks that a scan finds the same. */
+  const shown = async (consistency: Consistency = CONSISTENCY.all, node = 1): Promise<string[]> => {
+    const named = await ints("SELECT count, sum_n, max_n FROM k.v WHERE g = 'a'", { consistency }, node)
+    expect(await ints("SELECT count, sum_n, max_n FROM k.v HAVING g = 'a'", { consistency }, node)).toEqual(named)
+    return named
+  }
   await run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
   await run("CREATE TABLE k.t (p int, id int, g text, n int, PRIMARY KEY (p, id))")
   await run(
@@ -97,6 +113,22 @@ test("partial aggregates follow writes, flushes and purges; a deleted maximum or
   await cluster.wait(store(1).compact(view.id))
   expect(entries(), "the retraction is purged").toHaveLength(ROWS)
   expect(await cost()).toBe(0)
+})
+
+test("scattered expiry costs a few entries for each expired row", async () => {
+  const { cluster, write, cost } = await start(1, () => ({ leafBits: 6, entriesPerRead: 1000 }))
+  const expire = (id: number, ttl: number): string =>
+    `UPDATE k.t USING TTL ${ttl} SET g = 'a' WHERE p = 0 AND id = ${id}`
+  // Five rows expire every ten seconds.
+  await write(...Array.from({ length: ROWS }, (_, id) => expire(id, 5 + 10 * (id % 60))))
+  let counted = 0
+  for (let round = 0; round < 30; round++) {
+    // One row is saved just before it expires, and another expires earlier than planned.
+    if (round === 3) await write(expire(4, 0), expire(290, 5))
+    await cluster.sleep(10_000)
+    counted += await cost()
+  }
+  expect(counted).toBeLessThan(10 * 5 * 30)
 })
 
 test("partial aggregates reflect entries that a view scrub removes, that are streamed in, and that are truncated", async () => {

@@ -1,6 +1,7 @@
 // Enforces tombstone_warn_threshold and tombstone_failure_threshold. It wraps a SELECT on the coordinator and counts
 // the tombstones among the merged rows of one page.
 import type { Select } from "../../cql/plan.ts"
+import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/view-aggregates.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -15,7 +16,7 @@ export interface TombstoneLimits {
   readonly failure: () => Error
 }
 
-export class TombstoneGuard implements Select {
+export class TombstoneGuard implements Select, AggregatesSink {
   readonly #select: Select
   readonly #limits: TombstoneLimits
   #live = 0
@@ -56,5 +57,16 @@ export class TombstoneGuard implements Select {
   }
   partitionEnd(): void {
     this.#select.partitionEnd()
+  }
+
+  // Only a SELECT that is an AggregatesSink requests aggregates. They carry no tombstones.
+  aggregates(aggregates: GroupAggregates | null): void {
+    return (this.#select as Select & AggregatesSink).aggregates(aggregates)
+  }
+  group(group: Group, aggregates: GroupAggregates): boolean {
+    return (this.#select as Select & AggregatesSink).group(group, aggregates)
+  }
+  scanEnded(isComplete: boolean): void {
+    return (this.#select as Select & AggregatesSink).scanEnded(isComplete)
   }
 }

@@ -12,7 +12,7 @@ import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { showsWrittenKey } from "../../data/view-groups.ts"
 import type { BoundValues } from "../request.ts"
-import type { Accumulator } from "../functions/accumulators.ts"
+import type { AggregateState } from "../functions/function.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
 import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"
@@ -20,7 +20,7 @@ import type { RowValues, Scope } from "./select-expression.ts"
 import { writeRow } from "./select-output.ts"
 import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
-import type { GroupAggregates } from "./view-aggregates.ts"
+import type { AggregateResult, GroupAggregates } from "./view-aggregates.ts"
 
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
@@ -68,6 +68,25 @@ class ComputedValues implements SlotValues {
   }
   source(slot: number): Uint8Array {
     return this.#values[slot] as Uint8Array
+  }
+}
+
+/** An aggregate whose result comes from the replicas if they have supplied one, and otherwise from the added rows. */
+class ViewAggregate implements AggregateState {
+  supplied: AggregateResult | null = null
+  readonly #own: AggregateState
+  constructor(own: AggregateState) {
+    this.#own = own
+  }
+  add(args: readonly (Uint8Array | null)[]): void {
+    this.#own.add(args)
+  }
+  compute(): Uint8Array | null {
+    return (this.supplied ?? this.#own).compute()
+  }
+  reset(): void {
+    this.supplied = null
+    this.#own.reset()
   }
 }
 
@@ -132,7 +151,9 @@ export class Groups {
     this.#scope = {
       row: this.#reader,
       terms: [],
-      aggregates: selection.aggregates.map((call) => call.function.newState()),
+      aggregates: selection.aggregates.map((call) =>
+        aggregateIndexes === null ? call.function.newState() : new ViewAggregate(call.function.newState()),
+      ),
       nowSeconds: 0,
     }
   }
@@ -246,9 +267,8 @@ export class Groups {
   #setAggregates({ rows, states }: GroupAggregates): void {
     this.#keepFirst()
     this.#aggregateIndexes.forEach((kept, index) => {
-      const state = this.#scope.aggregates[index] as Accumulator
-      state.reset()
-      state.merge(states[kept] as Accumulator, 1)
+      const state = this.#scope.aggregates[index] as ViewAggregate
+      state.supplied = states[kept] as AggregateResult
     })
     // A group whose rows have all been deleted is discarded.
     if (rows > 0) return

@@ -138,7 +138,9 @@ function groupFilters(
 ): FilterSource[] {
   if (query.where.length === 0) return []
   if (query.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
-  const { filters, conditions } = compileWhere(clientSchema, query.where, query, { ...context, table: clientSchema })
+  // These conditions cost the same as HAVING, which needs no ALLOW FILTERING either.
+  const options = { ...query, allowFiltering: true }
+  const { filters, conditions } = compileWhere(clientSchema, query.where, options, { ...context, table: clientSchema })
   const compiled = filters.map((filter) => compileFilter(filter, slotOf))
   return [...compiled, ...compileConditions(conditions, slotOf, () => null)]
 }

@@ -2,9 +2,10 @@
 // a view stores one row for each base row, and its replicas cache partial aggregates: the aggregates' states over parts
 // of a group.
 //
-// A query that names one group in each of its partitions requests the aggregates immediately. Any other query has to
-// discover the groups: it reads a few rows, requests the aggregates of the group in which they end, and resumes after
-// that group. While groups turn out to be small, it reads more rows at a time, which saves round trips.
+// A query that names one group in each of its partitions requests the aggregates immediately. A forward read of a token
+// range or of one slice has the replicas scan the groups. Any other query, and one whose scan gives up, has to discover
+// the groups: it reads a few rows, requests the aggregates of the group in which they end, and resumes after that
+// group. While groups turn out to be small, it reads more rows at a time, which saves round trips.
 //
 // If equal keys can differ in bytes (1.5 and 1.50), a group shows the key of its first row in clustering order, so
 // every query starts by reading rows. A reversed read would skip that first row, so it fetches the row before it
@@ -14,21 +15,17 @@ import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/rea
 import { clusteringEnd, clusteringStart, rowBytes } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
-import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
+import { GROUP_LEVEL, SCAN_LEVEL, groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { prefixOf } from "./select-groups.ts"
-import type { GroupAggregates } from "./view-aggregates.ts"
+import type { Group, GroupAggregates } from "./view-aggregates.ts"
 
 /** Reading this many rows costs about as much as the two round trips needed to skip them. */
 const LARGE_GROUP_ROWS = 200
 
-interface Group {
-  readonly token: Token
-  readonly key: Buffer
-  /** The clustering prefix that the group's rows share. */
-  readonly prefix: Buffer
-}
+const NO_PREFIX = Buffer.alloc(0)
+const WHOLE_PARTITION: ClusteringSlice = { start: NO_PREFIX, startInclusive: true, end: NO_PREFIX, endInclusive: true }
+const ROW_WITHOUT_PREFIX = encodeGroupRow(NO_PREFIX)
 
 /** Chooses between reading rows and requesting a group's aggregates, for one page of a query. */
 export class AggregateReadPlanner {
@@ -36,6 +33,8 @@ export class AggregateReadPlanner {
   rows: number
   /** True if the current command reads the group's first row rather than its aggregates. */
   isSeekingFirstRow = false
+  /** False once rows have been requested, because the position may then be inside a group. */
+  mayScan: boolean
   readonly #needsFirstRow: boolean
   #firstClustering: Buffer | null = null
   readonly #firstRows: number
@@ -47,6 +46,7 @@ export class AggregateReadPlanner {
 
   constructor(view: TableSchema, slices: readonly ClusteringSlice[] | null, firstRows: number, isReversed: boolean) {
     this.#needsFirstRow = isReversed && showsWrittenKey(view)
+    this.mayScan = !isReversed && !showsWrittenKey(view)
     this.rows = firstRows
     this.#firstRows = firstRows
     this.#view = view
@@ -83,6 +83,28 @@ export class AggregateReadPlanner {
     this.#isWithinGroup = false
     this.isSeekingFirstRow = this.#requested !== null && this.#needsFirstRow
     return this.#requested
+  }
+
+  /** Returns a scan of about `groups` groups to replace a command that reads rows, or that command if there is none. */
+  scanFor(command: ReadCommand, groups: number): ReadCommand {
+    const { target, slices, after } = command
+    const depth = groupDepth(this.#view)
+    const clustering = after?.clustering ?? null
+    this.mayScan &&=
+      (slices === null || (slices.length === 1 && target.kind === "partition")) &&
+      (clustering === null || componentCount(clustering, 0, clustering.length) >= depth)
+    if (!this.mayScan) return command
+    return {
+      ...command,
+      slices: slices ?? [WHOLE_PARTITION],
+      // A page ends between groups, but its position may be the last row of one.
+      after:
+        after === null || clustering === null
+          ? after
+          : { ...after, clustering: prefixOf(Buffer.from(clustering), 0, depth) },
+      limit: Math.min(groups, NO_LIMIT),
+      aggregateLevel: SCAN_LEVEL,
+    }
   }
 
   /** Returns the read command for the group that `next` returned. */
@@ -123,6 +145,10 @@ export function aggregateCommand(table: TableSchema, { token, key, prefix }: Gro
 
 /** Returns an encoded row that has only a group's clustering values. */
 export function rowOfGroup(prefix: Buffer): Buffer {
+  return prefix.length === 0 ? ROW_WITHOUT_PREFIX : encodeGroupRow(prefix)
+}
+
+function encodeGroupRow(prefix: Buffer): Buffer {
   return rowBytes({
     isStatic: false,
     clustering: prefix,

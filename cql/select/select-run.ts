@@ -35,11 +35,11 @@ import { AdaptiveBatchSize } from "./adaptive-batch-size.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import { AggregateReadPlanner } from "./select-partial-aggregates.ts"
+import { AggregateReadPlanner, rowOfGroup } from "./select-partial-aggregates.ts"
 import { boundLimit } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
-import type { AggregatesSink, GroupAggregates } from "./view-aggregates.ts"
+import type { AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -270,7 +270,15 @@ export class SelectRun implements Select, AggregatesSink {
           ? this.#page.nearest
           : undefined,
     }
+    if (this.#aggregatePlanner !== null) this.#command = this.#asGroupScan(this.#aggregatePlanner, this.#command)
     return this.#command
+  }
+
+  #asGroupScan(planner: AggregateReadPlanner, command: ReadCommand): ReadCommand {
+    const { grouping, across } = this.#definition
+    if (grouping === null || this.#batchSize !== null || this.#index !== undefined) return command
+    // A page ends when one more group arrives.
+    return planner.scanFor(command, across === null ? Math.min(this.#pageSize, this.#limit) + 1 : NO_LIMIT)
   }
 
   /** Moves to the next target if the completed command has exhausted the current one. */
@@ -310,6 +318,18 @@ export class SelectRun implements Select, AggregatesSink {
       this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
     }
     if (planner.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
+  }
+
+  group({ token, key, prefix }: Group, aggregates: GroupAggregates): boolean {
+    this.partition(token, key, null)
+    this.#stopped = !this.#page.row(rowOfGroup(prefix), 0, aggregates)
+    if (!this.#stopped) this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
+    return !this.#stopped
+  }
+
+  scanEnded(isComplete: boolean): void {
+    if (isComplete) this.#nextTarget()
+    else (this.#aggregatePlanner as AggregateReadPlanner).mayScan = false
   }
 
   partition(_token: Token, key: Uint8Array, _deletion: Deletion | null): void {

@@ -1,8 +1,10 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
+import type { Token } from "../../data/topology.ts"
 import { groupDepth } from "../../data/view-groups.ts"
-import type { Accumulator } from "../functions/accumulators.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { AggregateState } from "../functions/function.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { parseStored } from "../language/parse.ts"
@@ -13,19 +15,30 @@ import { expressionCql, nodesIn } from "./expression-tree.ts"
 import { bareColumns, havingOf } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
+export interface Group {
+  readonly token: Token
+  readonly key: Buffer
+  /** The clustering prefix that the group's rows share. */
+  readonly prefix: Buffer
+}
+
+export type AggregateResult = Pick<AggregateState, "compute">
+
 /** The row count and aggregate states of a whole group, obtained without reading its rows. */
 export interface GroupAggregates {
   readonly rows: number
   /** One state for each aggregate of `viewAggregates`. */
-  readonly states: readonly Accumulator[]
+  readonly states: readonly AggregateResult[]
 }
 
-/**
- * Receives the response to a command that requests a group's aggregates. Null means that they are unavailable, and the
- * group's rows must be read.
- */
+/** Receives the responses to commands that request aggregates. It may keep the arguments. */
 export interface AggregatesSink {
+  /** Receives the aggregates of one group. Null means that they are unavailable, and the group's rows must be read. */
   aggregates(aggregates: GroupAggregates | null): void
+  /** Receives the next group of a scan. Returns false to end the scan. */
+  group(group: Group, aggregates: GroupAggregates): boolean
+  /** Ends a scan. If it is incomplete, the groups after the last one must be found by reading rows. */
+  scanEnded(isComplete: boolean): void
 }
 
 interface GroupsDefinition {

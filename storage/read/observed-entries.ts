@@ -6,15 +6,16 @@ import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
-import { tokenOf } from "../../data/token.ts"
+import { compareTokens, tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
-import type { EntryChange, EntryObserver, EntryStore } from "../../data/view-groups.ts"
+import type { EntryChange, EntryObserver, EntryStore, ScanPosition } from "../../data/view-groups.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import { type Part, putUpdate } from "../memtable/put-update.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
 import { PartitionMerge } from "../merge/partition-merge.ts"
+import { PartitionWalk } from "../merge/partition-walk.ts"
 import { replacesEntry } from "../merge/row-merge.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
@@ -28,6 +29,7 @@ import type { Observation, TableStore } from "../tables/table-store.ts"
 const LARGE_ENTRY_BYTES = 16 << 10
 const SMALL_WRITE_BYTES = 2 << 10
 const MAX_LARGE_ENTRIES = 4096
+const OPEN_BOUND = Buffer.alloc(0)
 
 export class ObservedEntries implements EntryStore {
   readonly #readPolicy: StoreState["readPolicy"]
@@ -61,6 +63,41 @@ export class ObservedEntries implements EntryStore {
       throw this.#failures.report(error)
     } finally {
       merge.close()
+    }
+  }
+
+  scanBetween(
+    view: TableId,
+    start: ScanPosition,
+    end: ScanPosition,
+    visit: (token: Token, key: Buffer, bytes: Buffer, at: number) => boolean,
+  ): void {
+    const { key: only } = start
+    if (only !== null && end.key?.equals(only) === true) {
+      // Unlike a cursor, a read of one partition uses the Bloom filters.
+      const slice = sliceBetween(start, end, only)
+      return this.scan(view, start.token, only, slice, (bytes, at) => visit(start.token, only, bytes, at))
+    }
+    const table = this.#table(view)
+    const merge = this.#merge
+    const walk = new PartitionWalk(table.cursors())
+    try {
+      walk.seek(start.token.high, start.token.low, start.key, start.prefix.length === 0 && start.side > 0)
+      while (walk.next()) {
+        const token = { high: walk.tokenHigh, low: walk.tokenLow }
+        const key = Buffer.from(walk.key)
+        const order = compareTokens(token, end.token) || (end.key === null ? 0 : key.compare(end.key))
+        if (order > 0 || (order === 0 && end.prefix.length === 0 && end.side < 0)) return
+        walk.open(merge, table.schema)
+        merge.begin([sliceBetween(start, end, key)], false, table.tombstones)
+        while (merge.next()) if (!visit(token, key, merge.bytes, merge.at)) return
+        merge.close()
+      }
+    } catch (error) {
+      throw this.#failures.report(error)
+    } finally {
+      merge.close()
+      walk.close()
     }
   }
 }
@@ -172,6 +209,18 @@ function begin(
   merge.open(table.schema)
   table.addSources(merge, token.high, token.low, key, slices)
   merge.begin(slices, false, table.tombstones)
+}
+
+/** Returns the part of a partition that lies between two positions. REQUIRES: neither excludes the whole partition. */
+function sliceBetween(start: ScanPosition, end: ScanPosition, key: Buffer): ClusteringSlice {
+  const startsInside = start.prefix.length > 0 && start.key?.equals(key) === true
+  const endsInside = end.prefix.length > 0 && end.key?.equals(key) === true
+  return {
+    start: startsInside ? start.prefix : OPEN_BOUND,
+    startInclusive: !startsInside || start.side < 0,
+    end: endsInside ? end.prefix : OPEN_BOUND,
+    endInclusive: !endsInside || end.side > 0,
+  }
 }
 
 function hashOf(partition: Token, clustering: Buffer): number {

@@ -5,19 +5,31 @@
 //
 // Each write to a view entry updates the cached spans synchronously, so the cache is never stale. If a change cannot be
 // applied incrementally, the spans that it may have affected are dropped, and the next read recomputes them.
+//
+// Scans over groups have a second, more compact cache, with the results of whole groups (group-blocks.ts).
 import { prefixOf } from "../../../cql/select/select-groups.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { itemSize } from "../../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { type EntryChange, type AggregateSizes, GROUP_LEVEL, groupDepth } from "../../../data/view-groups.ts"
+import {
+  type EntryChange,
+  type AggregateSizes,
+  type EntryStore,
+  GROUP_LEVEL,
+  SCAN_LEVEL,
+  groupDepth,
+} from "../../../data/view-groups.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../../requests/failure.ts"
-import { sendSpans, entryRangeOf } from "./aggregate-messages.ts"
+import { type EntryRange, sendSpans, entryRangeOf } from "./aggregate-messages.ts"
+import { GroupBlocks } from "./group-blocks.ts"
+import { GroupPageWalk, type PageWalkParts } from "./group-page-walk.ts"
+import { sendPage } from "./group-records.ts"
 import { EntryAggregator } from "./partial-aggregate.ts"
 import { SpanWalk } from "./span-walk.ts"
-import { DEFAULT_AGGREGATE_SIZES, GroupSpans, rankOf } from "./spans.ts"
+import { DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
 
 /**
  * After a write of an entry larger than this, the memory use of its spans is estimated again. Smaller entries cannot
@@ -42,10 +54,11 @@ interface CachedGroup {
 }
 
 export class AggregateCache {
-  /** The estimated memory use of the cache. */
+  /** The estimated memory use of the spans. */
   bytes = 0
   /** The number of entries that were read from storage to serve requests, since the node started. */
   entriesCounted = 0
+  readonly blocks: GroupBlocks
   readonly #deps: CoordinatorDeps
   readonly #sizes: AggregateSizes
   readonly #views = new Map<TableId, CachedView>()
@@ -55,11 +68,12 @@ export class AggregateCache {
   constructor(deps: CoordinatorDeps) {
     this.#deps = deps
     this.#sizes = deps.aggregateSizes ?? DEFAULT_AGGREGATE_SIZES
+    this.blocks = new GroupBlocks(this.#sizes.maxBytes, deps.random.child("group blocks"))
   }
 
   /**
-   * Serves a request for the spans of `level` (see aggregate-messages.ts). Throws the store's errors, or Refusal if the
-   * store cannot scan entries.
+   * Serves a request for the spans of `level` (aggregate-messages.ts) or for a page of groups (group-records.ts). Throws
+   * the store's errors, or Refusal if the store cannot scan entries.
    */
   read(command: ReadCommand, level: number, sink: RowSink): void {
     const {
@@ -68,22 +82,50 @@ export class AggregateCache {
     } = this.#deps
     if (entries === undefined) throw new Refusal(FAILURE.unknown)
     const view = this.#viewOf(command.table)
-    const range = entryRangeOf(command)
+    if (level === SCAN_LEVEL) return this.#readPage(entries, view, command, sink)
+    const { spans, counted } = this.#walkSpans(entries, view, entryRangeOf(command), level, command.nowSeconds)
+    sendSpans(spans, sink)
+    this.entriesCounted += counted
+    router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${counted} entries`)
+  }
+
+  #readPage(store: EntryStore, view: CachedView, command: ReadCommand, sink: RowSink): void {
+    const { router } = this.#deps
+    const recount: PageWalkParts["recount"] = ({ token, key, prefix }) => {
+      const range = { token, key, prefix, start: null, end: null }
+      const { spans, counted } = this.#walkSpans(store, view, range, GROUP_LEVEL, command.nowSeconds)
+      return { aggregate: spans[0]?.end === null ? spans[0].aggregate : null, counted }
+    }
+    const walk = new GroupPageWalk(
+      { store, aggregator: view.aggregator, blocks: this.blocks, sizes: this.#sizes, recount },
+      command,
+    )
+    sendPage(walk.page(), sink)
+    this.entriesCounted += walk.counted
+    router.tracing.trace?.event(`Read the aggregates of a page of groups, scanning ${walk.counted} entries`)
+  }
+
+  #walkSpans(
+    entries: EntryStore,
+    view: CachedView,
+    range: EntryRange,
+    level: number,
+    nowSeconds: number,
+  ): { readonly spans: Span[]; readonly counted: number } {
     const name = groupKeyOf(view, range.key, range.prefix)
     const group = view.groups.get(name) ?? { view, name, spans: new GroupSpans(view.aggregator.view), bytes: 0 }
     // Take the group out of the cache during the walk, so that a walk that throws leaves no half-updated spans behind.
     const wasCached = this.#forget(group)
-    group.spans.nowSeconds = command.nowSeconds
+    group.spans.nowSeconds = nowSeconds
     const walk = new SpanWalk(entries, view.aggregator, group.spans, range, this.#sizes)
-    sendSpans(walk.spans(level), sink)
-    this.entriesCounted += walk.counted
-    router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${walk.counted} entries`)
+    const result = { spans: walk.spans(level), counted: walk.counted }
     // A small group is not worth caching: aggregating a few entries costs no more than sending the response.
-    if (!wasCached && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return
+    if (!wasCached && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return result
     view.groups.set(name, group)
     this.#groups.add(group)
     this.#updateSize(group)
     this.#makeRoom()
+    return result
   }
 
   #viewOf(table: TableSchema): CachedView {
@@ -105,6 +147,7 @@ export class AggregateCache {
   }
 
   #changing(view: CachedView, key: Buffer, clustering: Buffer): EntryChange | null {
+    this.blocks.written(view.checked.id, key, clustering)
     const group = view.groups.size === 0 ? undefined : view.groups.get(groupKeyOf(view, key, clustering))
     if (group === undefined) return null
     return {
@@ -138,6 +181,8 @@ export class AggregateCache {
       clustering,
       (aggregate, level) => {
         if (level < rank || !aggregate.isValidAt(spans.nowSeconds)) return false
+        aggregate.expiring?.written(removed)
+        aggregate.expiring?.written(added)
         // Add before subtracting. Subtracting an entry that holds the span's maximum forces the span to be dropped,
         // which is unnecessary if the entry's new value is at least as high.
         if (added !== null) aggregate.merge(added, 1)
@@ -153,6 +198,7 @@ export class AggregateCache {
    */
   #dropExpired(view: CachedView): void {
     const nowSeconds = this.#deps.clock.nowMicros() / 1e6
+    this.blocks.drop(view.checked.id, ({ untilSeconds }) => untilSeconds <= nowSeconds)
     for (const group of view.groups.values()) {
       group.spans.drop(({ untilSeconds }) => untilSeconds <= nowSeconds)
       this.#updateSize(group)
@@ -161,16 +207,17 @@ export class AggregateCache {
 
   /**
    * Evicts spans when the cache is over its limit. Low levels go first: they take most of the memory, and are needed
-   * only when replicas differ or a higher span was dropped.
+   * only when replicas differ or a higher span was dropped. Copies of expiring entries go before any span.
    */
   #makeRoom(): void {
     const { maxBytes } = this.#sizes
     if (this.bytes <= maxBytes) return
-    for (let lowest = 0; lowest <= GROUP_LEVEL; lowest++) {
+    for (let lowest = -1; lowest <= GROUP_LEVEL; lowest++) {
       for (const group of this.#groups) {
         // Evict to well below the limit, so that eviction runs rarely.
         if (this.bytes <= 0.75 * maxBytes) return
-        group.spans.drop((_aggregate, level) => level === lowest)
+        if (lowest < 0) group.spans.dropExpiring()
+        else group.spans.drop((_aggregate, level) => level === lowest)
         this.#updateSize(group)
       }
     }
@@ -194,6 +241,7 @@ export class AggregateCache {
 
   #forgetView(id: TableId): void {
     for (const group of this.#views.get(id)?.groups.values() ?? []) this.#forget(group)
+    this.blocks.drop(id, () => true)
     this.#views.delete(id)
   }
 }

@@ -69,19 +69,24 @@ export class GroupRead {
    * REQUIRES: the command asks for the aggregates of a whole group. Throws InvalidRequestError if the consistency level
    * is not valid for reads.
    */
-  constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
+  constructor(
+    parts: GroupReadParts,
+    command: ReadCommand,
+    consistency: Consistency,
+    trace: Trace | null = parts.deps.router.tracing.trace,
+  ) {
     validateForRead(consistency)
     this.#parts = parts
     this.#command = command
     this.#consistency = consistency
     this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
-    this.#trace = parts.deps.router.tracing.trace
+    this.#trace = trace
     this.#total = this.#aggregator.empty()
     this.#pendingRanges = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
   }
 
   start(sink: AggregatesSink, completion: Completion): void {
-    this.#read()
+    this.read()
       .then((aggregate) => sink.aggregates(aggregate))
       .then(
         () => completion.done(null),
@@ -94,7 +99,7 @@ export class GroupRead {
    * The caller must then read the group's rows, which gives the client the same result or error as a read without
    * partial aggregates.
    */
-  async #read(): Promise<PartialAggregate | null> {
+  async read(): Promise<PartialAggregate | null> {
     try {
       while (this.#pendingRanges.length > 0) {
         const requests = this.#pendingRanges.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
@@ -110,6 +115,12 @@ export class GroupRead {
       throw error
     }
     return this.#total.failures === 0 ? this.#total : null
+  }
+
+  /** Like `read`, but without comparing spans first. It suits a small group in which the replicas are known to differ. */
+  mergeEntries(): Promise<PartialAggregate | null> {
+    this.#pendingRanges[0] = { ...entryRangeOf(this.#command), level: ENTRIES }
+    return this.read()
   }
 
   /** Adds the spans on which the replicas agree to the total, and queues the other ranges one level lower. */
@@ -129,22 +140,8 @@ export class GroupRead {
    * replica has newer metadata.
    */
   async #requestSpans(request: SpanRequest): Promise<SentSpan[][]> {
-    const { deps, view, exchanges, latency } = this.#parts
-    const { keyspace } = this.#command.table
-    const snapshot = view.snapshot()
-    const owners = snapshot.placement(keyspace, request.token.high, request.token.low).read
-    const replicas = chooseReplicas(view, latency, keyspace, owners, this.#consistency)
-    if (replicas instanceof UnavailableError) throw replicas
-    const command = this.#commandFor(request)
-    const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
-      deps.router.tracing.run(this.#trace, () => {
-        exchanges.start(command, this.#consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) })
-      })
-    })
-    if (error === null) return exchange.answers.map(({ bytes }) => receivedSpans(bytes))
-    if (exchange.staleEpoch <= snapshot.epoch) throw error
-    await caughtUpOr(deps, exchange.staleEpoch, error)
-    return this.#requestSpans(request)
+    const responses = await askReplicas(this.#parts, this.#commandFor(request), this.#consistency, this.#trace)
+    return responses?.map(receivedSpans) ?? this.#requestSpans(request)
   }
 
   /**
@@ -184,6 +181,33 @@ export class GroupRead {
       aggregateLevel: level === ENTRIES ? undefined : level,
     }
   }
+}
+
+/**
+ * Resolves with the response of each replica that the consistency level needs. If a replica has newer metadata, resolves
+ * with null once this node has caught up, and the caller must retry. REQUIRES: the target has one set of live replicas.
+ */
+export async function askReplicas(
+  { deps, view, exchanges, latency }: GroupReadParts,
+  command: ReadCommand,
+  consistency: Consistency,
+  trace: Trace | null,
+): Promise<Buffer[] | null> {
+  const { keyspace } = command.table
+  const { high, low } = command.target.kind === "partition" ? command.target.token : command.target.range.end
+  const snapshot = view.snapshot()
+  const owners = snapshot.placement(keyspace, high, low).read
+  const replicas = chooseReplicas(view, latency, keyspace, owners, consistency)
+  if (replicas instanceof UnavailableError) throw replicas
+  const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
+    deps.router.tracing.run(trace, () => {
+      exchanges.start(command, consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) })
+    })
+  })
+  if (error === null) return exchange.answers.map(({ bytes }) => bytes)
+  if (exchange.staleEpoch <= snapshot.epoch) throw error
+  await caughtUpOr(deps, exchange.staleEpoch, error)
+  return null
 }
 
 /**

@@ -25,6 +25,18 @@ import { type Buffer, md5Text } from "../../../runtime/pure.ts"
 const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES
 
+/** Copies of the entries of a span that expire first (expiring-entries.ts). */
+export interface ExpirySchedule {
+  readonly bytes: number
+  /** Records that a write added or removed this version of an entry, whose copy is therefore missing or outdated. */
+  written(entry: PartialAggregate | null): void
+  /**
+   * Tries to make the span's aggregate valid at `nowSeconds`, and returns the number of entries that it updated. The
+   * caller must check the aggregate's validity afterwards.
+   */
+  advance(aggregate: PartialAggregate, aggregator: EntryAggregator, key: Buffer, nowSeconds: number): number
+}
+
 export class PartialAggregate implements GroupAggregates {
   /** The number of visible entries. */
   rows = 0
@@ -42,6 +54,8 @@ export class PartialAggregate implements GroupAggregates {
    */
   fromSeconds = 0
   untilSeconds = Infinity
+  /** On level 0, the entries with which the aggregate can be advanced beyond `untilSeconds`. */
+  expiring: ExpirySchedule | null = null
 
   constructor(states: readonly Accumulator[]) {
     this.states = states
@@ -53,7 +67,7 @@ export class PartialAggregate implements GroupAggregates {
 
   /** The estimated memory use. */
   get bytes(): number {
-    let bytes = 250
+    let bytes = 250 + (this.expiring?.bytes ?? 0)
     for (const state of this.states) bytes += 80 + (state.extraBytes ?? 0)
     return bytes
   }
@@ -164,11 +178,14 @@ export class EntryAggregator {
     return aggregate
   }
 
-  /** Adds the merged entry at `bytes[at, …)` of partition `key` to `into`, as a read at `nowSeconds` would see it. */
-  add(into: PartialAggregate, key: Buffer, bytes: Buffer, at: number, nowSeconds: number): void {
+  /**
+   * Adds the merged entry at `bytes[at, …)` of partition `key` to `into`, as a read at `nowSeconds` would see it. Returns
+   * the next time at which one of its cells expires, or Infinity.
+   */
+  add(into: PartialAggregate, key: Buffer, bytes: Buffer, at: number, nowSeconds: number): number {
     const entry = (itemFlags(bytes, at) & FLAG.simple) === 0 ? decodeRow(new ByteReader(bytes, at)) : null
-    if (entry !== null) noteExpiries(into, entry, nowSeconds)
-    if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return
+    const untilSeconds = entry === null ? Infinity : noteExpiries(into, entry, nowSeconds)
+    if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return untilSeconds
     into.rows++
     const hash = md5Text(
       entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds),
@@ -188,6 +205,7 @@ export class EntryAggregator {
       // only counted. Reads then fall back to scanning the group's rows.
       into.failures++
     }
+    return untilSeconds
   }
 
   /** Encodes the entry for hashing. Dead cells are left out, because each replica purges them at a different time. */
@@ -207,12 +225,18 @@ function wordOf(text: string, at: number): number {
   )
 }
 
-/** Narrows the interval in which the aggregate is valid, so that none of the row's expiry times lies within it. */
-function noteExpiries(aggregate: PartialAggregate, { marker, cells }: Row, nowSeconds: number): void {
+/**
+ * Narrows the interval in which the aggregate is valid, so that none of the row's expiry times lies within it. Returns
+ * the row's next expiry time, or Infinity.
+ */
+function noteExpiries(aggregate: PartialAggregate, { marker, cells }: Row, nowSeconds: number): number {
+  let untilSeconds = Infinity
   const note = (second: number): void => {
-    if (second > nowSeconds) aggregate.untilSeconds = Math.min(aggregate.untilSeconds, second)
+    if (second > nowSeconds) untilSeconds = Math.min(untilSeconds, second)
     else aggregate.fromSeconds = Math.max(aggregate.fromSeconds, second)
   }
   if (marker !== null) note(marker.expiresAt)
   for (const cell of cells) if (cell.kind === CELL_KIND.expiring) note(cell.expiresAt)
+  aggregate.untilSeconds = Math.min(aggregate.untilSeconds, untilSeconds)
+  return untilSeconds
 }

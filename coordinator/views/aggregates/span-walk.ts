@@ -5,20 +5,23 @@
 //
 // The walk is synchronous, so that no write can arrive between computing a span and caching it.
 import { unpooledCopy } from "../../../data/bytes.ts"
-import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
+import { clusteringEnd, clusteringStart, itemSize } from "../../../data/row-format.ts"
 import { type EntryStore, type AggregateSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
+import { ROW_BYTES_SHIFT } from "../../../runtime/turn-budget.ts"
 import { type EntryRange, sliceOf } from "./aggregate-messages.ts"
+import { ExpiryCollector } from "./expiring-entries.ts"
 import type { EntryAggregator } from "./partial-aggregate.ts"
 import { type Boundary, type GroupSpans, type Span, compareEnds, rankOf } from "./spans.ts"
 
 export class SpanWalk {
-  /** The number of entries read from storage so far. */
+  /** The number of entries aggregated so far. Each KiB read from storage counts as one more. */
   counted = 0
   readonly #store: EntryStore
   readonly #aggregator: EntryAggregator
   readonly #group: GroupSpans
   readonly #range: EntryRange
   readonly #sizes: AggregateSizes
+  #expiries: ExpiryCollector | null = null
 
   constructor(
     store: EntryStore,
@@ -58,6 +61,10 @@ export class SpanWalk {
     const group = this.#group
     const cached = group.startingAt(level, start)
     const fits = cached !== null && compareEnds(this.#aggregator.view, cached.end, this.#range.end) <= 0
+    if (fits) {
+      const { aggregate } = cached
+      this.counted += aggregate.expiring?.advance(aggregate, this.#aggregator, this.#range.key, group.nowSeconds) ?? 0
+    }
     if (fits && cached.aggregate.isValidAt(group.nowSeconds)) return cached
     const span = level === 0 ? this.#scanEntries(start) : this.#addUp(level, start)
     // A span that does not begin and end on boundaries of its level is only used for this request, and is not cached.
@@ -79,14 +86,17 @@ export class SpanWalk {
     const aggregate = aggregator.empty()
     let { end } = this.#range
     this.#store.scan(id, token, key, sliceOf({ ...this.#range, start }), (bytes, at) => {
-      aggregator.add(aggregate, key, bytes, at, this.#group.nowSeconds)
+      const untilSeconds = aggregator.add(aggregate, key, bytes, at, this.#group.nowSeconds)
+      if (untilSeconds !== Infinity) (this.#expiries ??= new ExpiryCollector()).add(bytes, at, untilSeconds)
+      this.counted += 1 + (itemSize(bytes, at) >>> ROW_BYTES_SHIFT)
       const written = bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))
       const clustering = keyForms.clustering?.(written) ?? written
       // A client could choose keys so that none is a boundary, so the scan also stops at a hard limit.
-      if (++this.counted < 2 * this.#sizes.entriesPerRead && !this.#isBoundary(clustering, 0)) return true
+      if (this.counted < 2 * this.#sizes.entriesPerRead && !this.#isBoundary(clustering, 0)) return true
       end = unpooledCopy(clustering)
       return false
     })
+    aggregate.expiring = this.#expiries?.finish() ?? null
     return { start, end, aggregate }
   }
 

@@ -22,6 +22,8 @@ export const DEFAULT_AGGREGATE_SIZES: AggregateSizes = {
   leafBits: 7,
   fanoutBits: 5,
   entriesPerRead: 4096,
+  blockBytes: 16 << 10,
+  pageBytes: 128 << 10,
   maxBytes: 64 << 20,
 }
 
@@ -112,6 +114,16 @@ export class GroupSpans {
       this.#levels[level] = spans.filter(({ aggregate }) => !isUnwanted(aggregate, level))
     })
     this.bytes = this.#levels.flat().reduce((sum, span) => sum + span.bytes, 0)
+  }
+
+  /** Frees the copies of expiring entries (expiring-entries.ts). */
+  dropExpiring(): void {
+    for (const span of this.#levels[0] as CachedSpan[]) {
+      const bytes = span.aggregate.expiring?.bytes ?? 0
+      span.aggregate.expiring = null
+      span.bytes -= bytes
+      this.bytes -= bytes
+    }
   }
 
   #startsBefore(span: Span | undefined, end: Boundary): boolean {

@@ -1,0 +1,168 @@
+// The coordinator's side of a scan over the groups of an aggregate view, in a token range or a slice of a partition. It
+// asks as many replicas as the consistency level needs for a page of group records (group-records.ts), and lines up the
+// part that all pages cover:
+//
+// - A group with the same fingerprint on every replica has those results, and a group that no replica lists has no rows
+//   (law L8, see partial-aggregate.ts).
+// - Any other group is read by itself (group-reads.ts).
+//
+// The scan may give up between any two groups. The SELECT then continues after the last group by reading rows.
+import { type Consistency, ReadFailureError } from "../../../cql/errors.ts"
+import { aggregateCommand } from "../../../cql/select/select-partial-aggregates.ts"
+import type { AggregatesSink, GroupAggregates } from "../../../cql/select/view-aggregates.ts"
+import { clientErrorOf } from "../../../cql/unexpected.ts"
+import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../../../data/read-command.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { turnEnd } from "../../../runtime/clock.ts"
+import { validateForRead } from "../../cluster/consistency.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { ringPieces } from "../../cluster/ring-pieces.ts"
+import { overloadedByReads } from "../../reads/read-admission.ts"
+import type { Completion } from "../../requests/coordinator.ts"
+import type { Trace } from "../../requests/trace.ts"
+import { type GroupPosition, comparePositions } from "./group-position.ts"
+import { GroupRead, type GroupReadParts, askReplicas } from "./group-reads.ts"
+import {
+  type GroupPage,
+  type GroupRecord,
+  haveEqualResults,
+  readRecords,
+  receivedPage,
+  resultsOf,
+} from "./group-records.ts"
+
+/** Merging this many entries costs about as much as a round trip. */
+const ROUND_TRIP_ROWS = 50
+/** A page with at most this many differing groups never ends the scan. */
+const FEW_GROUPS = 64
+
+interface ComparedGroup {
+  readonly group: GroupPosition
+  /** Null if the group has to be read by itself. */
+  results: GroupAggregates | null
+  /** The most rows that any replica reported, or Infinity if one left the group unresolved. */
+  readonly rows: number
+}
+
+export class GroupScan {
+  readonly #parts: GroupReadParts
+  readonly #consistency: Consistency
+  readonly #trace: Trace | null
+  /** The part of the scan that is still to be read. */
+  #rest: ReadCommand
+
+  /** Throws InvalidRequestError if the consistency level is not valid for reads. */
+  constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
+    validateForRead(consistency)
+    this.#parts = parts
+    this.#rest = copyReadCommand(command)
+    this.#consistency = consistency
+    this.#trace = parts.deps.router.tracing.trace
+  }
+
+  start(sink: AggregatesSink, completion: Completion): void {
+    this.#scan(sink, completion)
+      .catch((error: unknown) => {
+        if (error instanceof ReadFailureError) return false
+        throw error
+      })
+      .then((isComplete) => sink.scanEnded(isComplete))
+      .then(
+        () => completion.done(null),
+        (error: unknown) => completion.done(clientErrorOf(error)),
+      )
+  }
+
+  /** Resolves with true if the sink has taken all groups. */
+  async #scan(sink: AggregatesSink, completion: Completion): Promise<boolean> {
+    const { deps, view } = this.#parts
+    while (deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null) {
+      if (completion.isUnwanted === true) throw overloadedByReads()
+      const rest = this.#rest
+      const { table, target } = rest
+      const [piece, following] = ringPieces(rest, view.snapshot().ranges(table.keyspace), (node) => view.isAlive(node))
+      if (target.kind === "range" && piece === undefined) return false
+      const command: ReadCommand =
+        piece === undefined ? rest : { ...rest, target: { kind: "range", range: piece.range } }
+      const responses = await askReplicas(this.#parts, command, this.#consistency, this.#trace)
+      if (responses === null) continue
+      const pages = responses.map(receivedPage)
+      const last = earliest(
+        table,
+        pages.map((page) => page.last),
+      )
+      if (!(await this.#deliver(comparePages(table, pages, last), sink))) return false
+      // The local replica responds synchronously, so other requests get their turn here.
+      await turnEnd(deps.clock)
+      if (last !== null) {
+        // The limit is an estimate, which filters may have shown to be too low.
+        const limit = Math.min(4 * rest.limit, NO_LIMIT)
+        this.#rest = { ...rest, limit, after: { token: last.token, key: last.key, clustering: last.prefix } }
+      } else if (following !== undefined && target.kind === "range") {
+        const range = { start: following.range.start, end: target.range.end }
+        this.#rest = { ...rest, target: { kind: "range", range }, after: null }
+      } else return true
+    }
+    return false
+  }
+
+  /** Passes the groups to the sink. Resolves with false if the scan must end. */
+  async #deliver(groups: readonly ComparedGroup[], sink: AggregatesSink): Promise<boolean> {
+    const differing = groups.filter(({ results }) => results === null)
+    if (differing.length > FEW_GROUPS) {
+      const rows = groups.reduce((sum, group) => sum + group.rows, 0)
+      if (rows < differing.length * ROUND_TRIP_ROWS) {
+        this.#trace?.event("Fingerprint mismatch: replicas differ in many small groups, reading their entries")
+        return false
+      }
+    }
+    for (const compared of groups) {
+      if (compared === differing[0]) {
+        const batch = differing.splice(0, this.#parts.deps.sizes.groupConcurrentSpans)
+        await Promise.all(batch.map((each) => this.#resolve(each)))
+      }
+      const { group, results } = compared
+      if (results === null || (results.rows > 0 && !sink.group(group, results))) return false
+    }
+    return true
+  }
+
+  async #resolve(compared: ComparedGroup): Promise<void> {
+    const command = aggregateCommand(this.#rest.table, compared.group, this.#rest.nowSeconds)
+    const read = new GroupRead(this.#parts, command, this.#consistency, this.#trace)
+    // Narrowing down a difference takes a round trip for each of the four levels of spans.
+    compared.results = await (compared.rows < 4 * ROUND_TRIP_ROWS ? read.mergeEntries() : read.read())
+  }
+}
+
+/** Returns the groups that any page lists, up to and including `last`. */
+function comparePages(view: TableSchema, pages: readonly GroupPage[], last: GroupPosition | null): ComparedGroup[] {
+  // Replicas that agree usually send identical bytes, which are decoded once.
+  const lists = pages
+    .filter(({ records }, index) => index === 0 || !records.equals((pages[0] as GroupPage).records))
+    .map(({ records }) => readRecords(records).reverse())
+  const groups: ComparedGroup[] = []
+  for (;;) {
+    const group = earliest(
+      view,
+      lists.map((list) => list.at(-1)?.group ?? null),
+    )
+    if (group === null || (last !== null && comparePositions(view, group, last) > 0)) return groups
+    const records: GroupRecord[] = []
+    for (const list of lists) {
+      const head = list.at(-1)?.group
+      if (head === group || (head !== undefined && comparePositions(view, head, group) === 0))
+        records.push(list.pop() as GroupRecord)
+    }
+    const first = records[0] as GroupRecord
+    const isAgreed = records.length === lists.length && records.every((record) => haveEqualResults(first, record))
+    const results = isAgreed ? resultsOf(first) : null
+    const rows = results?.rows ?? records.reduce((most, each) => Math.max(most, resultsOf(each)?.rows ?? Infinity), 0)
+    groups.push({ group, results, rows })
+  }
+}
+
+/** Returns the first of the groups in scan order. Null sorts last. */
+function earliest(view: TableSchema, groups: readonly (GroupPosition | null)[]): GroupPosition | null {
+  return groups.reduce((a, b) => (a === null || (b !== null && comparePositions(view, b, a) < 0) ? b : a))
+}
