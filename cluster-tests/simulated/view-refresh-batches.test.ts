@@ -2,6 +2,8 @@
 // @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
+import { EntryKeyScan } from "../../coordinator/views/scrub/entry-key-scan.ts"
+import { EntryLocator } from "../../coordinator/views/scrub/entry-locator.ts"
 import { EntryScrub } from "../../coordinator/views/scrub/entry-scrub.ts"
 import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -34,6 +36,35 @@ test("a refresh needs few round trips for many ranges, and does not revisit the 
     vi.restoreAllMocks()
   }
   expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+test("nodes share a scan of the view, unless the view has changed since it began", async () => {
+  const session = await ViewSession.start(40)
+  await session.createView(ON_DEMAND)
+  const pages = vi.spyOn(EntryKeyScan.prototype, "page")
+  await session.run(REFRESH)
+  expect([pages.mock.calls.length, new Set(pages.mock.contexts).size]).toEqual([9, 3])
+  pages.mockRestore()
+  // Scan before and after a change of the view. The other tasks do nothing.
+  const { locate } = EntryLocator.prototype
+  const found: number[] = []
+  const locating = vi.spyOn(EntryLocator.prototype, "locate").mockImplementationOnce(async function (
+    this: EntryLocator,
+    view,
+    params,
+  ) {
+    for (const isLost of [false, true]) {
+      if (isLost) for (const { store } of session.cluster.running) await store.truncate(view.id)
+      let count = 0
+      await locate.call(this, view, { ...params, found: () => void count++ })
+      found.push(count)
+    }
+    return false
+  })
+  locating.mockResolvedValue(false)
+  await session.run(`${REFRESH} COMPLETE USING TIMEOUT 5s`)
+  locating.mockRestore()
+  expect(found).toEqual([expect.toSatisfy((count) => count > 0), 0])
 })
 
 test("a repair of listed base keys removes all of their deleted rows", async () => {

@@ -7,25 +7,23 @@
 //
 //   0   u8   state                                 see STATE
 //   1   { u32 size, key, u32 size, clustering }    for each entry, to the end
-import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
-import type { LocalStore, RowCursor, RowSink } from "../../../data/local-store.ts"
-import { clusteringEnd, clusteringStart, decodeRow } from "../../../data/row-format.ts"
+import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
+import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
-import { rangeContains, tokenOf } from "../../../data/token.ts"
-import type { Token, TokenRange } from "../../../data/topology.ts"
-import { isWitnessed } from "../../../data/view-entry.ts"
+import { rangeContains } from "../../../data/token.ts"
+import type { TokenRange } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-buckets.ts"
 import { NotAgreedError } from "./agreed-row.ts"
-import { type EntryKey, baseKeyOf } from "./entry-scrub.ts"
+import { EntryKeyScan, type KeyPage, copyKeys } from "./entry-key-scan.ts"
+import type { EntryKey, EntryScrub } from "./entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
 import { rangesOf } from "./scrub-pass.ts"
 import { baseTableOf } from "../state/view-state.ts"
 
-const MAX_RESPONSE_BYTES = 1 << 20
 const REQUEST_TIMEOUT_MS = 30_000
 /** A scan that is not continued within this time is dropped. */
 const FORGET_MS = 600_000
@@ -50,8 +48,8 @@ interface LocateRequest {
 }
 
 interface Scan {
-  /** The cursors over the view ranges that remain, the current one first. */
-  readonly cursors: RowCursor[]
+  keys: EntryKeyScan
+  nextPage: number
   nextStep: number
   askedMs: number
 }
@@ -65,6 +63,7 @@ export interface LocatorOptions {
   readonly messages: ScrubMessages
   /** The number of entries scanned for one response. */
   readonly stepEntries: number
+  readonly entries: Pick<EntryScrub, "heldOf" | "isHeld">
 }
 
 export interface LocateParams {
@@ -80,6 +79,7 @@ export interface LocateParams {
 export class EntryLocator {
   readonly #options: LocatorOptions
   readonly #scans = new Map<string, Scan>()
+  #latestKeys: EntryKeyScan | null = null
   #lastTicket = 0
 
   constructor(options: LocatorOptions) {
@@ -131,42 +131,49 @@ export class EntryLocator {
     const view = snapshot.schema.tableById(request.view)
     const base = view === null ? null : baseTableOf(snapshot, view)
     if (view === null || base === null || snapshot.ringEpoch !== request.ringEpoch) return Buffer.from([STATE.unknown])
-    const scan = this.#scanOf(request, snapshot, view)
+    const scan = this.#scanOf(request, () => this.#keysOf(snapshot, base, view))
     if (scan === null) return Buffer.from([STATE.unknown])
+    let reading = scan.keys.page(scan.nextPage++)
+    if (reading === null) {
+      // The requester has fallen too far behind the others, and starts over. It ignores keys that it already has.
+      scan.keys = this.#keysOf(snapshot, base, view)
+      scan.nextPage = 1
+      reading = scan.keys.page(0) as Promise<KeyPage>
+    }
+    const page = await reading
+    if (page.isLast) this.#scans.delete(request.ticket)
     // Testing a bit of a bigint would allocate 512 bytes for each entry.
     const bits = BigInt(request.buckets).toString(2)
-    const sink = new EntryKeySink(view, request.skipsMasks, (entryKey) => {
-      const { high, low } = tokenOf(baseKeyOf(base, entryKey).key)
+    const out = new ByteWriter()
+    out.uint8(page.isLast ? STATE.ended : STATE.more)
+    copyKeys(page, out, (high, low, isRetraction) => {
+      if (isRetraction && request.skipsMasks) return false
       return (
         rangeContains(request.range, high, low) &&
         bits[bits.length - 1 - bucketIndex(high)] === "1" &&
         snapshot.placement(base.keyspace, high, low).read[0] === request.requester
       )
     })
-    const { stepEntries } = this.#options
-    // One step may cover several small ranges. It ends in the first range that has more entries than one cursor page.
-    while (scan.cursors.length > 0 && sink.seen < stepEntries && !sink.isFull) {
-      if (await (scan.cursors[0] as RowCursor).next(stepEntries, sink)) break
-      scan.cursors.shift()?.close()
-    }
-    if (scan.cursors.length === 0) this.#scans.delete(request.ticket)
-    return sink.answer(scan.cursors.length === 0 ? STATE.ended : STATE.more)
+    return out.take()
+  }
+
+  /** Joins the latest scan of the view's keys if possible, and otherwise starts one. */
+  #keysOf(snapshot: Snapshot, base: TableSchema, view: TableSchema): EntryKeyScan {
+    const { self, store, stepEntries, entries } = this.#options
+    const isHeld = (entryKey: EntryKey): boolean => entries.isHeld(entryKey)
+    const version = `${view.id} ${snapshot.ringEpoch} ${entries.heldOf(view.id)} ${store().scrub?.changes(view.id)}`
+    if (this.#latestKeys?.mayJoin(version) === true) return this.#latestKeys
+    const ranges = rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self))
+    const cursors = ranges.map((range) => store().cursor(view.id, range, null))
+    return (this.#latestKeys = new EntryKeyScan({ base, view, version, cursors, stepEntries, isHeld }))
   }
 
   /** Starts or continues the ticket's scan. Returns null if the request is not the next step of a scan known here. */
-  #scanOf({ ticket, step }: LocateRequest, snapshot: Snapshot, view: TableSchema): Scan | null {
-    const { self, clock, store } = this.#options
-    const askedMs = clock.monotonicMs()
-    for (const [name, scan] of this.#scans) {
-      if (askedMs - scan.askedMs <= FORGET_MS) continue
-      for (const cursor of scan.cursors) cursor.close()
-      this.#scans.delete(name)
-    }
-    if (step === 0 && !this.#scans.has(ticket)) {
-      const ranges = rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self))
-      const cursors = ranges.map((range) => store().cursor(view.id, range, null))
-      this.#scans.set(ticket, { cursors, nextStep: 0, askedMs })
-    }
+  #scanOf({ ticket, step }: LocateRequest, open: () => EntryKeyScan): Scan | null {
+    const askedMs = this.#options.clock.monotonicMs()
+    for (const [name, scan] of this.#scans) if (askedMs - scan.askedMs > FORGET_MS) this.#scans.delete(name)
+    if (step === 0 && !this.#scans.has(ticket))
+      this.#scans.set(ticket, { keys: open(), nextPage: 0, nextStep: 0, askedMs })
     const scan = this.#scans.get(ticket)
     if (scan?.nextStep !== step) return null
     scan.nextStep++
@@ -179,46 +186,4 @@ function readEntryKeys(view: TableSchema, answer: Buffer, found: (entryKey: Entr
   const reader = new ByteReader(answer, 1)
   const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
   while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
-}
-
-/** Encodes the keys of the wanted entries as a response. */
-class EntryKeySink implements RowSink {
-  seen = 0
-  readonly #view: TableSchema
-  readonly #skipsRetractions: boolean
-  readonly #wants: (entryKey: EntryKey) => boolean
-  readonly #out = new ByteWriter()
-  #key: Buffer = Buffer.alloc(0)
-
-  constructor(view: TableSchema, skipsRetractions: boolean, wants: (entryKey: EntryKey) => boolean) {
-    this.#skipsRetractions = skipsRetractions
-    this.#view = view
-    this.#wants = wants
-    this.#out.uint8(STATE.unknown)
-  }
-  get isFull(): boolean {
-    return this.#out.length >= MAX_RESPONSE_BYTES
-  }
-  partition(_token: Token, key: Uint8Array): void {
-    this.#key = copyOf(key, 0, key.length)
-  }
-  rangeTombstone(): void {}
-  row(bytes: Buffer, from: number): boolean {
-    this.seen++
-    const clustering = bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))
-    if (!this.#wants({ view: this.#view, key: this.#key, clustering })) return true
-    if (this.#skipsRetractions && !isWitnessed(this.#view, decodeRow(new ByteReader(bytes, from)))) return true
-    for (const part of [this.#key, clustering]) {
-      this.#out.uint32(part.length)
-      this.#out.bytes(part)
-    }
-    return !this.isFull
-  }
-  partitionEnd(): void {}
-
-  answer(state: number): Buffer {
-    const bytes = this.#out.take()
-    bytes[0] = state
-    return bytes
-  }
 }

@@ -104,6 +104,10 @@ export class EntryScrub {
     return count
   }
 
+  isHeld(entryKey: EntryKey): boolean {
+    return this.#held.size > 0 && this.#held.has(nameOf(entryKey))
+  }
+
   /** Returns the time, in seconds, before which deleted or expired data may have been purged on some replica. */
   purgeableBefore(base: TableSchema): number {
     const { rows, metadata } = this.#options

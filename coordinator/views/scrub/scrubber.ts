@@ -139,7 +139,12 @@ export class Scrubber {
       sizes,
       sleep: (ms) => clock.sleep(ms),
     })
-    const locator = new EntryLocator({ ...options, messages, stepEntries: sizes.refreshStepEntries })
+    const locator = new EntryLocator({
+      ...options,
+      messages,
+      stepEntries: sizes.refreshStepEntries,
+      entries: this.entries,
+    })
     this.refresh = new RowRefresh({
       rows,
       locator,
