@@ -4,6 +4,7 @@
 // A `busy` SSTable is an input of a running compaction and must not be chosen. Strategies still see it, because that
 // compaction's output will cover its token range.
 import type { TokenRange } from "../../data/topology.ts"
+import type { ArrivalGroup } from "../directory/manifest.ts"
 import type { ForgottenRow } from "./forgotten-rows.ts"
 
 /** The metadata of one SSTable that a compaction strategy needs. */
@@ -13,6 +14,7 @@ export interface SSTableInfo {
   readonly level: number
   readonly busy: boolean
   readonly partitions: number
+  readonly rows: number
   /** Write timestamps may be any 64-bit integer. */
   readonly minTimestamp: bigint
   readonly maxTimestamp: bigint
@@ -28,6 +30,8 @@ export interface SSTableInfo {
   /** When the SSTable's last write had arrived, and when the file was created, in seconds on this node's clock. */
   readonly arrivedBy: number
   readonly createdAt: number
+  /** See ManifestSSTable.arrivals. */
+  readonly arrivals?: readonly ArrivalGroup[] | undefined
 }
 
 export interface ChoiceContext {

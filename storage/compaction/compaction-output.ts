@@ -21,6 +21,9 @@ import { removeQuietly, sstablePath } from "../directory/data-directory.ts"
 import { PARTITION_FLAG } from "../sstable/sstable-format.ts"
 import type { SSTableCursor } from "../sstable/sstable-source.ts"
 import { type SSTableSummary, SSTableWriter, type SSTableWriterOptions } from "../sstable/sstable-writer.ts"
+import type { ArrivalGroup } from "../directory/manifest.ts"
+import type { EntryArrivals } from "./entry-arrivals.ts"
+import type { ProbedPartition } from "./row-probe.ts"
 import type { ForgottenRows } from "./forgotten-rows.ts"
 import type { Purger } from "./purger.ts"
 
@@ -36,6 +39,8 @@ export interface OutputSpec {
 export interface WrittenSSTable {
   readonly number: number
   readonly summary: SSTableSummary
+  /** Set for a view. */
+  readonly arrivals?: readonly ArrivalGroup[]
 }
 
 export class CompactionOutput {
@@ -47,6 +52,8 @@ export class CompactionOutput {
   /** Removes the cells of dropped columns, even if the compaction may not purge tombstones. */
   readonly #droppedCells: CellFilter | null
   readonly #forgotten: ForgottenRows | null
+  /** Null unless the table is a view. */
+  readonly #arrivals: EntryArrivals | null
   readonly #scratch = new ByteWriter(256)
   readonly #written: WrittenSSTable[] = []
   /** The paths of finished outputs, which are removed if the compaction fails. */
@@ -61,6 +68,8 @@ export class CompactionOutput {
   #tokenHigh = 0
   #tokenLow = 0
   #key: Buffer | null = null
+  /** The current partition, once one of its entries has needed it. */
+  #probed: ProbedPartition | null = null
   #deletion: Deletion | null = null
   #isBegun = false
 
@@ -71,6 +80,7 @@ export class CompactionOutput {
     purger: Purger | null,
     droppedCells: CellFilter | null,
     forgotten: ForgottenRows | null = null,
+    arrivals: EntryArrivals | null = null,
   ) {
     this.#disk = disk
     this.#spec = spec
@@ -79,6 +89,7 @@ export class CompactionOutput {
     this.#purger = purger
     this.#droppedCells = droppedCells
     this.#forgotten = forgotten
+    this.#arrivals = arrivals
   }
 
   /** Whether the partition with this token belongs in a new output. Call once for each partition. */
@@ -105,7 +116,7 @@ export class CompactionOutput {
     const summary = await writer.finish()
     this.#writer = null
     this.#paths.push(sstablePath(this.#spec.directory, number))
-    this.#written.push({ number, summary })
+    this.#written.push({ number, summary, ...(this.#arrivals === null ? {} : { arrivals: this.#arrivals.take() }) })
   }
 
   /**
@@ -116,8 +127,8 @@ export class CompactionOutput {
     if (to < 0 || this.#droppedCells !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG)
       return false
     for (let at = from + itemSize(bytes, from); at < to; at += itemSize(bytes, at)) {
-      if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0 || this.#purger?.mayChange(bytes, at) === true)
-        return false
+      if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0) return false
+      if ((this.#arrivals?.isTracked(bytes, at) ?? this.#purger?.mayChange(bytes, at)) === true) return false
     }
     this.#tokenHigh = tokenHigh
     this.#tokenLow = tokenLow
@@ -155,7 +166,8 @@ export class CompactionOutput {
     this.#tokenLow = tokenLow
     this.#key = key
     this.#isBegun = false
-    this.#purger?.partition(tokenHigh, tokenLow)
+    this.#probed = null
+    this.#purger?.partition(tokenHigh, tokenLow, this.#arrivals?.latest)
     this.#forgotten?.partition(tokenHigh, tokenLow, key)
   }
 
@@ -214,9 +226,26 @@ export class CompactionOutput {
   readonly #rowWithoutDroppedCells = new ByteWriter(256)
 
   #write(bytes: Buffer, at: number): void {
+    if (this.#arrivals !== null) return this.#writeEntry(this.#arrivals, bytes, at)
     const fate = this.#purger === null ? "kept" : this.#purger.row(bytes, at)
     if (fate === "kept") this.#open().item(bytes, at)
     else if (fate === "changed") this.#open().item((this.#purger as Purger).out.buffer, 0)
+  }
+
+  #writeEntry(arrivals: EntryArrivals, bytes: Buffer, at: number): void {
+    if (!arrivals.isTracked(bytes, at)) return this.#open().item(bytes, at)
+    const partition = (this.#probed ??= {
+      tokenHigh: this.#tokenHigh,
+      tokenLow: this.#tokenLow,
+      key: this.#key as Buffer,
+    })
+    const arrivedBy = arrivals.of(partition, bytes, at)
+    const fate = this.#purger?.entry({ partition, bytes, at }, arrivedBy) ?? "kept"
+    if (fate === "gone") return
+    const left = fate === "kept" ? bytes : (this.#purger as Purger).out.buffer
+    const leftAt = fate === "kept" ? at : 0
+    this.#open().item(left, leftAt)
+    arrivals.add(left, leftAt, arrivedBy)
   }
 
   /** Returns the writer, starting the partition on first use, so that a fully purged partition leaves no trace. */

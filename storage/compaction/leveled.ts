@@ -62,6 +62,19 @@ export function chooseLeveled(
   return compactZero(levels, zero, options, tiers)
 }
 
+/**
+ * Returns the level for a merge of any SSTables: the highest of their levels, or 0 if the output could overlap another
+ * SSTable there. REQUIRES: no SSTable is busy.
+ */
+export function levelOfMerge(inputs: readonly SSTableInfo[], all: readonly SSTableInfo[]): number {
+  const level = inputs.reduce((highest, input) => Math.max(highest, input.level), 0)
+  const { firstToken, lastToken } = spanOf(inputs)
+  const spanned = all.filter(
+    (other) => other.level === level && other.firstToken <= lastToken && other.lastToken >= firstToken,
+  )
+  return spanned.every((other) => inputs.includes(other)) ? level : 0
+}
+
 /** A token range that includes both ends. */
 interface Span {
   readonly firstToken: bigint

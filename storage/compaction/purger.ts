@@ -5,23 +5,26 @@
 //    the deletion (F4).
 // 2. It is older than anything that the partition may have outside the compaction, in memtables or other SSTables
 //    (judged by Bloom filter and lowest timestamp). Otherwise shadowed data would reappear. This bound is computed once
-//    per partition, and only if the partition has something to purge.
+//    per partition, and only if the partition has something to purge. A view entry that is dead as a whole is
+//    compared with its own other versions instead (purged-entries.ts).
 // 3. The partition is not fenced, which means that none of its rows has a pending view update (F2).
-// 4. In a view, no update that was built before the data arrived is still in flight. tables/purge-fence.ts checks this
-//    before the compaction starts (F3).
+// 4. In a view, no update that was built before the data arrived is still in flight. This is judged by the
+//    arrival time of each entry (F3; entry-arrivals.ts).
 //
 // The purger records the token and the highest purged timestamp of each partition, so that these conditions can be
 // checked again when the compaction ends.
 import type { Buffer } from "../../runtime/pure.ts"
-import { ByteReader, ByteWriter, readUint16 } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
-import type { Deletion, RangeTombstone } from "../../data/row.ts"
-import { FLAG, decodeRow, encodeRow, itemFlags, simpleColumnsAt } from "../../data/row-format.ts"
+import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
+import { decodeRow, encodeRow } from "../../data/row-format.ts"
 import { hasDead, visitTimes } from "../../data/row-times.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
 import { countSlots, sortedTokens } from "../memtable/partition-index.ts"
 import type { SSTable } from "../sstable/sstable.ts"
+import { type DeadEntry, hidesAnything, listEntry } from "./purged-entries.ts"
+import { RowProbe } from "./row-probe.ts"
 import { TokenList, TokenSet } from "./token-set.ts"
 
 /** The limits on what one compaction may purge. Plain data, so that it can be cloned to a worker thread. */
@@ -29,10 +32,11 @@ export interface PurgeSpec {
   /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
   /**
-   * Whether to purge retractions: stored view rows (entries) that readers never see, because they only state that the
-   * base row is not at this view key. They are purged even though their cells are live. See PurgeRules.
+   * The limits on arrival times in a view, or null for other tables. Only data that had arrived by `arrivedBy` may be
+   * purged. Retractions (entries that only state that the base row is not at this view key) that arrived before
+   * `retractionsBefore` are purged even though their cells are live.
    */
-  readonly purgesRetractions: boolean
+  readonly view: { readonly arrivedBy: number; readonly retractionsBefore: number } | null
   /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
   /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
@@ -47,8 +51,10 @@ export interface PurgeSpec {
 export interface PurgeResult {
   /** The partitions from which something was purged, in TokenSet format. */
   readonly tokens: Int32Array
-  /** The highest purged timestamp of each of those partitions, as (high, low) pairs. */
+  /** The highest purged timestamp of each of those partitions, as (high, low) pairs, apart from `entries`. */
   readonly highest: Int32Array
+  /** The view entries that were purged without regard to memtables, as a list of purged-entries.ts. */
+  readonly entries: Uint8Array
   /** The highest purged timestamp overall, as its high and low 32 bits. */
   readonly maxHigh: number
   readonly maxLow: number
@@ -67,6 +73,10 @@ export function highestPurged(
  * rest.
  */
 const MAX_PARTITIONS = 1 << 22
+/** Once the list of purged entries has this size, further ones are judged by timestamps alone. */
+const MAX_LISTED_BYTES = 30 << 20
+
+type Fate = "kept" | "changed" | "gone"
 
 /** A memtable or SSTable outside the compaction. `high` and `low` are the halves of its lowest timestamp. */
 interface OutsideSource {
@@ -76,13 +86,16 @@ interface OutsideSource {
 }
 
 export class Purger implements PurgeRules {
-  readonly purgesRetractions: boolean
+  /** Applies to the current entry. */
+  purgesRetractions = false
   /** Holds the re-encoded row after `row` has returned "changed". */
   readonly out = new ByteWriter(256)
   readonly #table: TableSchema
   readonly #spec: PurgeSpec
   readonly #fenced: TokenSet
   readonly #outside: OutsideSource[]
+  readonly #probes: readonly RowProbe[]
+  readonly #entries = new ByteWriter()
   readonly #purged = new TokenList()
   /** The highest purged timestamp for each token in `#purged`, as (high, low) pairs. */
   readonly #highest: number[] = []
@@ -95,17 +108,21 @@ export class Purger implements PurgeRules {
   #boundHigh = 0
   #boundLow = 0
   #hasPurged = false
+  /** Whether rule F3 keeps the partition and range deletions of the current partition. */
+  #keepsDeletions = false
 
   /** `others` are the SSTables of `spec.others`, opened. */
   constructor(table: TableSchema, spec: PurgeSpec, others: readonly SSTable[]) {
     this.#table = table
     this.#spec = spec
-    this.purgesRetractions = spec.purgesRetractions
+    this.#probes = spec.view === null ? [] : others.map((other) => RowProbe.of(table, other))
     this.#fenced = new TokenSet(spec.fenced)
     this.#outside = [...others.map(outsideOfSSTable), ...spec.memtables.map(outsideOfMemtable)]
   }
 
-  partition(tokenHigh: number, tokenLow: number): void {
+  /** Starts a partition. In a view, all of its data had arrived by `arrivedBy`. */
+  partition(tokenHigh: number, tokenLow: number, arrivedBy = Infinity): void {
+    this.#keepsDeletions = this.#spec.view !== null && arrivedBy > this.#spec.view.arrivedBy
     this.#tokenHigh = tokenHigh
     this.#tokenLow = tokenLow
     this.#isBounded = false
@@ -114,6 +131,7 @@ export class Purger implements PurgeRules {
 
   /** Returns the deletion, or null if it may be purged. */
   deletion(deletion: Deletion | null): Deletion | null {
+    if (this.#keepsDeletions) return deletion
     return deletion === null || this.canPurge(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
       ? null
       : deletion
@@ -126,21 +144,51 @@ export class Purger implements PurgeRules {
 
   /** A quick check that ignores the partition. If it returns false, `row` would keep the row unchanged. */
   mayChange(bytes: Buffer, at: number): boolean {
-    return this.#table.kind === "view" ? this.#mayEntryBeDead(bytes, at) : hasDead(bytes, at, this.#spec.gcBefore)
+    return hasDead(bytes, at, this.#spec.gcBefore)
   }
 
-  /** Purges a row. The row is kept as it is, changed (the result is in `out`), or gone entirely. */
-  row(bytes: Buffer, at: number): "kept" | "changed" | "gone" {
+  /** Purges a row that is not a view entry. It is kept as it is, changed (the result is in `out`), or gone entirely. */
+  row(bytes: Buffer, at: number): Fate {
     if (!this.mayChange(bytes, at)) return "kept"
-    const isView = this.#table.kind === "view"
     const row = decodeRow(new ByteReader(bytes, at))
-    const left = isView ? purgeEntry(this.#table, row, this) : purgeRow(row, this)
-    if (left === row) return "kept"
-    if (left === null) {
-      // A retraction is purged together with its live cells, so record their timestamps too.
-      if (isView) visitTimes(bytes, at, (high, low) => this.#note(high, low))
+    return this.#fate(row, purgeRow(row, this))
+  }
+
+  /** Like `row`, for a view entry whose versions had all arrived by `arrivedBy`. */
+  entry(entry: DeadEntry, arrivedBy: number): Fate {
+    const { bytes, at } = entry
+    const { view } = this.#spec
+    if (view === null || arrivedBy > view.arrivedBy) return "kept"
+    this.purgesRetractions = arrivedBy < view.retractionsBefore
+    if ((!this.purgesRetractions && !this.mayChange(bytes, at)) || this.#isBlocked()) return "kept"
+    const row = decodeRow(new ByteReader(bytes, at))
+    if (this.#entries.length < MAX_LISTED_BYTES && this.#isDeadAsWhole(row)) {
+      if (hidesAnything(this.#table, entry, this.#probes)) return "kept"
+      listEntry(this.#entries, entry)
+      // Record the partition, with a timestamp that causes no conflict for its other rows.
+      this.#note(-0x80000000, 0)
+      visitTimes(bytes, at, (high, low) => this.#raiseMax(high, low))
       return "gone"
     }
+    const left = purgeEntry(this.#table, row, this)
+    // A retraction is purged together with its live cells, so record their timestamps too.
+    if (left === null) visitTimes(bytes, at, (high, low) => this.#note(high, low))
+    return this.#fate(row, left)
+  }
+
+  /** Whether nothing of the entry would be left if there were no data outside the compaction. */
+  #isDeadAsWhole(entry: Row): boolean {
+    const rules: PurgeRules = {
+      purgesRetractions: this.purgesRetractions,
+      canPurge: (_high, _low, second) => second < this.#spec.gcBefore,
+      shadowsNothing: () => true,
+    }
+    return purgeEntry(this.#table, entry, rules) === null
+  }
+
+  #fate(row: Row, left: Row | null): Fate {
+    if (left === row) return "kept"
+    if (left === null) return "gone"
     this.out.reset()
     encodeRow(left, this.out)
     return "changed"
@@ -163,6 +211,7 @@ export class Purger implements PurgeRules {
       : {
           tokens: this.#purged.pairs(),
           highest: Int32Array.from(this.#highest),
+          entries: this.#entries.view(),
           maxHigh: this.#maxHigh,
           maxLow: this.#maxLow,
         }
@@ -175,8 +224,7 @@ export class Purger implements PurgeRules {
     this.#isBounded = true
     this.#boundHigh = 0x7fffffff
     this.#boundLow = 0xffffffff
-    const isFull = this.#purged.size >= MAX_PARTITIONS
-    if (isFull || this.#fenced.has(this.#tokenHigh, this.#tokenLow)) {
+    if (this.#isBlocked()) {
       this.#boundHigh = -0x80000000
       this.#boundLow = 0
       return
@@ -192,26 +240,20 @@ export class Purger implements PurgeRules {
     }
   }
 
-  /**
-   * Whether a view entry may have something to purge. An entry in the simple row encoding (data/row-format.ts) has no
-   * dead cells, so it qualifies only if it is a retraction. A retraction lacks the witness column, the flag which
-   * states that a base replica had this row.
-   */
-  #mayEntryBeDead(bytes: Buffer, at: number): boolean {
-    if ((itemFlags(bytes, at) & FLAG.simple) === 0) return true
-    if (!this.purgesRetractions) return false
-    const columns = simpleColumnsAt(bytes, at)
-    const witness = this.#table.descriptor.view?.witness
-    for (let left = readUint16(bytes, columns); left > 0; left--)
-      if (readUint16(bytes, columns + 2 * left) === witness) return false
-    return true
+  /** Whether nothing may be purged from the current partition. */
+  #isBlocked(): boolean {
+    return this.#purged.size >= MAX_PARTITIONS || this.#fenced.has(this.#tokenHigh, this.#tokenLow)
   }
 
-  #note(timestampHigh: number, timestampLow: number): void {
+  #raiseMax(timestampHigh: number, timestampLow: number): void {
     if (compareInt64(timestampHigh, timestampLow, this.#maxHigh, this.#maxLow) > 0) {
       this.#maxHigh = timestampHigh
       this.#maxLow = timestampLow
     }
+  }
+
+  #note(timestampHigh: number, timestampLow: number): void {
+    this.#raiseMax(timestampHigh, timestampLow)
     const last = this.#highest.length - 2
     if (!this.#hasPurged) {
       this.#hasPurged = true

@@ -3,15 +3,16 @@
 //
 // 1. Fully expired SSTables are dropped without being read.
 // 2. The strategy makes its own choice.
-// 3. An SSTable with many droppable tombstones (tombstone_threshold) is compacted by itself. So is a view's SSTable,
-//    once, when all its data has become old enough for its retractions to be purged. A retraction is a stored view row
-//    that only states that the base row is not at this view key.
+// 3. An SSTable with many droppable tombstones (tombstone_threshold) is compacted by itself.
+// 4. A view's SSTables are compacted to purge retractions (retractions.ts): stored view rows that only state that the
+//    base row is not at this view key.
 //
 // This is a pure function. Called again with the chosen SSTables marked `busy`, it returns another compaction that can
 // run concurrently.
 import type { CompactionOptions } from "./compaction-options.ts"
 import { type Choice, type ChoiceContext, type SSTableInfo, merge, overlap, totalBytes } from "./choice.ts"
 import { chooseLeveled, maxLevelBytes } from "./leveled.ts"
+import { chooseRetractions } from "./retractions.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 import { chooseTimeWindow, windowsOf } from "./time-window.ts"
 import { chooseUnified, densityOf, shardBoundaries, shardsOf } from "./unified.ts"
@@ -25,7 +26,8 @@ export function chooseCompaction(
   return (
     (context.checkExpired ? chooseExpired(sstables, options, context) : null) ??
     chooseByStrategy(sstables, options, context) ??
-    chooseTombstones(sstables, options, context)
+    chooseTombstones(sstables, options, context) ??
+    chooseRetractions(sstables, options, context)
   )
 }
 
@@ -47,7 +49,11 @@ function chooseByStrategy(
 }
 
 /** Plans a major compaction: all SSTables that are not busy are merged, as far as the strategy allows. */
-export function chooseMajor(sstables: readonly SSTableInfo[], options: CompactionOptions): Choice[] {
+export function chooseMajor(
+  sstables: readonly SSTableInfo[],
+  options: CompactionOptions,
+  retractionsBefore: number | null = null,
+): Choice[] {
   const free = sstables.filter(({ busy }) => !busy)
   if (free.length === 0) return []
   switch (options.strategy) {
@@ -58,8 +64,14 @@ export function chooseMajor(sstables: readonly SSTableInfo[], options: Compactio
       while (totalBytes(free) > maxLevelBytes(level, options.levels)) level++
       return [merge("major", free, { level, maxOutputBytes: options.levels.sstableBytes })]
     }
-    case "TimeWindowCompactionStrategy":
-      return windowsOf(free, options.windows).map((window) => merge("major", window))
+    case "TimeWindowCompactionStrategy": {
+      // A retraction can only be purged together with the entry that it hides, which may be in an earlier window.
+      const windows = windowsOf(free, options.windows)
+      const isOld = (window: readonly SSTableInfo[]): boolean =>
+        retractionsBefore !== null && window.every(({ arrivedBy }) => arrivedBy < retractionsBefore)
+      const groups = [...windows.filter((window) => !isOld(window)), windows.filter(isOld).flat()]
+      return groups.filter(({ length }) => length > 0).map((group) => merge("major", group))
+    }
     case "UnifiedCompactionStrategy":
       return [merge("major", free, { boundaries: shardBoundaries(shardsOf(densityOf(free), options.unified)) })]
   }
@@ -106,7 +118,7 @@ function chooseTombstones(
   let best: { readonly table: SSTableInfo; readonly ratio: number } | null = null
   for (const sstable of sstables) {
     if (sstable.busy || context.nowSeconds - sstable.createdAt <= options.tombstoneIntervalSeconds) continue
-    const ratio = hasPurgeableRetractions(sstable, context) ? 1 : droppableRatio(sstable, context.gcBefore)
+    const ratio = droppableRatio(sstable, context.gcBefore)
     if (ratio <= options.tombstoneThreshold || (best !== null && ratio <= best.ratio)) continue
     if (options.uncheckedTombstoneCompaction || shadowsNothing(sstable, sstables, context))
       best = { table: sstable, ratio }
@@ -114,18 +126,6 @@ function chooseTombstones(
   if (best === null) return null
   const { table: sstable } = best
   return merge("tombstones", [sstable], { level: sstable.level })
-}
-
-/** Whether the SSTable was written before its retractions could be purged, and they can be now. */
-function hasPurgeableRetractions(
-  { arrivedBy, createdAt }: SSTableInfo,
-  { nowSeconds, retractionsBefore }: ChoiceContext,
-): boolean {
-  return (
-    retractionsBefore !== null &&
-    arrivedBy < retractionsBefore &&
-    createdAt - arrivedBy <= nowSeconds - retractionsBefore
-  )
 }
 
 /** Estimates the fraction of the SSTable's contents, from 0 to 1, that was deleted or expired before `gcBefore`. */

@@ -15,6 +15,7 @@ export function tableOf(number: number, more: Partial<SSTableInfo> = {}): SSTabl
     level: 0,
     busy: false,
     partitions: 1000,
+    rows: 1000,
     minTimestamp: BigInt(number) * 1000n,
     maxTimestamp: BigInt(number) * 1000n + 999n,
     firstToken: -(2n ** 63n) + 1n,

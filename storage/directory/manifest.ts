@@ -44,6 +44,20 @@ export interface ManifestSSTable {
   readonly arrivedBy: number
   /** When the file was created, in Unix seconds. */
   readonly createdAt: number
+  /** Earlier arrival times of a view's entries, latest first. Only compaction records them. */
+  readonly arrivals?: readonly ArrivalGroup[]
+}
+
+/**
+ * The entries of an SSTable that arrived in one period (compaction/entry-arrivals.ts). Serialized as JSON; property names
+ * are part of the format.
+ */
+export interface ArrivalGroup {
+  readonly areRetractions: boolean
+  readonly arrivedBy: number
+  /** The minimum, over these entries, of each entry's highest timestamp. */
+  readonly lowestStamp: number
+  readonly entries: number
 }
 
 /** The manifest's entry for one table. Serialized as JSON; property names are part of the format. */

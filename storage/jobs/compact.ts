@@ -9,6 +9,7 @@ import { MIN_TOKEN, rangeContains } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { BlockCache } from "../sstable/block-cache.ts"
 import { CompactionOutput, type OutputSpec, type WrittenSSTable } from "../compaction/compaction-output.ts"
+import { type ArrivalSpec, EntryArrivals } from "../compaction/entry-arrivals.ts"
 import { type ForgottenRow, ForgottenRows } from "../compaction/forgotten-rows.ts"
 import { CompactionControl, CompactionRateLimiter } from "../compaction/compaction-rate-limiter.ts"
 import { type PurgeResult, type PurgeSpec, Purger } from "../compaction/purger.ts"
@@ -35,6 +36,8 @@ export interface CompactSpec {
   readonly output: OutputSpec
   /** The limits on purging, or null if nothing may be purged. */
   readonly purge: PurgeSpec | null
+  /** Set for a view. */
+  readonly arrivals?: ArrivalSpec
   /** Set for a cleanup: only partitions in these ranges are kept. */
   readonly owned?: readonly TokenRange[]
   /** Set by the view scrub (the background repair of views): wrong view rows to omit from the output. */
@@ -100,7 +103,8 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
           )
     const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
-    output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten)
+    const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
+    output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten, arrivals)
     const merged = await mergeAll(newWalk(), table, output, isOwned, pause)
     return { written: await output.finish(), purged: purger?.result() ?? null, merged }
   } catch (error) {

@@ -20,7 +20,7 @@ export function memtableMinTimestamp(table: TableStore): bigint | null {
 
 export function sstableInfo(
   { number, bytes, statistics }: SSTable,
-  { level, arrivedBy, createdAt }: ManifestSSTable,
+  { level, arrivedBy, createdAt, arrivals }: ManifestSSTable,
   busy: boolean,
 ): SSTableInfo {
   const { partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
@@ -37,6 +37,8 @@ export function sstableInfo(
     maxLocalDeletionTime,
     arrivedBy,
     createdAt,
+    arrivals,
+    rows: statistics.rows,
     minTimestamp: BigInt(statistics.minTimestamp),
     maxTimestamp: BigInt(statistics.maxTimestamp),
     firstToken: BigInt(statistics.firstToken),

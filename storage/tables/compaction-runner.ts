@@ -18,10 +18,11 @@ import type { SSTable } from "../sstable/sstable.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { Choice } from "../compaction/choice.ts"
+import type { ArrivalSpec } from "../compaction/entry-arrivals.ts"
 import { compactionOptionsOf } from "./compaction-inputs.ts"
 import type { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
 import { hasPurgeConflicts, mayHavePurgeConflicts } from "./purge-conflicts.ts"
-import { hasPendingViewUpdates, takeFence } from "./purge-fence.ts"
+import { hasPendingViewUpdates, retractionWaitSeconds, takeFence } from "./purge-fence.ts"
 import type { PurgeResult } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
@@ -139,8 +140,18 @@ export class CompactionRunner {
         choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table)
           ? this.#fence(table, inputs)
           : null,
+      ...(table.schema.kind === "view" ? { arrivals: this.#arrivalSpec(task) } : {}),
       ...(choice.owned === undefined || choice.isRewrite === true ? {} : { owned: choice.owned }),
       ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
+    }
+  }
+
+  #arrivalSpec({ table, inputs, arrivedBy }: CompactionTask): ArrivalSpec {
+    return {
+      // The manifest's entries are gone if the table has just been truncated.
+      inputs: inputs.map(({ number }) => table.manifestEntries.get(number) ?? { arrivedBy }),
+      nowSeconds: Math.floor(this.#state.clock.nowMicros() / 1e6),
+      waitSeconds: retractionWaitSeconds(table),
     }
   }
 
@@ -205,11 +216,12 @@ export class CompactionRunner {
   ): Promise<boolean> {
     const { table, choice, inputs, arrivedBy } = task
     const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
-    const added = written.map(({ number }): ManifestSSTable => ({
+    const added = written.map(({ number, arrivals }): ManifestSSTable => ({
       number,
       level: choice.level,
       arrivedBy,
       createdAt: nowSeconds,
+      ...(arrivals === undefined ? {} : { arrivals }),
     }))
     const chosen = new Set(choice.inputs)
     const isLive = await this.#files.commit(table, generation, {

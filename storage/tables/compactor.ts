@@ -90,6 +90,7 @@ export class Compactor {
       // Retry the removals of files and commit log segments that failed earlier.
       this.#files.removals.run()
       this.#flushes.recycle()
+      this.#flushes.flushOldViews()
       this.start()
     })
   }
@@ -177,7 +178,11 @@ export class Compactor {
     try {
       while (this.#runningIn(table).length > 0)
         await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
-      const choices = this.#background.isClosed ? [] : chooseMajor(this.#sstablesOf(table), compactionOptionsOf(table))
+      const { clock, events } = this.#state
+      const { retractionsBefore } = purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), events)
+      const choices = this.#background.isClosed
+        ? []
+        : chooseMajor(this.#sstablesOf(table), compactionOptionsOf(table), retractionsBefore)
       await Promise.all(choices.map((choice) => this.#begin(table, choice).ended))
     } finally {
       this.#reserved.delete(table)

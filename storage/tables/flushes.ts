@@ -27,11 +27,15 @@ import type { TableStore } from "./table-store.ts"
 import { WaitingWrites } from "./waiting-writes.ts"
 
 import type {} from "../jobs/flush.ts"
+import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
+import { retractionWaitSeconds } from "./purge-fence.ts"
 
 /** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
 /** The most flushes that `shortenLog` queues at once. Thousands would delay a flush that writes are waiting for. */
 const MAX_FLUSHES_AT_ONCE = 16
+/** A view's memtable is not flushed for its age alone before this time. */
+const MIN_VIEW_MEMTABLE_SECONDS = 3600
 
 interface FlushTask {
   readonly table: TableStore
@@ -59,6 +63,8 @@ export class Flushes {
   /** Called when a table has been flushed. */
   readonly #flushed: (table: TableStore) => void
   readonly #queue: FlushTask[] = []
+  /** When `flushOldViews` first saw data in each memtable, in seconds. */
+  readonly #firstSeen = new WeakMap<Memtable, number>()
   #isFlushing = false
   #retry: Timer | null = null
   readonly #waiting: WaitingWrites
@@ -115,6 +121,21 @@ export class Flushes {
       }
       if (largest === null) return
       this.#flushQuietly(largest)
+    }
+  }
+
+  /**
+   * Flushes the views whose memtables are old. Call periodically. A retraction's wait starts with its flush, so a view
+   * that never fills its memtable would otherwise never purge.
+   */
+  flushOldViews(): void {
+    const nowSeconds = this.#state.clock.nowMicros() / 1e6
+    for (const table of this.#state.tables.values()) {
+      if (table.schema.kind !== "view" || table.active.isEmpty) continue
+      const firstSeen = this.#firstSeen.get(table.active) ?? nowSeconds
+      this.#firstSeen.set(table.active, firstSeen)
+      const maxSeconds = Math.max(MIN_VIEW_MEMTABLE_SECONDS, retractionWaitSeconds(table) / PERIODS_PER_WAIT)
+      if (nowSeconds - firstSeen >= maxSeconds && this.#queue.length < MAX_FLUSHES_AT_ONCE) this.#flushQuietly(table)
     }
   }
 

@@ -4,12 +4,14 @@
 //
 // An old timestamp somewhere in a memtable or SSTable is not enough for a conflict, and neither is a Bloom filter
 // match. Tables with client-supplied timestamps have both all the time and would never purge. So the partition itself
-// is read.
+// is read. View entries that were purged as a whole are checked row by row (compaction/purged-entries.ts).
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { type PurgeResult, highestPurged } from "../compaction/purger.ts"
+import { hidesAnything, listedEntries } from "../compaction/purged-entries.ts"
+import { RowProbe } from "../compaction/row-probe.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import { LowestTimestamp } from "../memtable/lowest-timestamp.ts"
 import { MemtableCursor } from "../memtable/memtable-source.ts"
@@ -23,6 +25,7 @@ import type { TableStore } from "./table-store.ts"
 /** The numbers of partitions that are looked up, and that are read, before yielding to the event loop. */
 const LOOKUPS_PER_TURN = 5000
 const READ_PER_TURN = 100
+const ENTRIES_PER_TURN = 500
 /** If a partition has more rows than this, the scan stops and assumes a conflict. */
 const MAX_ROWS = 10_000
 
@@ -45,6 +48,7 @@ export async function hasPurgeConflicts(
   sstablesAtStart: ReadonlySet<SSTable>,
   pause: () => Promise<void>,
 ): Promise<boolean> {
+  if (await hasEntryConflicts(table, purged, sstablesAtStart, pause)) return true
   const tokens = new TokenSet(purged.tokens)
   for (let index = 0; index < tokens.size;) {
     // List the sources again after each pause, because memtables may have been flushed.
@@ -59,6 +63,27 @@ export async function hasPurgeConflicts(
         reads++
         if (hasDataAtOrBelow(source.cursor, tokenHigh, tokenLow, high, low)) return true
       }
+    }
+    await pause()
+  }
+  return false
+}
+
+async function hasEntryConflicts(
+  table: TableStore,
+  purged: PurgeResult,
+  sstablesAtStart: ReadonlySet<SSTable>,
+  pause: () => Promise<void>,
+): Promise<boolean> {
+  const entries = listedEntries(purged.entries)
+  for (let next = entries.next(); next.done !== true;) {
+    const probes = newerSourcesOf(table, purged, sstablesAtStart).map((source) => new RowProbe(table.schema, source))
+    if (probes.length === 0) return false
+    try {
+      for (let left = ENTRIES_PER_TURN; left > 0 && next.done !== true; left--, next = entries.next())
+        if (hidesAnything(table.schema, next.value, probes)) return true
+    } finally {
+      for (const probe of probes) probe.close()
     }
     await pause()
   }

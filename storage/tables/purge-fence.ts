@@ -25,15 +25,19 @@ export function purgeTimes(
   events: StoreEvents,
 ): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "retractionsBefore"> {
   const { gcGraceSeconds } = table.schema.descriptor.options
-  const retractionSeconds = Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
   const retractionsBefore =
-    table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - retractionSeconds : null
+    table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - retractionWaitSeconds(table) : null
   const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
   return {
     nowSeconds,
     gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity),
     retractionsBefore,
   }
+}
+
+/** How long a view keeps a retraction after its arrival (rules F3 and F4). */
+export function retractionWaitSeconds(view: TableStore): number {
+  return Math.max(view.schema.descriptor.options.gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
 }
 
 /**
@@ -68,15 +72,9 @@ export function takeFence({
   if (repairedBefore === 0) return null
   const { gcBefore: oldBefore, retractionsBefore } = purgeTimes(table, nowSeconds, events)
   const gcBefore = Math.min(oldBefore, repairedBefore)
-  const arrivedBy = inputs.reduce(
-    (latest, { number }) => Math.max(latest, table.manifestEntries.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY),
-    0,
-  )
   // Rule F3: a view may purge only when no older view update can still be applied. An update that arrived in time but
   // is waiting for memtable space counts as still in flight.
   if (retractionsBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
-  if (retractionsBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events))
-    return null
   const pending = pendingTokens(table, events)
   if (pending === "all") return null
   const newest = inputs.reduce(
@@ -92,7 +90,10 @@ export function takeFence({
   )
   return {
     gcBefore,
-    purgesRetractions: retractionsBefore !== null && arrivedBy < retractionsBefore,
+    view:
+      retractionsBefore === null
+        ? null
+        : { arrivedBy: trustedNow(table, nowSeconds, events) - VIEW_PURGE_AFTER_SECONDS, retractionsBefore },
     fenced: pending,
     others: others.map(({ path }) => path),
     memtables: memtables.map(({ lowest, index }) => ({
