@@ -3,6 +3,7 @@
 // --idle-minutes to show what idle nodes use, which is higher at first, while V8 compiles their periodic work.
 //
 //   npm run bench -- start [--idle-minutes 1]
+//   npm run bench -- start --sample      measures one start with the sample data set instead (start-sample.ts)
 import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -12,6 +13,7 @@ import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
+import { startWithSample } from "./start-sample.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
 const RUNS = 3
@@ -26,7 +28,14 @@ export interface StartMeasurement {
 
 /** Prints one line per run, and returns the measurements of all runs but the first. */
 export async function benchStart(args: readonly string[]): Promise<StartMeasurement[]> {
-  const { values } = parseArgs({ args: [...args], options: { "idle-minutes": { type: "string", default: "1" } } })
+  const { values } = parseArgs({
+    args: [...args],
+    options: { "idle-minutes": { type: "string", default: "1" }, sample: { type: "boolean" } },
+  })
+  if (values.sample === true) {
+    await startWithSample(LAUNCHER, FIRST_ADDRESS)
+    return []
+  }
   const measurements: StartMeasurement[] = []
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)

@@ -1,16 +1,15 @@
 // The "main job" is the demo that `npm start` runs on its cluster: it loads a data set of cities, creates views and
 // shows sample queries.
 import { Client, types } from "cassandra-driver"
-import { KEYSPACE, createAtlas, createViews, isLoaded, loadCities, readCities } from "./atlas.ts"
+import { KEYSPACE, createAtlas, createViews, isLoaded, readCities } from "./atlas.ts"
 import { Connection } from "../client/connection.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { commandText } from "./command-text.ts"
 import { connectionOptions, detectTls, superuserCredentials } from "./local-connection.ts"
+import { loadCities } from "./load-cities.ts"
 import { Progress } from "./progress.ts"
 import { builtFraction, runningBuilds } from "./view-builds.ts"
-
-const CONCURRENCY = 256
 
 /** Creates a cassandra-driver client for a local cluster. */
 export function connect(cluster: LocalCluster): Client {
@@ -33,7 +32,7 @@ export async function runMainJob(cluster: LocalCluster, print: (line: string) =>
   try {
     await client.connect()
     if (await isLoaded(client)) print(`The data set is already loaded: keyspace ${KEYSPACE}.`)
-    else await load(client, cluster.nodes.length, print, hasBar)
+    else await load(client, cluster, print, hasBar)
     await createViewsWithTiming(client, cluster, print, hasBar)
     await showQueries(client, print)
     const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
@@ -48,14 +47,21 @@ export async function runMainJob(cluster: LocalCluster, print: (line: string) =>
   }
 }
 
-async function load(client: Client, nodes: number, print: (line: string) => void, hasBar: boolean): Promise<void> {
-  await createAtlas(client, Math.min(3, nodes))
+async function load(
+  client: Client,
+  cluster: LocalCluster,
+  print: (line: string) => void,
+  hasBar: boolean,
+): Promise<void> {
+  await createAtlas(client, Math.min(3, cluster.nodes.length))
   const cities = readCities()
   const startedMs = performance.now()
   const progress = new Progress(`Loading ${cities.length} cities`, print, hasBar)
   try {
-    await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) =>
-      progress.update(done / cities.length),
+    await loadCities(
+      () => connectionOptions(cluster),
+      cities,
+      (done) => progress.update(done / cities.length),
     )
   } finally {
     progress.stop()

@@ -4,7 +4,9 @@
 import { readFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { createAtlas, createViews, loadCities, readCities } from "../../cli/local/atlas.ts"
+import { createAtlas, createViews, readCities } from "../../cli/local/atlas.ts"
+import { loadCities } from "../../cli/local/load-cities.ts"
+import { connectionOptions } from "../../cli/local/local-connection.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 import { type ViewShape, checkViews, readAll } from "./view-check.ts"
 
@@ -46,10 +48,16 @@ test("loads all rows although one node is killed during the load", async () => {
   const cities = readCities()
   let killed: Promise<void> | null = null
   let restarted: Promise<void> | null = null
-  await loadCities(client, cities, quorum, CONCURRENCY, (done) => {
-    if (done > 20_000) killed ??= cluster.kill(3)
-    if (done > 80_000) restarted ??= (killed ?? Promise.resolve()).then(() => cluster.restart(3))
-  })
+  const { address: host, nativePort: port } = cluster.local.node(3)
+  // The node that is killed is also the load's first coordinator.
+  await loadCities(
+    () => ({ ...connectionOptions(cluster.local), ...(killed === null ? { host, port } : {}) }),
+    cities,
+    (done) => {
+      if (done > 20_000) killed ??= cluster.kill(3)
+      if (done > 80_000) restarted ??= (killed ?? Promise.resolve()).then(() => cluster.restart(3))
+    },
+  )
   await restarted
   await Promise.all([cluster.seen(1, 3, true), cluster.seen(2, 3, true)])
   const third = await cluster.client(3)
