@@ -1,5 +1,5 @@
 // A leaderboard of 100 players whose scores change 2,000 times a day, for 60 days on an advanced clock. There is one view
-// for each compaction strategy, and an index. With automatic compaction alone, their sizes should level off.
+// for each compaction strategy. With automatic compaction alone, their sizes should level off.
 import { deepStrictEqual } from "node:assert"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ReadsBench, ReadsWorkload } from "../reads-bench.ts"
@@ -15,7 +15,6 @@ export const workload: ReadsWorkload = {
   runsOnCassandra: false,
   async run(bench) {
     await bench.execute("CREATE TABLE bench.scores (player int PRIMARY KEY, game int, score int)")
-    await bench.execute("CREATE INDEX ON bench.scores (score)")
     for (const name of STRATEGIES) {
       await bench.execute(`CREATE MATERIALIZED VIEW bench.${name} AS SELECT * FROM bench.scores
         PRIMARY KEY (game, score, player) WITH compaction = {'class': '${name}CompactionStrategy'}`)
