@@ -16,7 +16,7 @@ import { TextSink, commandOf } from "../testing.ts"
 /** Short days keep the simulation cheap. */
 const DAY = 7200
 const STRATEGIES = ["SizeTiered", "Leveled", "TimeWindow", "Unified"]
-const SEEDS = Number(process.env["PURGE_HISTORIES"] ?? 1500) / 100
+const SEEDS = Number(process.env["ARRIVAL_SEEDS"] ?? 15)
 
 /** A view with the key (game, score, player). Every entry repeats the old timestamp of its `game` cell. */
 class Board {
@@ -121,6 +121,28 @@ describe.each(STRATEGIES)("%s", (strategy) => {
     expect(purged).toBeGreaterThan(10 * SEEDS)
   }, 600_000)
 })
+
+test.each(["in the memtable", "flushed during the compaction"])(
+  "a retraction stays while it hides an entry %s",
+  async (place) => {
+    const board = new Board(0, strategyOf("SizeTiered", { enabled: "false" }))
+    const rig = await board.rig.open()
+    for (let key = 0; key < 2000; key++) board.send(1, key, 5000, 20)
+    await rig.flush()
+    await rig.pass(200)
+    board.send(1, 999, 999, 10)
+    const compaction = rig.store.compact(board.view.id)
+    if (place !== "in the memtable") await rig.flush()
+    await rig.settle(compaction)
+    expect((await board.stored()).get("999 1")).toBe(false)
+    await rig.flush()
+    await rig.pass(200)
+    // A return to an earlier key is no conflict, although its `game` cell is old.
+    board.send(1, 7, 7, 30)
+    await board.compact()
+    expect([...(await board.stored())]).toEqual([["7 1", true]])
+  },
+)
 
 /** Compares the store with a model after every step, and returns the number of purged entries. */
 async function runHistory(strategy: string, seed: number): Promise<number> {
