@@ -1,7 +1,7 @@
 // Filters the 246 countries of the sample data (135,000 cities) by population, on three nodes at QUORUM.
 import { deepStrictEqual } from "node:assert"
-import { types } from "cassandra-driver"
-import { type City, createAtlas, loadCities, readCities } from "../../cli/local/atlas.ts"
+import { type City, createAtlas, readCities } from "../../cli/local/atlas.ts"
+import { loadCities } from "../../cli/local/load-cities.ts"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
 export const workload: ReadsWorkload = {
@@ -14,7 +14,13 @@ export const workload: ReadsWorkload = {
       cityId,
     }))
     await createAtlas(bench.client, 3)
-    await loadCities(bench.client, cities, types.consistencies.all, 32, () => {})
+    const { address: host, port } = bench.nodes[0]!
+    await loadCities(
+      () => ({ host, port, connectTimeoutMs: 30_000, requestTimeoutMs: 60_000 }),
+      cities,
+      () => {},
+    )
+    await bench.settle()
     const aggregates = "count(*) AS cities, sum(CAST(population AS bigint)) AS people"
     await bench.execute(
       `CREATE MATERIALIZED VIEW atlas.countries AS SELECT country, ${aggregates} FROM atlas.cities GROUP BY country`,

@@ -56,9 +56,9 @@ export async function loadCities(
 
 /** Returns the batches as a stack, with the lowest tokens on top. */
 function batchesOf(cities: readonly City[]): City[][] {
-  // Each key holds the upper half of a token and the city's index. A typed array sorts without a comparator.
+  // Each key holds the upper 24 bits of a token and the city's index. A typed array sorts without a comparator.
   const keys = new Float64Array(
-    cities.map(({ cityId }, index) => (tokenOf(int(cityId)).high + 2 ** 31) * cities.length + index),
+    cities.map(({ cityId }, index) => ((tokenOf(int(cityId)).high >> 8) + 2 ** 23) * cities.length + index),
   )
   const sorted = Array.from(keys.toSorted(), (key) => cities[key % cities.length] as City)
   const batches: City[][] = []
