@@ -137,14 +137,13 @@ class ShardsSink implements RowSink {
   rows = 0
   bytes = 0
   isStopped = false
+  /** What remains of the byte limit for the next shard. */
+  maxBytes: number
   readonly #sink: RowSink
 
   constructor(sink: RowSink) {
     this.#sink = sink
-  }
-
-  get maxBytes(): number {
-    return Math.max(1, (this.#sink.maxBytes ?? Infinity) - this.bytes)
+    this.maxBytes = sink.maxBytes ?? Infinity
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
@@ -157,6 +156,7 @@ class ShardsSink implements RowSink {
     if (live) this.live++
     this.rows++
     this.bytes += to - from
+    this.maxBytes = Math.max(1, this.maxBytes - (to - from))
     this.isStopped = !this.#sink.row(bytes, from, to, live)
     return !this.isStopped
   }
