@@ -31,10 +31,10 @@ forSeeds("a scan of a join is exact at QUORUM while one replica is stale", FILE,
   }
   await write(50)
   // Node 3 gets neither the later writes, nor their hints, nor their view updates.
-  const withheld: number[] = [VERB.write, VERB.hint, VERB.view]
+  const dropped: number[] = [VERB.write, VERB.hint, VERB.view]
   for (const { parts } of cluster.running) {
     const send = parts.network.send.bind(parts.network)
-    parts.network.send = (to, lane, bytes) => (to === 3 && withheld.includes(bytes[0]!)) || send(to, lane, bytes)
+    parts.network.send = (to, lane, bytes) => (to === 3 && dropped.includes(bytes[0]!)) || send(to, lane, bytes)
   }
   await write(20)
 
