@@ -21,7 +21,10 @@ export const workload: ReadsWorkload = {
       await bench.once(`${size} rows a group: first top 10`, top)
       await bench.repeated(`${size} rows a group: top 10`, top)
       await bench.fill({ query, values: `k${values}` }, 1000)
-      const ranked = await bench.once(`${size} rows a group: top 10 after 1,000 writes`, top)
+      // A large group builds its spans when it is first recounted.
+      await bench.once(`${size} rows a group: top 10 after 1,000 writes`, top)
+      await bench.fill({ query, values: `k${values}` }, 1000)
+      const ranked = await bench.once(`${size} rows a group: top 10 after 1,000 more`, top)
       await bench.repeated(`${size} rows a group: sum over the table`, () =>
         bench.execute(`SELECT count(*), sum(amount) FROM ${table}`),
       )

@@ -4,7 +4,7 @@
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
@@ -32,7 +32,7 @@ export interface AcrossGroups {
 }
 
 export interface GroupCollector {
-  /** Adds a group. The collector may keep a reference to it. */
+  /** Adds a group. Its values are valid only during the call. */
   add(group: Group): void
   /** Appends the result rows and returns their number. */
   finish(out: ByteWriter): number
@@ -98,8 +98,8 @@ function totals({ aggregates, expressions }: Selection, scope: Scope): GroupColl
   for (const state of scope.aggregates) state.reset()
   return {
     add(group) {
-      first ??= group
-      scope.row = rowOf(group)
+      first ??= copyOf(group)
+      scope.row = rowOf(copyOf(group))
       aggregates.forEach((call, index) =>
         scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(scope))),
       )
@@ -118,11 +118,17 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
     )
   }
   const best: Group[] = []
-  const trim = (): void =>
-    void best.sort((a, b) => orders.reduce((sign, order) => sign || order(a, b), 0)).splice(limit)
+  const compare: GroupOrder = (a, b) => orders.reduce((sign, order) => sign || order(a, b), 0)
+  /** The last of a full ranking. Most groups do not beat it, and are rejected without a copy. */
+  let cutoff: Group | undefined
+  const trim = (): void => {
+    best.sort(compare).splice(limit)
+    cutoff = best[limit - 1]
+  }
   return {
     add(group) {
-      if (best.push(group) >= 2 * limit) trim()
+      if (cutoff !== undefined && compare(group, cutoff) >= 0) return
+      if (best.push(copyOf(group)) >= 2 * limit) trim()
     },
     finish(out) {
       trim()
@@ -130,6 +136,10 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
       return best.length
     },
   }
+}
+
+function copyOf(group: Group): Group {
+  return group.map((value) => (value === null ? null : Buffer.from(value)))
 }
 
 function rowOf(group: Group): RowValues {

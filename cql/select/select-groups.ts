@@ -22,6 +22,8 @@ import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
 import type { AggregateResult, GroupAggregates } from "./view-aggregates.ts"
 
+const NO_PREFIX = Buffer.alloc(0)
+
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
   unpacked: RowValues["unpacked"] = undefined
@@ -290,7 +292,7 @@ export class Groups {
     this.#scope.row = this.#first
     if (this.#collector !== null) {
       if (this.#passesGroupFilter())
-        this.#collector.add(this.#selection.expressions.map((expression) => copyOf(expression.evaluate(this.#scope))))
+        this.#collector.add(this.#selection.expressions.map((expression) => bufferOf(expression.evaluate(this.#scope))))
     } else if (this.#passesGroupFilter()) {
       const from = out.length
       writeRow(this.#selection.expressions, this.#scope, out)
@@ -318,12 +320,17 @@ function copyOf(value: Uint8Array | null): Buffer | null {
   return value === null ? null : Buffer.from(value)
 }
 
+function bufferOf(value: Uint8Array | null): Buffer | null {
+  return value === null ? null : asBuffer(value)
+}
+
 function equalValues(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === null || b === null ? a === b : Buffer.compare(a, b) === 0
 }
 
 /** Returns a copy of the first `columns` values of the clustering at `start`. */
 export function prefixOf(bytes: Buffer, start: number, columns: number): Buffer {
+  if (columns === 0) return NO_PREFIX
   let end = start
   for (let column = 0; column < columns; column++) end = componentEnd(bytes, end)
   return Buffer.from(bytes.subarray(start, end))

@@ -3,6 +3,7 @@
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { groupDepth } from "../../data/view-groups.ts"
+import { viewShape } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { AggregateState } from "../functions/function.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
@@ -107,6 +108,9 @@ export function aggregateIndexes(
   const depth = groupDepth(view)
   // Each group has one row, so reading it is just as fast.
   if (depth === view.clustering.length) return null
+  // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
+  // fingerprints would not reveal.
+  if (viewShape(view).nonEmpty.length > 1) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
   const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)

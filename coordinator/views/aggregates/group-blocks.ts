@@ -13,7 +13,7 @@ import { tokenOf } from "../../../data/token.ts"
 import { type ScanPosition, groupDepth } from "../../../data/view-groups.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Random } from "../../../runtime/random.ts"
-import { type GroupPosition, type Interval, NO_PREFIX, comparePositions, copyPosition } from "./group-position.ts"
+import { type GroupPosition, type Interval, comparePositions, copyPosition } from "./group-position.ts"
 import type { RecordWriter } from "./group-records.ts"
 
 /** The memory that a block's objects take, and that a written group takes in addition to its name. */
@@ -103,7 +103,7 @@ export class GroupBlocks {
   written(view: TableId, key: Buffer, clustering: Buffer): void {
     const cached = this.#views.get(view)
     if (cached === undefined || cached.blocks.length === 0) return
-    const prefix = cached.depth === 0 ? NO_PREFIX : prefixOf(clustering, 0, cached.depth)
+    const prefix = prefixOf(clustering, 0, cached.depth)
     const group: GroupPosition = { token: tokenOf(key), key, prefix, side: 1 }
     const index = firstEnding(cached, group, true)
     const block = cached.blocks[index]

@@ -162,7 +162,7 @@ export class GroupPageWalk {
           table.compareClustering(open.prefix, 0, open.prefix.length, bytes, from, clusteringEnd(bytes, at)) !== 0)
       ) {
         if (!close(true)) return false
-        open = { token, key, prefix: depth === 0 ? NO_PREFIX : prefixOf(bytes, from, depth), side: 1 }
+        open = { token, key, prefix: prefixOf(bytes, from, depth), side: 1 }
         countedBefore = this.counted
       }
       if (this.counted - countedBefore >= sizes.entriesPerRead) return close(false)
