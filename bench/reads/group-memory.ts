@@ -17,6 +17,7 @@ export const workload: ReadsWorkload = {
   runsOnCassandra: false,
   async run(bench) {
     const sandbox = new SchemaSandbox()
+    sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
     sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     sandbox.run("CREATE TABLE sales (id int PRIMARY KEY, product int, amount int)")
     sandbox.run("CREATE MATERIALIZED VIEW totals AS SELECT count(*), sum(amount) FROM sales GROUP BY product")
