@@ -21,7 +21,8 @@
 // state. Version 3 adds the last durable commit log segment, and version 4 the base. Versions 1 and 2 are rejected,
 // because they do not record when the data arrived or which segments were released.
 //
-// Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each.
+// Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each, and
+// 90 more for each arrival group.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
