@@ -1,6 +1,6 @@
 // Admin operations (control.ts) that start, stop and throttle compaction, rewrite SSTables, and rebuild indexes.
 import { OperationError, UsageError } from "./member-operations.ts"
-import type { OperationResponse } from "./operations.ts"
+import { type OperationResponse, idsWithIndexes } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Control, type Controls, storageOf, tableOf, tablesOf, wholeNumber } from "./control.ts"
@@ -45,13 +45,15 @@ export const COMPACTION_CONTROLS: Controls = {
     compactions: await readHistory(store, metadata.current().schema, ports.clock.nowMicros()),
   }),
   // Run a major compaction, because only a merge of all SSTables finds rows whose tombstones are in another SSTable.
-  garbagecollect: (node, parameters) => storageOf(node).compact(tablesOf(node, parameters).map(({ id }) => id)),
+  garbagecollect: (node, parameters) => storageOf(node).compact(idsWithIndexes(tablesOf(node, parameters))),
   upgradesstables: rewrite,
   scrub: async (node, parameters) => {
-    const files = await storageOf(node).verify(tablesOf(node, parameters).map(({ id }) => id))
+    const tables = tablesOf(node, parameters)
+    const files = await storageOf(node).verify(idsWithIndexes(tables))
     const problems = files.flatMap(({ problem }) => problem ?? [])
+    const remedy = tables.some(({ indexes }) => indexes.length > 0) ? "repair and rebuild the indexes" : "repair"
     if (problems.length > 0)
-      throw new OperationError(`Nothing was rewritten. Remove these files, then repair:\n${problems.join("\n")}`)
+      throw new OperationError(`Nothing was rewritten. Remove these files, then ${remedy}:\n${problems.join("\n")}`)
     await rewrite(node, parameters)
   },
   rebuild_index: async (node, parameters) => {
@@ -70,7 +72,7 @@ export const COMPACTION_CONTROLS: Controls = {
 
 function autoCompaction(isEnabled: boolean): Control {
   return (node, parameters) => {
-    for (const { id } of tablesOf(node, parameters))
+    for (const id of idsWithIndexes(tablesOf(node, parameters)))
       storageOf(node).overrideCompaction(id, { enabled: String(isEnabled) })
   }
 }
@@ -83,5 +85,5 @@ function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResp
 }
 
 async function rewrite(node: NodeParts, parameters: URLSearchParams): Promise<void> {
-  for (const { id } of tablesOf(node, parameters)) await storageOf(node).rewrite(id)
+  for (const id of idsWithIndexes(tablesOf(node, parameters))) await storageOf(node).rewrite(id)
 }

@@ -1,7 +1,7 @@
 // The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
 // verbs are named after nodetool's commands, and `belvedere nodetool` is the client. Verbs that are not listed here are
 // looked up in controls.ts.
-import { type KeyspaceSchema, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import { type KeyspaceSchema, type TableId, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
@@ -43,12 +43,12 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
   flush: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters)
-    await parts.storage.flush(tables.map(({ id }) => id))
+    await parts.storage.flush(idsWithIndexes(tables))
     return { tables: tables.map(nameOf) }
   },
   compact: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters)
-    await parts.storage.compact(tables.map(({ id }) => id))
+    await parts.storage.compact(idsWithIndexes(tables))
     return { tables: tables.map(nameOf) }
   },
   compactionstats: (parts) => {
@@ -59,7 +59,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     return Promise.resolve({ compactions: running })
   },
   verify: async (parts, parameters) => ({
-    files: await parts.storage.verify(chosenTables(parts, parameters).map(({ id }) => id)),
+    files: await parts.storage.verify(idsWithIndexes(chosenTables(parts, parameters))),
   }),
   snapshot: async (parts, parameters) => {
     const name = parameters.get("tag") ?? String(Math.floor(parts.nowMicros() / 1000))
@@ -125,6 +125,14 @@ export function chosenTables({ schema }: Pick<OperationParts, "schema">, paramet
       throw new OperationError(`Unknown keyspace/cf pair (${keyspace}.${name})`)
     return table
   })
+}
+
+/**
+ * Returns the ids of the tables and of their indexes' hidden tables, which no keyspace lists. A cleanup must not use
+ * this, because one partition of an index covers many tokens.
+ */
+export function idsWithIndexes(tables: readonly TableSchema[]): TableId[] {
+  return tables.flatMap(({ id, indexes }) => [id, ...indexes.map(({ table }) => table.id)])
 }
 
 function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSchema {
