@@ -1,4 +1,4 @@
-// Reads the first ten waiting jobs from a view after 300,000 jobs have passed through it, beside a fresh view.
+// Reads the first ten waiting jobs from a view after 1,000,000 jobs have passed through it, beside a fresh view.
 import { deepStrictEqual } from "node:assert"
 import { types } from "cassandra-driver"
 import type { ReadsWorkload } from "../reads-bench.ts"
@@ -16,13 +16,16 @@ export const workload: ReadsWorkload = {
         { query: `INSERT INTO bench.${table} (id, status) VALUES (?, '${status}')`, values: `s${count}` },
         count,
       )
-    for (const [table, done] of Object.entries({ fresh: 0, worked: bench.scaled(300_000) })) {
+    for (const [table, done] of Object.entries({ fresh: 0, worked: bench.scaled(1_000_000) })) {
       await bench.execute(`CREATE TABLE bench.${table} (id text PRIMARY KEY, status text)`)
       await bench.execute(
         `CREATE MATERIALIZED VIEW bench.${table}_by_status AS SELECT * FROM bench.${table} ` +
           "WHERE status IS NOT NULL AND id IS NOT NULL PRIMARY KEY (status, id)",
       )
-      if (done > 0) for (const status of ["new", "done"]) await write(table, status, done)
+      for (const status of done > 0 ? ["new", "done"] : []) {
+        await write(table, status, done)
+        await bench.nodetool("flush")
+      }
     }
     await bench.execute("CREATE TABLE bench.by_status (id text, status text, PRIMARY KEY (status, id))")
     for (const table of ["fresh", "worked", "by_status"]) {

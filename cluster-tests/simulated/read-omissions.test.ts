@@ -14,7 +14,7 @@ import { FAULT_FREE_KNOBS } from "../../simulation/cluster/environment.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import { ColumnRuns } from "../../storage/merge/column-runs.ts"
-import { HiddenRanges } from "../../storage/merge/hidden-ranges.ts"
+import { HiddenRangeSpace, HiddenRanges } from "../../storage/merge/hidden-ranges.ts"
 import { PartitionMerge } from "../../storage/merge/partition-merge.ts"
 import { commandOf } from "../../storage/testing.ts"
 import { JOBS, operate } from "./members.ts"
@@ -221,6 +221,37 @@ test("the head of a queue is read without its retractions, even if a replica sti
   expect(steps.mock.calls.length).toBeLessThan(40)
 })
 
+test("rows are found between more hidden ranges than a partition keeps", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.createView()
+  for (let p = 0; p < 300; p++) for (const a of [0, 1]) await session.run(`UPDATE k.t SET a = ${a} WHERE p = ${p}`)
+  expect(await session.rows(HEAD)).toEqual([])
+  const expected = Array.from({ length: 100 }, (_, index) => ({ p: 3 * index }))
+  for (const { p } of expected) await session.run(`UPDATE k.t SET a = 0 WHERE p = ${p}`)
+  const lookups = vi.spyOn(HiddenRanges.prototype, "get")
+  expect(await session.rows("SELECT p FROM k.v WHERE a = 0")).toEqual(expected)
+  expect(lookups.mock.results[0]?.value).toHaveLength(64)
+  expect(await session.rows("SELECT p FROM k.v WHERE a = 0 ORDER BY p DESC")).toEqual(expected.toReversed())
+})
+
+test("hidden ranges stay within their budget, and a partition that is being read keeps them", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.createView()
+  const space = new HiddenRangeSpace(20_000)
+  const cache = new HiddenRanges(session.cluster.table("k", "v"), space)
+  const key = Buffer.alloc(1000)
+  const ranges = [{ start: { prefix: key, side: -1 }, end: { prefix: key, side: 1 }, sinceSeconds: 0 }]
+  for (let token = 0; token < 100; token++) {
+    cache.set(token, key, ranges, false)
+    expect(cache.get(0, key)).toEqual(ranges)
+    expect(space.bytes).toBeLessThanOrEqual(20_000)
+  }
+  expect(cache.get(1, key)).toEqual([])
+  expect(cache.get(0, Buffer.from("a colliding key"))).toEqual([])
+  cache.clear()
+  expect(space.bytes).toBe(0)
+})
+
 test("reads other than SELECT still see every retraction", async () => {
   const session = await workedQueue()
   expect(await countEntries(session, 0, undefined)).toBe(598)
@@ -255,10 +286,16 @@ async function countEntries(
   return count
 }
 
+/** Streaming and scrubs also write the entry, which would split its range and conceal a missing invalidation. */
+function disableSplits(): void {
+  vi.spyOn(HiddenRanges.prototype, "written").mockReturnValue()
+}
+
 test("an entry that is streamed into a hidden range is shown", async () => {
   const session = await workedQueue()
   isolateWrites(session, 3)
   await session.run("UPDATE k.t SET a = 0 WHERE p = 100", QUORUM)
+  disableSplits()
   await operate(session.cluster, 3, "rebuild")
   expect(await session.rows(HEAD, ONE, 3)).toEqual([{ p: 100 }, { p: 490 }])
 })
@@ -269,6 +306,7 @@ test("a row is shown again after a scrub has removed the retraction that hid it"
   for (const { store } of cluster.running) await cluster.wait(store.truncate(cluster.table("k", "t").id))
   await session.run("INSERT INTO k.t (p, a) VALUES (100, 0) USING TIMESTAMP 1")
   expect(await session.rows(HEAD)).toEqual([{ p: 490 }, { p: 495 }])
+  disableSplits()
   await scrub(cluster, "v", true)
   expect(await session.rows(HEAD)).toEqual([{ p: 100 }])
 })
