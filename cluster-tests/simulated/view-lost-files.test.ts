@@ -1,13 +1,18 @@
 // Tests the reads and the repair of views on nodes that have started without the views' SSTables.
 // @module-tag bulk
 import { afterEach, expect, test, vi } from "vitest"
+import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
+import { readOneRow } from "../../coordinator/views/entries/read-row.ts"
 import { DirtyScrubs } from "../../coordinator/views/scrub/dirty-scrubs.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { tokenOf } from "../../data/token.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
+import { CorruptFileError } from "../../storage/directory/errors.ts"
+import { ReadRun } from "../../storage/read/read-run.ts"
 import { operate } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 import { ViewSession } from "./view-session.ts"
@@ -24,9 +29,14 @@ const QUERIES = Object.keys(VIEWS).flatMap((view) => [`SELECT * FROM k.${view}`,
 
 afterEach(() => void vi.restoreAllMocks())
 
-async function start(seed: number, nodes: number, factor: number): Promise<ViewSession> {
+async function start(
+  seed: number,
+  nodes: number,
+  factor: number,
+  changed: Partial<InternalSizes> = {},
+): Promise<ViewSession> {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
-  const sizes = drawSizes(seed, seed % 2 === 0 ? "production" : "mixed")
+  const sizes = { ...drawSizes(seed, seed % 2 === 0 ? "production" : "mixed"), ...changed }
   const quiet = { onError: () => undefined, warned: () => undefined }
   const session = await ViewSession.start(90, { seed, nodes, sizes, configure: () => ({ storage }), ...quiet }, factor)
   await session.run("CREATE TABLE k.names (id int PRIMARY KEY, a int)")
@@ -110,3 +120,28 @@ test("an incomplete replica of an on-demand view is avoided until the next refre
   await session.run("REFRESH MATERIALIZED VIEW k.v")
   expect(await session.run("SELECT * FROM k.v")).toMatchObject({ rows: { length: 90 }, warnings: [] })
 })
+
+test.each(["", "WHERE a = 1"])(
+  "a local read (%s) fails if another quarantines a file between its chunks",
+  async (where) => {
+    const session = await start(0, 3, 3, { rowsPerChunk: 4 })
+    await operate(session.cluster, 1, "flush", { keyspace: "k" })
+    const query = `SELECT * FROM k.v ${where}`
+    const { rows } = await session.run(query)
+    const { run } = ReadRun.prototype
+    let isDamaged = false
+    vi.spyOn(ReadRun.prototype, "run").mockImplementation(function (this: ReadRun, table) {
+      const file = table.schema.name === "v" ? table.sstables[0] : undefined
+      if (file === undefined) return run.call(this, table)
+      if (isDamaged) throw new CorruptFileError(file.path, 0, "bad checksum")
+      const isDone = run.call(this, table)
+      isDamaged = true
+      const other = readOneRow(table.schema, Buffer.alloc(4), Buffer.alloc(0), 0)
+      expect(() => session.cluster.node(1).store.read(other, new ResponseWriter())).toThrow(CorruptFileError)
+      return isDone
+    })
+    const count = session.run(query, { consistency: one }, 1).then((result) => result.rows.length)
+    await expect(count).rejects.toThrow(/Operation failed/)
+    expect(await session.run(query, { consistency: one }, 1)).toMatchObject({ rows, warnings: [] })
+  },
+)

@@ -148,8 +148,11 @@ export class ReadPath {
       return
     }
     if (isPromise(reading)) {
+      const { table } = command
       reading.then(
-        () => completion.done(null),
+        // If a file of the view was quarantined meanwhile, rows may be missing. The sink already has the others, so no
+        // other replica can take over.
+        () => completion.done(isIncompleteHere(this.#deps, table) ? this.#localFailure(consistency) : null),
         (error: unknown) => this.#failHere(error, consistency, completion),
       )
     } else completion.done(null)
@@ -172,8 +175,12 @@ export class ReadPath {
   }
 
   #failHere(error: unknown, consistency: Consistency, completion: Completion): void {
+    completion.done(requestErrorOf(error) ?? this.#localFailure(consistency))
+  }
+
+  #localFailure(consistency: Consistency): ReadFailureError {
     const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
-    completion.done(requestErrorOf(error) ?? new ReadFailureError(consistency, 0, 1, [failure], false))
+    return new ReadFailureError(consistency, 0, 1, [failure], false)
   }
 
   #readReplicas(
