@@ -3,6 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { readOneRow } from "../../coordinator/views/entries/read-row.ts"
+import { Broadcast } from "../../coordinator/views/jobs/node-reports.ts"
 import { DirtyScrubs } from "../../coordinator/views/scrub/dirty-scrubs.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
@@ -145,3 +146,30 @@ test.each(["", "WHERE a = 1"])(
     expect(await session.run(query, { consistency: one }, 1)).toMatchObject({ rows, warnings: [] })
   },
 )
+
+test("a refresh that an older release starts also restores a lost file", async () => {
+  const session = await start(0, 1, 1)
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH refresh = 'on_demand'")
+  await session.run("REFRESH MATERIALIZED VIEW k.v")
+  await operate(session.cluster, 1, "flush", { keyspace: "k" })
+  const { run } = ReadRun.prototype
+  const damaged = vi.spyOn(ReadRun.prototype, "run").mockImplementation(function (this: ReadRun, table) {
+    if (table.schema.name === "v") throw new CorruptFileError(table.sstables[0]!.path, 0, "bad checksum")
+    return run.call(this, table)
+  })
+  await expect(session.run("SELECT * FROM k.v")).rejects.toThrow(/Operation failed/)
+  damaged.mockRestore()
+  const { ask } = Broadcast.prototype
+  vi.spyOn(Broadcast.prototype, "ask").mockImplementationOnce(async function (
+    this: Broadcast<unknown, unknown>,
+    request,
+  ) {
+    // A refresh of this release asks first, but never finishes. The older release does not name the view.
+    expect(request).toHaveProperty("marks")
+    await ask.call(this, request)
+    return ask.call(this, { ...(request as object), view: undefined })
+  })
+  await session.run("REFRESH MATERIALIZED VIEW k.v")
+  const { rows, warnings } = await session.run("SELECT * FROM k.v")
+  expect([rows.length, warnings]).toEqual([90, []])
+})

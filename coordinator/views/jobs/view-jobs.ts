@@ -4,7 +4,7 @@
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isHiddenView } from "../../../data/shown-table.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
@@ -273,17 +273,26 @@ export class ViewJobs {
   }
 
   #writtenSince({ base, view, marks }: WrittenSinceRequest): WrittenSinceResponse | null {
-    const { self, incarnation, store } = this.#deps
+    const { self, incarnation, metadata, store } = this.#deps
     const since = marks[self]
     const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
     if (written === undefined) return null
+    // An older release does not name the view, so it may be refreshing any view of the table.
+    const refreshable =
+      metadata
+        .current()
+        .schema.tableById(base)
+        ?.views.filter((each) => !isImmediate(each)) ?? []
+    const damaged = (view === undefined ? refreshable.map(({ id }) => id) : [view]).filter((id) =>
+      this.hasLostFiles(id),
+    )
+    for (const id of damaged) {
+      const files = store.scrub?.quarantinedFiles(id) ?? 0
+      if (files > (this.#losses.get(id)?.files ?? 0)) this.#losses.set(id, { files, mark: written.mark })
+    }
     // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
     // that the node has lost.
-    const isMarkUsable = since?.[0] === incarnation && (view === undefined || !this.hasLostFiles(view))
-    const files = view === undefined ? 0 : (store.scrub?.quarantinedFiles(view) ?? 0)
-    if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
-      this.#losses.set(view, { files, mark: written.mark })
-    }
+    const isMarkUsable = since?.[0] === incarnation && damaged.length === 0
     return {
       mark: [incarnation, written.mark],
       dirty: bucketsText(isMarkUsable ? bucketsAt(written.buckets) : ALL_BUCKETS),
