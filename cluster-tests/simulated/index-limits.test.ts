@@ -1,124 +1,80 @@
-// Tests secondary indexes at the size limit of an entry and at the memory limit of a search. Also tests indexes
-// together with views, across restarts, and after drops. The tests use one node with the real storage engine.
-import { expect, test } from "vitest"
-import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+// Tests the limits of term filters and of batched lookups, and batches of lookups that read whole partitions.
+// @module-tag bulk
+import { expect, onTestFinished, test, vi } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
+import { PartitionMerge } from "../../storage/merge/partition-merge.ts"
+import { TermFilters } from "../../storage/tables/term-filters.ts"
+import { everyPage } from "./index-cluster.ts"
+import { ViewSession } from "./view-session.ts"
 
-type Query = (text: string, values?: readonly Buffer[]) => Promise<string[]>
-
-async function start(): Promise<{ cluster: SimulatedCluster; query: Query }> {
-  const cluster = await SimulatedCluster.start({
-    seed: 1,
-    nodes: 1,
-    schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
-  })
-  const query: Query = async (text, values = []) => {
-    const { rows } = await cluster.wait(cluster.client(1).query(text, { values }))
-    return rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" "))
-  }
-  await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-  return { cluster, query }
+/** Starts a cluster with the table k.s, whose static column `s` has an index. */
+async function withStaticIndex(nodes: number, sizes: Partial<InternalSizes>): Promise<ViewSession> {
+  const session = await ViewSession.start(0, { nodes, sizes: { ...DEFAULT_SIZES, ...sizes } })
+  await session.run("CREATE TABLE k.s (p int, c int, s int STATIC, copy int STATIC, PRIMARY KEY (p, c))")
+  await session.run("CREATE INDEX ON k.s (s) USING 'sai'")
+  await session.cluster.sleep(10_000)
+  return session
 }
 
-const count = (rows: number): string[] => [rows.toString(16).padStart(16, "0")]
-
-test("all matches are found, even above the limits on sorted matches and on point lookups per partition", async () => {
-  const { cluster, query } = await start()
-  await query("CREATE TABLE app.t (k int, c int, v int, PRIMARY KEY (k, c))")
-  await query("CREATE CUSTOM INDEX ON app.t (v) USING 'sai'")
-  await cluster.sleep(1000)
-  const statement = (c: number): string => `INSERT INTO app.t (k, c, v) VALUES (1, ${c}, ${c % 4})`
-  for (let c = 0; c < 10_400; c += 100) {
-    await query(
-      `BEGIN UNLOGGED BATCH ${Array.from({ length: 100 }, (_, index) => statement(c + index)).join(" ")} APPLY BATCH`,
-    )
+test("a batch does not scan all deleted rows of a partition within one timeout", async () => {
+  const session = await withStaticIndex(3, { indexLookupBytes: 512 })
+  const deleted = 200
+  for (const p of [0, 1]) {
+    const inserts = Array.from({ length: deleted + 1 }, (_, c) => `INSERT INTO k.s (p, c, s) VALUES (${p}, ${c}, 1)`)
+    await session.run(`BEGIN UNLOGGED BATCH ${inserts.join("; ")} APPLY BATCH`)
+    await session.run(`DELETE FROM k.s WHERE p = ${p} AND c < ${deleted}`)
   }
-  await query("INSERT INTO app.t (k, c, v) VALUES (2, 1, 3)")
-  await cluster.wait(cluster.node(1).store.flush())
-  expect(await query("SELECT count(*) FROM app.t WHERE v >= 0")).toEqual(count(10_401))
-  expect(await query("SELECT count(*) FROM app.t WHERE v > 2")).toEqual(count(2601))
-  expect(await query("SELECT count(*) FROM app.t WHERE v = 3")).toEqual(count(2601))
-  expect(await query("SELECT count(*) FROM app.t WHERE k = 1 AND v = 3")).toEqual(count(2600))
-  expect(await query("SELECT c FROM app.t WHERE v >= 0 LIMIT 3")).toEqual(["00000000", "00000001", "00000002"])
-}, 60_000)
-
-test("values, keys and clusterings that do not fit an entry are found", async () => {
-  const { cluster, query } = await start()
-  await query("CREATE TABLE app.t (k text, c text, v text, d decimal, PRIMARY KEY (k, c))")
-  await query("CREATE CUSTOM INDEX ON app.t (v) USING 'sai'")
-  await query("CREATE INDEX ON app.t (c)")
-  await cluster.sleep(1000)
-  const long = (letter: string, size: number): Buffer => Buffer.from(letter.repeat(size))
-  const insert = (k: Buffer, c: Buffer, v: Buffer): Promise<string[]> =>
-    query("INSERT INTO app.t (k, c, v) VALUES (?, ?, ?)", [k, c, v])
-  await insert(long("k", 1), long("c", 1), long("v", 9000))
-  await insert(long("k", 2), long("c", 1), long("w", 9000))
-  await insert(long("K", 60_000), long("C", 60_000), long("x", 8000))
-  await insert(long("K", 60_000), long("c", 1), long("y", 10))
-  await insert(long("k", 3), long("C", 60_000), long("x", 8000))
-  await insert(long("k", 3), long("c", 1), long("x", 8000))
-  const sizes = async (where: string, value: Buffer): Promise<string[]> =>
-    (await query(`SELECT k, c FROM app.t WHERE ${where}`, [value]))
-      .map((row) =>
-        row
-          .split(" ")
-          .map((hex) => hex.length / 2)
-          .join(" "),
-      )
-      .sort()
-  expect(await sizes("v = ?", long("v", 9000))).toEqual(["1 1"])
-  expect(await sizes("v = ?", long("w", 9000))).toEqual(["2 1"])
-  expect(await sizes("v = ?", long("w", 9001))).toEqual([])
-  expect(await sizes("v = ?", long("x", 8000))).toEqual(["3 1", "3 60000", "60000 60000"])
-  expect(await sizes("v = ?", long("y", 10))).toEqual(["60000 1"])
-  expect(await sizes("c = ?", long("C", 60_000))).toEqual(["3 60000", "60000 60000"])
-  expect(await sizes("c = ? ", long("c", 1))).toEqual(["1 1", "2 1", "3 1", "60000 1"])
+  const step = vi.spyOn(PartitionMerge.prototype, "step")
+  onTestFinished(() => step.mockRestore())
+  const { store } = session.cluster.node(2)
+  const read = store.read.bind(store)
+  // For each read of the table, in order, the number of rows that it examined. The first two are the batch.
+  const examined: number[] = []
+  store.read = (command, sink) => {
+    step.mockClear()
+    const reading = read(command, sink)
+    if (command.table.name === "s") examined.push(step.mock.calls.length)
+    return reading
+  }
+  const rows = await session.rows("SELECT c FROM k.s WHERE s = 1", { consistency: CONSISTENCY.all })
+  expect(rows).toEqual([{ c: deleted }, { c: deleted }])
+  expect(examined[0]).toBeLessThan(deleted / 2)
+  expect(examined[1]).toBeLessThan(deleted / 2)
 })
 
-test("an index and a view on the same table survive restarts", async () => {
-  const { cluster, query } = await start()
-  await query("CREATE TABLE app.t (k int PRIMARY KEY, v int, w int)")
-  await query(
-    "CREATE MATERIALIZED VIEW app.by_v AS SELECT * FROM app.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
-  )
-  await query("INSERT INTO app.t (k, v, w) VALUES (1, 1, 1)")
-  await query("CREATE CUSTOM INDEX ON app.t (w) USING 'sai'")
-  await query("INSERT INTO app.t (k, v, w) VALUES (2, 1, 1)")
-  await cluster.wait(cluster.node(1).store.flush(cluster.table("app", "t").id))
-  await query("INSERT INTO app.t (k, v, w) VALUES (3, 1, 1)")
-  for (let restart = 0; restart < 2; restart++) {
-    cluster.kill(1)
-    await cluster.restart(1)
-    expect((await query("SELECT k FROM app.t WHERE w = 1")).toSorted()).toEqual(["00000001", "00000002", "00000003"])
-    expect((await query("SELECT k FROM app.by_v WHERE v = 1")).toSorted()).toEqual(["00000001", "00000002", "00000003"])
-    await cluster.sleep(2000)
+test("pages of an index on a static column equal a filtered scan", async () => {
+  const session = await withStaticIndex(4, { indexLookupBytes: 256, indexBatchBytes: 512 })
+  for (let p = 0; p < 24; p++) {
+    await session.run(`INSERT INTO k.s (p, s, copy) VALUES (${p}, 1, 1)`)
+    for (let c = 0; c < (p % 4) ** 2; c++) await session.run(`INSERT INTO k.s (p, c) VALUES (${p}, ${c})`)
+    if (p % 5 === 0) await session.run(`UPDATE k.s SET s = 2, copy = 2 WHERE p = ${p}`)
+    if (p % 3 === 0) await session.run(`DELETE FROM k.s WHERE p = ${p} AND c < 8`)
   }
-  await query("UPDATE app.t SET w = 2 WHERE k = 1")
-  expect((await query("SELECT k FROM app.t WHERE w >= 1")).toSorted()).toEqual(["00000001", "00000002", "00000003"])
-  expect(await query("SELECT k FROM app.t WHERE w > 1")).toEqual(["00000001"])
+  await session.cluster.sleep(1000)
+  for (const condition of ["= 1", "> 0 LIMIT 20", "= 1 PER PARTITION LIMIT 2"]) {
+    const text = (column: string): string => `SELECT * FROM k.s WHERE ${column} ${condition} ALLOW FILTERING`
+    const expected = await everyPage(session.cluster, 1, text("copy"), CONSISTENCY.all, 0)
+    expect(expected.length).toBeGreaterThan(18)
+    for (const level of [CONSISTENCY.one, CONSISTENCY.quorum])
+      for (const pageSize of [2, 5, 100])
+        expect(await everyPage(session.cluster, 1, text("s"), level, pageSize), condition).toEqual(expected)
+  }
 })
 
-test("dropping an index or table removes the entries, and a new index of the same name starts afresh", async () => {
-  const { cluster, query } = await start()
-  await query("CREATE TABLE app.t (k int PRIMARY KEY, v int, w int)")
-  await query("CREATE INDEX i ON app.t (v)")
-  await query("INSERT INTO app.t (k, v, w) VALUES (1, 1, 5)")
-  const [index] = cluster.table("app", "t").indexes
-  await query("DROP INDEX app.i")
-  expect(() => cluster.node(1).store.stats(index?.table.id ?? 0)).toThrow("table")
-  await query("INSERT INTO app.t (k, v, w) VALUES (2, 1, 5)")
-  await query("CREATE INDEX i ON app.t (w)")
-  await cluster.sleep(1000)
-  expect((await query("SELECT k FROM app.t WHERE w = 5")).toSorted()).toEqual(["00000001", "00000002"])
-  cluster.kill(1)
-  await cluster.restart(1)
-  expect((await query("SELECT k FROM app.t WHERE w = 5")).toSorted()).toEqual(["00000001", "00000002"])
-  await query("DROP TABLE app.t")
-  await query("CREATE TABLE app.t (k int PRIMARY KEY, w int)")
-  await query("CREATE INDEX i ON app.t (w)")
-  expect(await query("SELECT k FROM app.t WHERE w = 5")).toEqual([])
-  await query("DROP KEYSPACE app")
+test("shards get no filter above the memory limit, and are still searched", async () => {
+  const session = await ViewSession.start(100, { nodes: 1 }, 1)
+  await session.run("CREATE INDEX ON k.t (b) USING 'sai'")
+  await session.cluster.sleep(10_000)
+  const bytes = vi.spyOn(TermFilters.prototype, "bytes", "get")
+  const mayContain = vi.spyOn(TermFilters.prototype, "mayContain")
+  onTestFinished(() => void vi.restoreAllMocks())
+  // Each search fills the filter of one shard.
+  const filled = 10
+  for (let p = 0; p < 100; p++) {
+    if (p === filled) bytes.mockReturnValue(2 ** 30)
+    expect(await session.rows(`SELECT p FROM k.t WHERE b = ${p}`)).toEqual([{ p }])
+  }
+  const skipped = mayContain.mock.calls.filter((_, at) => mayContain.mock.results[at]?.value === false)
+  expect(new Set(skipped.map(([shard]) => shard)).size).toBe(filled)
 })

@@ -2,7 +2,7 @@
 // that has one record in place of a row for each lookup, in order. Big-endian.
 //
 //   u32  size of the record
-//   u32  status            0: complete, 1: the lookup's rows exceed `indexLookupBytes` and are omitted
+//   u32  status            0: complete, 1: the lookup examined more than `indexLookupBytes`, and its rows are omitted
 //   the lookup's own read response
 //
 // The replica may stop early to bound bytes and time, but it always sends the first record.
@@ -13,7 +13,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { type Buffer, isPromise } from "../../runtime/pure.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
-import { ResponseWriter, replayResponse } from "../reads/read-response.ts"
+import { ResponseWriter, isCutResponse, replayResponse } from "../reads/read-response.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 
 const HEADER_BYTES = 8
@@ -61,6 +61,8 @@ export async function serveLookups(
     const waiting: Promise<void>[] = []
     do {
       const buffer = new LookupBuffer(sizes.indexLookupBytes, false)
+      // Rows that a tombstone shadows never reach the buffer. An ordinary read passes them page by page.
+      buffer.maxBytes = sizes.indexLookupBytes
       buffers.push(buffer)
       const reading = store.read(lookups[next++] as ReadCommand, buffer)
       if (!isPromise(reading)) continue
@@ -71,10 +73,11 @@ export async function serveLookups(
     if (waiting.length > 0) await Promise.all(waiting)
     const bytesBefore = bytesLeft
     for (const { out, isStopped } of buffers) {
+      const isComplete = !isStopped && !isCutResponse(out.view())
       record.reset()
-      record.uint32(HEADER_BYTES + (isStopped ? 0 : out.length))
-      record.uint32(isStopped ? STATUS.tooLarge : STATUS.complete)
-      if (!isStopped) record.copy(out.buffer, 0, out.length)
+      record.uint32(HEADER_BYTES + (isComplete ? out.length : 0))
+      record.uint32(isComplete ? STATUS.complete : STATUS.tooLarge)
+      if (isComplete) record.copy(out.buffer, 0, out.length)
       bytesLeft -= record.length
       if (!sink.row(record.buffer, 0, record.length, true) || isStopped || bytesLeft <= 0) return
     }
