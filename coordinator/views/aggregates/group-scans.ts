@@ -14,9 +14,10 @@ import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
 import { validateForRead } from "../../cluster/consistency.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
-import { ringPieces } from "../../cluster/ring-pieces.ts"
+import { type RingPiece, ringPieces } from "../../cluster/ring-pieces.ts"
 import { overloadedByReads } from "../../reads/read-admission.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import type { Trace } from "../../requests/trace.ts"
@@ -44,12 +45,20 @@ interface ComparedGroup {
   readonly rows: number
 }
 
+interface RequestedPage {
+  /** Null if the request must be repeated with newer metadata. */
+  readonly responses: Buffer[] | null
+  /** The part of the ring after the one that was requested. */
+  readonly following: RingPiece | undefined
+}
+
 export class GroupScan {
   readonly #parts: GroupReadParts
   readonly #consistency: Consistency
   readonly #trace: Trace | null
   /** The part of the scan that is still to be read. */
   #rest: ReadCommand
+  #hasReadPage = false
 
   /** Throws InvalidRequestError if the consistency level is not valid for reads. */
   constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
@@ -75,17 +84,16 @@ export class GroupScan {
 
   /** Resolves with true if the sink has taken all groups. */
   async #scan(sink: AggregatesSink, completion: Completion): Promise<boolean> {
-    const { deps, view } = this.#parts
+    const { deps } = this.#parts
     while (deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null) {
       if (completion.isUnwanted === true) throw overloadedByReads()
       const rest = this.#rest
       const { table, target } = rest
-      const [piece, following] = ringPieces(rest, view.snapshot().ranges(table.keyspace), (node) => view.isAlive(node))
-      if (target.kind === "range" && piece === undefined) return false
-      const command: ReadCommand =
-        piece === undefined ? rest : { ...rest, target: { kind: "range", range: piece.range } }
-      const responses = await askReplicas(this.#parts, command, this.#consistency, this.#trace)
+      const requested = await this.#requestWhenAdmitted(completion)
+      if (requested === null) return false
+      const { responses, following } = requested
       if (responses === null) continue
+      this.#hasReadPage = true
       const pages = responses.map(receivedPage)
       const last = earliest(
         table,
@@ -104,6 +112,35 @@ export class GroupScan {
       } else return true
     }
     return false
+  }
+
+  /** Pages are large responses, so they queue as reads of rows do (read-admission.ts). */
+  #requestWhenAdmitted(completion: Completion): Promise<RequestedPage | null> {
+    const { admission } = this.#parts.exchanges
+    if (!admission.isFullFor(this.#rest.table.id)) return this.#request()
+    this.#trace?.event("Waiting for other large reads")
+    return new Promise((resolve, refuse) =>
+      admission.wait({
+        get isUnwanted() {
+          return completion.isUnwanted === true
+        },
+        holdsPart: this.#hasReadPage || completion.holdsPart === true,
+        // The request must reserve its bytes before `begin` returns, or the whole queue would be admitted.
+        begin: () => resolve(this.#request()),
+        refuse,
+      }),
+    )
+  }
+
+  /** Requests the next page from its current replicas. Resolves with null if the ring has no part of the range. */
+  async #request(): Promise<RequestedPage | null> {
+    const { view } = this.#parts
+    const rest = this.#rest
+    const ring = view.snapshot().ranges(rest.table.keyspace)
+    const [piece, following] = ringPieces(rest, ring, (node) => view.isAlive(node))
+    if (rest.target.kind === "range" && piece === undefined) return null
+    const command: ReadCommand = piece === undefined ? rest : { ...rest, target: { kind: "range", range: piece.range } }
+    return { responses: await askReplicas(this.#parts, command, this.#consistency, this.#trace), following }
   }
 
   /** Passes the groups to the sink. Resolves with false if the scan must end. */
