@@ -1,4 +1,4 @@
-// Tests scans over the groups of aggregate views with several kinds of keys, and under admission control.
+// Tests scans over the groups of aggregate views with several kinds of keys, with clock skew, and under admission control.
 // @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -12,6 +12,13 @@ async function rowsOf(cluster: SimulatedCluster, text: string, options: ClientOp
   const { rows, pagingState } = await cluster.client(1).query(text, { consistency: CONSISTENCY.quorum, ...options })
   const page = rows.map((row) => row.map((value) => String(value)).join(" "))
   return pagingState === null ? page : [...page, ...(await rowsOf(cluster, text, { ...options, pagingState }))]
+}
+
+/** Runs a query so that it adds up the rows of its groups. */
+function withoutCaches(read: () => Promise<string[]>): Promise<string[]> {
+  vi.spyOn(AggregateReadPlanner.prototype, "scanFor").mockImplementation((command) => command)
+  vi.spyOn(AggregateReadPlanner.prototype, "next").mockReturnValue(null)
+  return read().finally(() => vi.restoreAllMocks())
 }
 
 async function start(nodes: number, statements: readonly string[]): Promise<SimulatedCluster> {
@@ -75,9 +82,32 @@ test.each([
     await cluster.sleep(500)
     // JSON hides the encodings of true and NaN, which a group need not preserve (`showsWrittenKey`).
     const read = (pageSize: number) => cluster.wait(rowsOf(cluster, `SELECT JSON * FROM k.v ${clauses}`, { pageSize }))
-    const withoutScans = vi.spyOn(AggregateReadPlanner.prototype, "scanFor").mockImplementation((command) => command)
-    const expected = await read(5000).finally(() => withoutScans.mockRestore())
+    const expected = await withoutCaches(() => read(5000))
     for (const pageSize of [1, 5000]) expect(await read(pageSize), clauses).toEqual(expected)
   }
   expect(cluster.running.some(({ coordinator }) => coordinator.aggregateCache.blocks.bytes > 0)).toBe(true)
+})
+
+test("cached groups stay exact while the time of reads moves back and forth across expiries", async () => {
+  const random = new SimulatedRandom("clock skew")
+  const write = (): string =>
+    `UPDATE k.t USING TTL ${1000 + random.below(300)} SET n = ${random.below(100)}
+     ${random.below(3) === 0 ? "" : `, g = ${Math.max(0, random.below(20) - 15)}`} WHERE id = ${random.below(150)}`
+  const cluster = await start(3, [
+    "CREATE TABLE k.t (id int PRIMARY KEY, g int, n int)",
+    "CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), max(n) FROM k.t GROUP BY g",
+    "WAIT FOR VIEW k.v",
+    ...Array.from({ length: 200 }, write),
+  ])
+  const firstExpiry = Math.floor(cluster.node(1).process.clock.nowMicros() / 1e6) + 1000
+  let expected: string[] = []
+  for (let step = 0; step < 120; step++) {
+    if (random.below(3) === 0) await cluster.wait(rowsOf(cluster, write()))
+    await cluster.sleep(200)
+    const options = { nowSeconds: firstExpiry + 3 * step - random.below(8) }
+    const read = () => cluster.wait(rowsOf(cluster, "SELECT JSON * FROM k.v", options))
+    expected = await withoutCaches(read)
+    expect(await read()).toEqual(expected)
+  }
+  expect(expected).toEqual([])
 })
