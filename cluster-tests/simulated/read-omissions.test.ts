@@ -221,6 +221,22 @@ test("the head of a queue is read without its retractions, even if a replica sti
   expect(steps.mock.calls.length).toBeLessThan(40)
 })
 
+test.each(["ASC", "DESC"])("a row that keeps moving within a partition is read exactly once (%s)", async (order) => {
+  const session = await ViewSession.start(0)
+  await session.run("CREATE TABLE k.q (g int, p int, b int, PRIMARY KEY (g, p))")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.q PRIMARY KEY (g, b, p)")
+  await session.run("INSERT INTO k.q (g, p, b) VALUES (0, 0, -1)")
+  await session.run("WAIT FOR VIEW k.v")
+  const merges = vi.spyOn(ReadReconciler.prototype, "read")
+  const stop = session.keepWriting((count) => `UPDATE k.q SET b = ${count} WHERE g = 0 AND p = 0`)
+  for (let count = 0; count < 200; count++) {
+    const options = count % 2 === 0 ? QUORUM : {}
+    expect(await session.rows(`SELECT p FROM k.v WHERE g = 0 ORDER BY b ${order}`, options, 2)).toEqual([{ p: 0 }])
+  }
+  await stop()
+  expect(merges).toHaveBeenCalled()
+})
+
 test("rows are found between more hidden ranges than a partition keeps", async () => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
   await session.createView()

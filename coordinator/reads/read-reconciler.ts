@@ -17,7 +17,7 @@ import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { settleDisputed } from "./disputed-entries.ts"
+import { readSettled } from "./disputed-entries.ts"
 import type { Exchanges } from "./exchanges.ts"
 import { withFailedReplica } from "./failed-replica.ts"
 import { VERB } from "../requests/messages.ts"
@@ -98,7 +98,7 @@ export class ReadReconciler {
   ): Promise<MergeResult> {
     const read = (part: ReadCommand): Promise<MergeResult> => this.#mergeAndRepair(part, replicas, consistency, trace)
     if (command.omissions?.kind === "hiddenEntries" && command.target.kind === "partition") {
-      const settled = await settleDisputed(command, await read(command), read)
+      const settled = await readSettled(command, read)
       if (settled !== null) return settled
     }
     return read({ ...command, omissions: undefined })
