@@ -8,6 +8,7 @@ import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
 import { FAULT_FREE_KNOBS } from "../../simulation/cluster/environment.ts"
@@ -325,6 +326,28 @@ test("a row is shown again after a scrub has removed the retraction that hid it"
   disableSplits()
   await scrub(cluster, "v", true)
   expect(await session.rows(HEAD)).toEqual([{ p: 100 }])
+})
+
+test("rows that return to a hidden range are shown after a purge and after a crash", async () => {
+  const session = await workedQueue()
+  const { cluster } = session
+  const { store } = cluster.node(1)
+  const { id } = cluster.table("k", "v")
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH gc_grace_seconds = 1")
+  await cluster.wait(store.flush(id))
+  await session.rows(HEAD)
+  await cluster.sleep((VIEW_PURGE_AFTER_SECONDS + 5) * 1000)
+  await cluster.wait(store.compact(id))
+  expect(await countEntries(session, 0, undefined)).toBe(500)
+  await session.run("UPDATE k.t SET a = 0 WHERE p = 200")
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.rows(HEAD, ONE)).toEqual([{ p: 200 }, { p: 490 }])
+  cluster.kill(3)
+  await session.run("UPDATE k.t SET a = 0 WHERE p = 100", QUORUM)
+  await cluster.restart(3)
+  await session.rows(HEAD, ONE, 3)
+  await session.run("WAIT FOR VIEW k.v")
+  for (const node of [1, 2, 3]) expect(await session.rows(HEAD, ONE, node)).toEqual([{ p: 100 }, { p: 200 }])
 })
 
 test("digests without a collection do not depend on the files, and a read repair writes the whole row", async () => {
