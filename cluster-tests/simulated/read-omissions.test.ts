@@ -6,9 +6,13 @@ import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import type { CommandSink, RequestObserver } from "../../cql/request-observer.ts"
+import { SelectPlan } from "../../cql/select/select-plan.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
+import { ReadCapture } from "../../node/recording/read-capture.ts"
+import { spied } from "../../node/recording/spied.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
 import { FAULT_FREE_KNOBS } from "../../simulation/cluster/environment.ts"
@@ -367,4 +371,23 @@ test("digests without a collection do not depend on the files, and a read repair
   await session.run(`UPDATE k.s SET z = 2, e = {7} ${row}`, QUORUM)
   expect(await session.rows(`SELECT z FROM k.s ${row}`)).toEqual([{ z: 2 }])
   expect(await session.rows("SELECT toJson(e) AS e FROM k.s", ONE, 3)).toEqual([{ e: "[7]" }])
+})
+
+test("a recorded read includes unselected collections, which may explain why a row is alive", async () => {
+  const session = await ViewSession.start(0)
+  await session.run(SETS)
+  await session.run("INSERT INTO k.s (p, c, e) VALUES (0, 0, {1})")
+  const capture = new ReadCapture()
+  capture.begin(commandOf({ table: session.cluster.table("k", "s") }))
+  const observer: RequestObserver = {
+    writing: () => undefined,
+    conditional: (request) => request,
+    selecting: (select) => spied<CommandSink>(select, capture.spies) as typeof select,
+  }
+  const { bind } = SelectPlan.prototype
+  vi.spyOn(SelectPlan.prototype, "bind").mockImplementation(function (this: SelectPlan, options, nowSeconds) {
+    return bind.call(this, { ...options, observer }, nowSeconds)
+  })
+  expect(await session.rows("SELECT c FROM k.s")).toEqual([{ c: 0 }])
+  expect(capture.partitions.flatMap(({ cells }) => cells.map(({ column }) => column))).toContain("e")
 })

@@ -54,7 +54,8 @@ export type Target =
 export class SelectRun implements Select, AggregatesSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
-  readonly omissions: ReadOmissions | undefined
+  omissions: ReadOmissions | undefined = undefined
+  readonly #possibleOmissions: ReadOmissions | undefined
   readonly #definition: SelectDefinition
   readonly #release: (run: SelectRun) => void
   readonly #page: Page
@@ -104,7 +105,7 @@ export class SelectRun implements Select, AggregatesSink {
   #isPagedAndSorted = false
 
   constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
-    this.omissions = omissionsOf(definition)
+    this.#possibleOmissions = omissionsOf(definition)
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
@@ -123,6 +124,9 @@ export class SelectRun implements Select, AggregatesSink {
 
   start(values: BoundValues, options: QueryOptions, nowSeconds: number): void {
     const definition = this.#definition
+    // A recording needs every cell that keeps a table's row alive, to tell whether the read was stale.
+    const isRecorded = options.observer !== undefined && definition.table.kind === "table"
+    this.omissions = isRecorded ? undefined : this.#possibleOmissions
     this.#nowSeconds = nowSeconds
     this.#command = null
     this.#stopped = false
