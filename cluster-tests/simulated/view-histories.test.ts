@@ -1,8 +1,9 @@
 // Runs random histories of clusters with views (view-history.ts). Only a few seeds run by default; set
 // SIMULATION_SEEDS=5000 for more.
-import { expect } from "vitest"
+import { expect, test } from "vitest"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { Environment } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
 import { type HistoryOptions, SHAPES, ViewHistory } from "./view-history.ts"
 
@@ -37,3 +38,10 @@ forSeeds(
     expect(history.acknowledged).toBeGreaterThan(0)
   },
 )
+
+test("the oracle keeps a live row that follows range tombstones in a local read", async () => {
+  const history = await ViewHistory.start(new Environment(700032), optionsOf(new SimulatedRandom("history 700032")))
+  await history.run()
+  await history.check()
+  expect(history.acknowledged).toBeGreaterThan(0)
+})

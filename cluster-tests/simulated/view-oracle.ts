@@ -5,6 +5,7 @@ import type { Consistency } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
+import { copyTombstone } from "../../data/range-tombstones.ts"
 import { coveringDeletion, isLive, isLiveCell, mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import { decodeClustering, decodeRow } from "../../data/row-format.ts"
@@ -63,7 +64,7 @@ export class RowCollector implements RowSink {
     this.#tombstones = []
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#tombstones.push(tombstone)
+    this.#tombstones.push(copyTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const decoded = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
