@@ -66,13 +66,13 @@ export async function isLoaded(client: Client): Promise<boolean> {
 
 /**
  * Creates the views and resolves once `nodes()` nodes have built each of them. Until then, `progress` is called with
- * the names of the views that are still building.
+ * the names of the views that are still building. If it returns false, the wait ends with that result.
  */
 export async function createViews(
   client: Client,
   nodes: () => number,
-  progress: (building: readonly string[]) => Promise<void> | void,
-): Promise<void> {
+  progress: (building: readonly string[]) => Promise<boolean> | void,
+): Promise<boolean> {
   for (const view of VIEWS) await client.execute(view.text)
   for (;;) {
     const building: string[] = []
@@ -84,8 +84,8 @@ export async function createViews(
       )
       if (status.rows.filter((row) => row["status"] === "SUCCESS").length < nodes()) building.push(view.name)
     }
-    if (building.length === 0) return
-    await progress(building)
+    if (building.length === 0) return true
+    if ((await progress(building)) === false) return false
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }

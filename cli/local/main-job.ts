@@ -33,8 +33,8 @@ export async function runMainJob(cluster: LocalCluster, print: (line: string) =>
     await client.connect()
     if (await isLoaded(client)) print(`The data set is already loaded: keyspace ${KEYSPACE}.`)
     else await load(client, cluster, print, hasBar)
-    await createViewsWithTiming(client, cluster, print, hasBar)
-    await showQueries(client, print)
+    if (await createViewsWithTiming(client, cluster, print, hasBar)) await showQueries(client, print)
+    else print("The views are incomplete. Their build continues when every node is running.")
     const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
     print(
       `Connect with cqlsh:   ${commandText("cqlsh")} ${node.address} ${node.nativePort}      (or -e "SELECT * FROM ${KEYSPACE}.cities_by_country WHERE country = 'IS' LIMIT 5")`,
@@ -74,19 +74,20 @@ function isRunning({ state }: LocalNode): boolean {
   return state === "running"
 }
 
+/** Resolves with false if a stopped node holds up the build, which needs every replica of the views. */
 async function createViewsWithTiming(
   client: Client,
   cluster: LocalCluster,
   print: (line: string) => void,
   hasBar: boolean,
-): Promise<void> {
-  // Wait only for running nodes. A node that failed to start or has exited builds its ranges when it is back.
+): Promise<boolean> {
   const running = (): number => cluster.nodes.filter(isRunning).length
   const startedMs = performance.now()
   const connection = await Connection.open(connectionOptions(cluster))
   let build: { readonly names: readonly string[]; readonly progress: Progress } | undefined
   try {
-    await createViews(client, running, async (building) => {
+    const isBuilt = await createViews(client, running, async (building) => {
+      if (running() < cluster.nodes.length) return false
       build ??= {
         names: building.map((name) => `${KEYSPACE}.${name}`),
         progress: new Progress(`Building ${building.length} view${building.length === 1 ? "" : "s"}`, print, hasBar),
@@ -94,14 +95,17 @@ async function createViewsWithTiming(
       // Progress is only for display, so the build continues if the node that reports it has stopped.
       const builds = await runningBuilds(connection).catch(() => null)
       if (builds !== null) build.progress.update(builtFraction(build.names, builds))
+      return true
     })
+    if (!isBuilt) return false
   } finally {
     build?.progress.stop()
     connection.close()
   }
-  if (build === undefined) return
+  if (build === undefined) return true
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
   print(`Views built on ${running()} node${running() === 1 ? "" : "s"} in ${seconds} s: ${build.names.join(", ")}`)
+  return true
 }
 
 async function showQueries(client: Client, print: (line: string) => void): Promise<void> {

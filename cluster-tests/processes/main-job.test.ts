@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { createAtlas, createViews, readCities } from "../../cli/local/atlas.ts"
 import { loadCities } from "../../cli/local/load-cities.ts"
 import { connectionOptions } from "../../cli/local/local-connection.ts"
+import { runMainJob } from "../../cli/local/main-job.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 import { type ViewShape, checkViews, readAll } from "./view-check.ts"
 
@@ -63,6 +64,16 @@ test("loads all rows although one node is killed during the load", async () => {
   const third = await cluster.client(3)
   const found = await readAll(third, "SELECT id, name FROM atlas.cities", ["id"])
   expect(found.size).toBe(cities.length)
+})
+
+test("start does not wait for views that a stopped node holds up", async () => {
+  await cluster.kill(3)
+  await Promise.all([cluster.seen(1, 3, false), cluster.seen(2, 3, false)])
+  const lines: string[] = []
+  await runMainJob(cluster.local, (line) => lines.push(line))
+  expect(lines.join("\n")).toMatch(/The views are incomplete.*\nConnect with cqlsh/)
+  await cluster.restart(3)
+  await Promise.all([cluster.seen(1, 3, true), cluster.seen(2, 3, true)])
 })
 
 test("the README's first session returns the results that it shows", async () => {
