@@ -97,7 +97,9 @@ forSeeds(
   async (seed, environment) => {
     const random = new SimulatedRandom(`hidden ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
-    const sizes = { ...drawSizes(seed, "mixed"), hiddenRunEntries: 1 + random.below(3) }
+    const drawn = drawSizes(seed, "mixed")
+    // A run is remembered only if it fits in one chunk.
+    const sizes = { ...drawn, hiddenRunEntries: Math.min(drawn.rowsPerChunk, 1 + random.below(3)) }
     const session = await ViewSession.start(0, environment.clusterOptions({ ...seededOptions(seed), sizes }))
     await session.run("CREATE TABLE k.q (g int, p int, a int, b int, PRIMARY KEY (g, p))")
     const [definition, partition, order] = (
