@@ -4,7 +4,7 @@
 //
 // Writes to the indexed table bypass the coordinator and reach two of three replicas, so that no hint or repair fills
 // the gap. Indexes are created before, between and after the writes, and nodes are flushed, killed and restarted.
-import { expect } from "vitest"
+import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
@@ -73,6 +73,26 @@ forSeeds("index reads at QUORUM match the merged rows", FILE, 3, async (seed) =>
   refuseScans(cluster)
   await sweep(cluster, below)
   await compareAll(query, QUERIES, [CONSISTENCY.quorum, CONSISTENCY.all])
+})
+
+test("a page does not end inside a partition before that partition's first live row", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
+  const run = (text: string): Promise<string[]> => everyPage(cluster, 1, text, CONSISTENCY.all, 0)
+  await run("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await run(`CREATE TABLE app.t ${COLUMNS}`)
+  await run("CREATE CUSTOM INDEX ON app.t (c) USING 'sai'")
+  await built(cluster, 1)
+  // Stale entries lead to partitions that have only a static row, and precede the one live row of the others.
+  for (let k = 0; k < 12; k++) {
+    for (let c = 0; c < 5; c++) await run(`INSERT INTO app.t (k, c, s, v) VALUES (${k}, ${c}, 0, 1)`)
+    await run(`DELETE FROM app.t WHERE k = ${k} AND c < ${k % 2 === 0 ? 4 : 5}`)
+  }
+  for (const where of ["c >= 0", "c > 1"]) {
+    for (const level of [CONSISTENCY.one, CONSISTENCY.quorum]) {
+      for (const pageSize of [1, 2, 3])
+        expect(await everyPage(cluster, 1, `SELECT k FROM app.t WHERE ${where}`, level, pageSize)).toHaveLength(6)
+    }
+  }
 })
 
 forSeeds("index reads work when each node owns part of the ring", FILE, 1, async (seed) => {

@@ -49,6 +49,11 @@ export class GroupSink implements RowSink {
   }
   partitionEnd(): void {}
 
+  /** Ends the current partition, unless it has this key. */
+  closeOtherThan(key: Uint8Array): void {
+    if (this.#key?.equals(key) === false) this.close()
+  }
+
   /**
    * Ends the current partition. The caller must call it after the last read, because `partitionEnd` is not forwarded.
    */

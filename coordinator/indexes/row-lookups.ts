@@ -63,7 +63,7 @@ export class RowLookups {
     const queue: ReadCommand[] = []
     while (!this.isDone) {
       const command = queue.shift() ?? commands.next().value
-      if (command === undefined) return
+      if (command === undefined || this.#isDoneBefore(command)) return
       if (this.#isStreaming || (!this.#hasWaited && this.#reader.isLocal(command))) {
         const streaming = this.#stream(command)
         if (isPromise(streaming)) await streaming
@@ -104,6 +104,15 @@ export class RowLookups {
     this.out.close()
   }
 
+  /**
+   * A partition that has only a static row counts towards the limit when it ends, which must be before the next one
+   * begins. Otherwise the read could stop ahead of that partition's first live row, and the caller would resume after it.
+   */
+  #isDoneBefore({ target }: ReadCommand): boolean {
+    if (target.kind === "partition") this.out.closeOtherThan(target.key)
+    return this.isDone
+  }
+
   /** Adds commands until the batch is full or is expected to reach the limit. Reading past it would be wasted work. */
   #fillBatch(batch: ReadCommand[], commands: Generator<ReadCommand, void>): void {
     const { indexBatchLookups, indexBatchBytes } = this.#sizes
@@ -119,8 +128,9 @@ export class RowLookups {
   }
 
   async #forwardInOrder(lookups: readonly Lookup[]): Promise<void> {
-    for (let at = 0; at < lookups.length && !this.isDone; at++) {
+    for (let at = 0; at < lookups.length; at++) {
       const lookup = lookups[at] as Lookup
+      if (this.#isDoneBefore(lookup.command)) return
       if (lookup.response === null && !this.#isStreaming) await this.#readConcurrently(lookups.slice(at))
       const { command, response } = lookup
       // Release the buffer, so that only one group of concurrent reads is held at a time.
