@@ -4,19 +4,22 @@ import { types } from "cassandra-driver"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
 const WAITING = 20
+/** Cassandra fails a read that meets 100,000 tombstones, so it gets fewer jobs. */
+const MAX_CASSANDRA_JOBS = 40_000
 const { one, quorum, all } = types.consistencies
 
 export const workload: ReadsWorkload = {
   nodes: 3,
-  // Cassandra fails a read that meets 100,000 tombstones.
-  runsOnCassandra: false,
+  runsOnCassandra: true,
   async run(bench) {
     const write = (table: string, status: string, count: number): Promise<void> =>
       bench.fill(
         { query: `INSERT INTO bench.${table} (id, status) VALUES (?, '${status}')`, values: `s${count}` },
         count,
       )
-    for (const [table, done] of Object.entries({ fresh: 0, worked: bench.scaled(1_000_000) })) {
+    const jobs = Math.min(bench.scaled(1_000_000), bench.isCassandra ? MAX_CASSANDRA_JOBS : Infinity)
+    bench.note("finished jobs", jobs)
+    for (const [table, done] of Object.entries({ fresh: 0, worked: jobs })) {
       await bench.execute(`CREATE TABLE bench.${table} (id text PRIMARY KEY, status text)`)
       await bench.execute(
         `CREATE MATERIALIZED VIEW bench.${table}_by_status AS SELECT * FROM bench.${table} ` +
@@ -24,7 +27,7 @@ export const workload: ReadsWorkload = {
       )
       for (const status of done > 0 ? ["new", "done"] : []) {
         await write(table, status, done)
-        await bench.nodetool("flush")
+        if (!bench.isCassandra) await bench.nodetool("flush")
       }
     }
     await bench.execute("CREATE TABLE bench.by_status (id text, status text, PRIMARY KEY (status, id))")
@@ -39,7 +42,11 @@ export const workload: ReadsWorkload = {
     const tables = { by_status: "table", fresh_by_status: "fresh view", worked_by_status: "worked view" }
     for (const [level, consistency] of Object.entries({ ONE: one, QUORUM: quorum })) {
       for (const [table, what] of Object.entries(tables)) {
-        await bench.concurrent(`${what} at ${level}`, { query: head(table), values: "" }, consistency)
+        const name = `${what} at ${level}`
+        // Concurrent reads over that many tombstones would time out.
+        if (bench.isCassandra && what === "worked view")
+          await bench.repeated(name, () => bench.execute(head(table), consistency))
+        else await bench.concurrent(name, { query: head(table), values: "" }, consistency)
         deepStrictEqual(await bench.execute(head(table), consistency), expected)
       }
     }
