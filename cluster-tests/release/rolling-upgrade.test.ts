@@ -22,6 +22,43 @@ function installEarlier(directory: string): string {
   return join(directory, "earlier/node/launch.mjs")
 }
 
+/**
+ * Creates views and an index whose reads use newer messages once all nodes are upgraded. Returns a function that checks
+ * those reads through every coordinator.
+ */
+async function createShortcutReads(client: Client): Promise<() => Promise<void>> {
+  const consistency = types.consistencies.all
+  await client.execute("CREATE TABLE ks.jobs (id int PRIMARY KEY, status text, team int, tags set<int>)")
+  await client.execute("CREATE INDEX ON ks.jobs (team) USING 'sai'")
+  for (const view of [
+    "queue AS SELECT status, id FROM ks.jobs PRIMARY KEY (status, id)",
+    "teams AS SELECT team, sum(id) AS total FROM ks.jobs GROUP BY team",
+  ])
+    await client.execute(`CREATE MATERIALIZED VIEW ks.${view} WITH synchronous_updates = true`)
+  const insert = "INSERT INTO ks.jobs (id, status, team, tags) VALUES (?, ?, ?, {1, 2})"
+  for (const [status, length] of Object.entries({ new: 600, done: 598 })) {
+    const rows = Array.from({ length }, (_, id) => [id, status, id % 300])
+    await Promise.all(rows.map((row) => client.execute(insert, row, { prepare: true, consistency })))
+  }
+  const expected = {
+    "SELECT id FROM ks.queue WHERE status = 'new' LIMIT 10": [598, 599],
+    "SELECT total FROM ks.teams ORDER BY total DESC LIMIT 2": [898, 896],
+    "SELECT sum(id) FROM ks.jobs WHERE team = 7": [314],
+    "SELECT team FROM ks.jobs WHERE id = 301": [1],
+  }
+  return async () => {
+    for (const host of client.hosts.values()) {
+      for (const [query, values] of Object.entries(expected)) {
+        const { rows } = await client.execute(query, [], { host, consistency })
+        expect(
+          rows.map((row) => row.get(0)),
+          query,
+        ).toEqual(values)
+      }
+    }
+  }
+}
+
 test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
   const directory = temporaryDirectory()
   const nodes: ChildProcess[] = []
@@ -80,6 +117,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
   await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
   const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
+  const checkShortcutReads = await createShortcutReads(client)
 
   const failures: string[] = []
   let count = 0
@@ -108,6 +146,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
         (await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied(),
       ).toBe(place === 0)
     }
+    await checkShortcutReads()
     await nodetool(1, "repair", "--full", "ks", "t")
     if (index > 0) continue
     await start(3, LAUNCHER)
