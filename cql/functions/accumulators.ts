@@ -213,6 +213,16 @@ export class IntegerSum extends Sum {
 
 const DOUBLE = new DataView(new ArrayBuffer(8))
 
+/** Splits a finite number into `digits` × 2^`exponent`. */
+export function binaryParts(value: number): { readonly digits: bigint; readonly exponent: number } {
+  DOUBLE.setFloat64(0, Math.abs(value))
+  const high = DOUBLE.getUint32(0)
+  const biased = high >>> 20
+  // Subnormal numbers have no hidden bit.
+  const significand = ((high & 0xfffff) + (biased === 0 ? 0 : 0x100000)) * 2 ** 32 + DOUBLE.getUint32(4)
+  return { digits: BigInt(Math.sign(value) * significand), exponent: Math.max(biased, 1) - 1075 }
+}
+
 /** SUM or AVG of floats or doubles. Finite values are summed exactly, as `digits` × 2^`exponent`. */
 export class FloatingSum extends Sum {
   readonly #name: "float" | "double"
@@ -232,12 +242,8 @@ export class FloatingSum extends Sum {
       if (value !== -Infinity) this.#above++
       if (value !== Infinity) this.#below++
     } else if (value !== 0) {
-      DOUBLE.setFloat64(0, Math.abs(value))
-      const high = DOUBLE.getUint32(0)
-      const biased = high >>> 20
-      // Subnormal numbers have no hidden bit.
-      const significand = ((high & 0xfffff) + (biased === 0 ? 0 : 0x100000)) * 2 ** 32 + DOUBLE.getUint32(4)
-      this.#addExactly(BigInt(Math.sign(value) * significand), Math.max(biased, 1) - 1075)
+      const { digits, exponent } = binaryParts(value)
+      this.#addExactly(digits, exponent)
     }
   }
   #addExactly(digits: bigint, exponent: number): void {
@@ -350,15 +356,15 @@ function nearestDouble(digits: bigint, exponent: number): number {
   return Number(kept << cut === digits ? kept : kept | 1n) * 2 ** (exponent + Number(cut))
 }
 
-function signed(value: bigint, sign: Sign): bigint {
+export function signed(value: bigint, sign: Sign): bigint {
   return sign > 0 ? value : -value
 }
 
-function writeSized(bytes: Uint8Array, out: ByteWriter): void {
+export function writeSized(bytes: Uint8Array, out: ByteWriter): void {
   out.uint32(bytes.length)
   out.bytes(bytes)
 }
-function readSized(reader: ByteReader): Buffer {
+export function readSized(reader: ByteReader): Buffer {
   return reader.bytes(reader.uint32("size"), "value")
 }
 

@@ -16,6 +16,8 @@ export interface FunctionContext {
    * (materialized_view_extensions_enabled). Defaults to false.
    */
   readonly hasViewExtensions?: boolean
+  /** True while the expressions of a view's definition are compiled. */
+  readonly isViewDefinition?: boolean
   /** Runs the bodies of user-defined functions. If absent, user-defined functions are disabled. */
   readonly scripts?: ScriptHost
   /** Limits on how many rows a SELECT reads at a time. Defaults to DEFAULT_SIZES. */

@@ -11,6 +11,8 @@ export interface FunctionName {
   readonly keyspace: string | null
   /** The name as written, in lower case unless it was quoted. */
   readonly name: string
+  /** Set on a call that a query takes over from a view's definition. It is resolved as it was in the definition. */
+  readonly inDefinition?: boolean
 }
 
 /** One overload of a scalar function, which computes a value from the values of a single row. */
@@ -95,6 +97,8 @@ export interface FunctionSite {
    * absent, there are no user-defined functions.
    */
   readonly userFunctions?: (name: FunctionName) => readonly CqlFunction[]
+  /** Set in a view's definition and in a query on a view, where the view functions exist (view-functions.ts). */
+  readonly view?: "definition" | "query" | undefined
 }
 
 /**

@@ -1,6 +1,7 @@
 // The registry of native functions, and overload resolution. A call is resolved by name and then by argument types, as
 // in Cassandra's FunctionResolver. Cassandra's native functions are tried before user-defined ones, but those in
-// ADDITIONS are not. An unqualified name also matches the user-defined functions in the statement's keyspace.
+// ADDITIONS and VIEW_FUNCTIONS are not. An unqualified name also matches the user-defined functions in the statement's
+// keyspace.
 import { pushAll } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -18,6 +19,8 @@ import { textFunctions } from "./text-functions.ts"
 import { timeFunctions } from "./time-functions.ts"
 import { tokenFunction } from "./token-function.ts"
 import { vectorFunctions } from "./vector-functions.ts"
+import { isViewFunction } from "./view-function-names.ts"
+import { VIEW_FUNCTIONS } from "./view-functions.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -71,12 +74,12 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
 
 /**
  * Native functions that Cassandra lacks. Cassandra users often define their own functions under these names, so a
- * user-defined function of the same name takes precedence.
+ * user-defined function of the same name takes precedence, except in a view's definition.
  */
 const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
 
 export function isNative(name: string): boolean {
-  return FUNCTIONS.has(name) || ADDITIONS.has(name)
+  return FUNCTIONS.has(name) || ADDITIONS.has(name) || VIEW_FUNCTIONS.has(name)
 }
 
 /** Cassandra's native functions by name. */
@@ -106,6 +109,17 @@ export function isNonDeterministic(name: FunctionName): boolean {
   )
 }
 
+/** Whether a call at this site means a view function, rather than a user-defined or unknown one. */
+export function callsViewFunction(name: FunctionName, argumentCount: number, site: FunctionSite): boolean {
+  if (!isViewFunction(name, argumentCount)) return false
+  return isInDefinition(name, site) || (site.view === "query" && (site.userFunctions?.(name) ?? []).length === 0)
+}
+
+/** No user-defined function hides a native one in a view's definition, or CREATE FUNCTION would change the view. */
+function isInDefinition(name: FunctionName, site: FunctionSite): boolean {
+  return name.inDefinition === true || site.view === "definition"
+}
+
 /**
  * Resolves a call to one function. Returns null if no function has this name. Throws InvalidRequestError if no overload
  * accepts the arguments, or if the call is ambiguous.
@@ -115,7 +129,12 @@ export function resolveFunction(
   args: readonly FunctionArgument[],
   site: FunctionSite,
 ): CqlFunction | null {
-  const userDefined = site.userFunctions?.(name) ?? []
+  if (callsViewFunction(name, args.length, site)) {
+    const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args }) as CqlFunction
+    checkArguments(found, args)
+    return found
+  }
+  const userDefined = isInDefinition(name, site) && ADDITIONS.has(name.name) ? [] : (site.userFunctions?.(name) ?? [])
   const added =
     userDefined.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
   const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added

@@ -25,7 +25,11 @@ const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
 /**
  * A function context that rejects any use of the clock or of randomness, for expressions that must be deterministic.
  */
-export const DETERMINISTIC_CONTEXT: TermContext["functions"] = { nowMicros: notConstant, randomBytes: notConstant }
+export const DETERMINISTIC_CONTEXT: TermContext["functions"] = {
+  nowMicros: notConstant,
+  randomBytes: notConstant,
+  isViewDefinition: true,
+}
 
 /**
  * Converts an expression over the columns of `table` to its stored form, in which the source columns are named s0, s1

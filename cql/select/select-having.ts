@@ -4,6 +4,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { isAggregateName } from "../functions/view-function-names.ts"
 import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
 import type { ComparisonOperator } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -14,7 +15,6 @@ import { nodesIn, replaceNodes } from "./expression-tree.ts"
 import type { FilterSource } from "./row-filter.ts"
 import type { Expression } from "./select-expression.ts"
 
-const NATIVE_AGGREGATES = new Set(["count", "sum", "avg", "min", "max"])
 /** For each operator, the signs of a comparison result that satisfy it. */
 const SIGNS: Readonly<Record<ComparisonOperator, readonly number[]>> = {
   "=": [0],
@@ -71,7 +71,7 @@ export function hasAggregate(node: Selectable): boolean {
 
 export function isNativeAggregate(node: Selectable): boolean {
   if (node.kind !== "function") return node.kind === "countRows"
-  return NATIVE_AGGREGATES.has(node.name.name) && (node.name.keyspace ?? "system") === "system"
+  return isAggregateName(node.name)
 }
 
 /**

@@ -68,6 +68,8 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
     const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
     const conditions = havingOf({ ...statement, selectors })
     const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
+    for (const node of [...nodes, ...conditions.flatMap(({ values }) => values).flatMap(nodesIn)])
+      if (node.kind === "function") Object.assign(node.name, { inDefinition: true })
     const computing = new Set(nodes.filter(({ kind }) => kind !== "column"))
     definition = { statement, selectors: byName, having: conditions, nodes: computing }
     definitions.set(groups, definition)

@@ -138,7 +138,13 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     if (owner !== null && found.length > 0) context.variables.addUserFunction(owner.name, name.name)
     return found
   }
-  return { table: context.tokenTable ?? context.table, receiver, userFunctions }
+  return { table: context.tokenTable ?? context.table, receiver, userFunctions, view: viewUse(context) }
+}
+
+function viewUse({ functions, table, tokenTable }: TermContext): FunctionSite["view"] {
+  if (functions.isViewDefinition === true) return "definition"
+  const isOnView = ((tokenTable ?? table)?.view ?? null) !== null
+  return isOnView && functions.hasViewExtensions === true ? "query" : undefined
 }
 
 /** User types are looked up in the table's keyspace, or the session's. */

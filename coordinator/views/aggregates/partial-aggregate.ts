@@ -121,7 +121,7 @@ export class EntryAggregator {
   readonly #visibility: ViewVisibility
   readonly #singles: PartialAggregate[] = []
   /**
-   * For each call, the index of the first call with the same argument, so that `sum(n)` and `max(n)` evaluate `n` once.
+   * For each call, the index of the first call with the same arguments, so that `sum(n)` and `max(n)` evaluate `n` once.
    */
   readonly #sameAs: readonly number[]
   readonly #arguments: (Uint8Array | null)[][]
@@ -142,9 +142,9 @@ export class EntryAggregator {
       node.kind === "function" ? node.arguments.map(expressionCql).join() : "",
     )
     this.#sameAs = texts.map((text, index) =>
-      this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index,
+      this.#calls[index]?.arguments.every(({ term }) => term === undefined) === true ? texts.indexOf(text) : index,
     )
-    this.#arguments = texts.map(() => [null])
+    this.#arguments = this.#calls.map((call) => call.arguments.map(() => null))
     this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
     this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
     this.#visibility = new ViewVisibility(view)
@@ -197,7 +197,7 @@ export class EntryAggregator {
       for (let index = 0; index < this.#calls.length; index++) {
         const first = this.#sameAs[index] as number
         const values = this.#arguments[first] as (Uint8Array | null)[]
-        if (first === index) values[0] = this.#calls[index]?.arguments[0]?.evaluate(this.#scope) ?? null
+        if (first === index) this.#evaluate(this.#calls[index] as AggregateCall, values)
         into.states[index]?.add(values)
       }
     } catch {
@@ -206,6 +206,11 @@ export class EntryAggregator {
       into.failures++
     }
     return untilSeconds
+  }
+
+  #evaluate(call: AggregateCall, values: (Uint8Array | null)[]): void {
+    for (let index = 0; index < values.length; index++)
+      values[index] = call.arguments[index]?.evaluate(this.#scope) ?? null
   }
 
   /** Encodes the entry for hashing. Dead cells are left out, because each replica purges them at a different time. */

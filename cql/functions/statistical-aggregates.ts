@@ -1,0 +1,48 @@
+// The aggregates that only views have: the variance, the standard deviation, min_by and max_by.
+import { compareValues } from "../../data/types/type-operations.ts"
+import { referencesDuration } from "../values/types.ts"
+import { ExtremeBy } from "./extreme-by.ts"
+import { type AggregateFunction, native } from "./function.ts"
+import { Variance, type VarianceForm } from "./variance.ts"
+import { type Call, INT, type ViewFunction, numberParameter, wrongArgument } from "./view-function-call.ts"
+
+export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map<string, ViewFunction>([
+  ["variance", variance({ isSample: true, isRoot: false })],
+  ["var_samp", variance({ isSample: true, isRoot: false })],
+  ["var_pop", variance({ isSample: false, isRoot: false })],
+  ["stddev", variance({ isSample: true, isRoot: true })],
+  ["stddev_samp", variance({ isSample: true, isRoot: true })],
+  ["stddev_pop", variance({ isSample: false, isRoot: true })],
+  ["min_by", (call) => extremeBy(call, "min")],
+  ["max_by", (call) => extremeBy(call, "max")],
+])
+
+function variance(form: VarianceForm): ViewFunction {
+  return (call) => {
+    const type = numberParameter(call, 0)
+    return {
+      kind: "aggregate",
+      name: call.name,
+      argumentTypes: [native(type)],
+      returnType: native("double"),
+      newState: () => new Variance(type, form),
+    }
+  }
+}
+
+function extremeBy(call: Call, extreme: "min" | "max"): AggregateFunction {
+  // The defaults stand in for missing arguments, which the caller reports.
+  const [value = INT, key = INT] = call.args.map(({ type }, index) => {
+    if (type === null) throw wrongArgument(call, index, "of a known type")
+    return type
+  })
+  if (referencesDuration(key)) throw wrongArgument(call, 1, "of a type that has an order")
+  const order = ExtremeBy.pairOrder(extreme, compareValues(value), compareValues(key))
+  return {
+    kind: "aggregate",
+    name: call.name,
+    argumentTypes: [value, key],
+    returnType: value,
+    newState: () => new ExtremeBy(extreme, order),
+  }
+}

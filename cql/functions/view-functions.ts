@@ -1,0 +1,18 @@
+// View functions: the SQL functions that exist only in view definitions and in queries on views
+// (docs/reference/view-functions.md). They have PostgreSQL's names and meanings where it has them.
+//
+// INVARIANT: a function's result for given arguments never changes, and neither does the set of arguments for which it
+// fails. Results become the keys of stored rows, which a node of any release must be able to compute again in order to
+// remove them. Nothing here may therefore depend on a locale, a time zone database or a Unicode version.
+import { DATE_FUNCTIONS } from "./date-functions.ts"
+import { NUMBER_FUNCTIONS } from "./number-functions.ts"
+import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
+import { STRING_FUNCTIONS } from "./string-functions.ts"
+import type { ViewFunction } from "./view-function-call.ts"
+
+export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
+  ...STRING_FUNCTIONS,
+  ...NUMBER_FUNCTIONS,
+  ...DATE_FUNCTIONS,
+  ...STATISTICAL_AGGREGATES,
+])
