@@ -14,7 +14,7 @@ import { ConditionalPlan } from "./writes/cas-plan.ts"
 import { compileDescribe } from "./describe/describe.ts"
 import { compileExplain } from "./explain/compile-explain.ts"
 import { EXPLAIN_METADATA } from "./explain/explain-rows.ts"
-import { findTable } from "./terms/find-table.ts"
+import { acceptsSql, findTable } from "./terms/find-table.ts"
 import { compileSchemaStatement } from "./schema/schema-statement.ts"
 import { compileWithRewrites } from "./rewrite/query-rewrite.ts"
 import { compileSelect } from "./select/select.ts"
@@ -40,7 +40,7 @@ export function compileStatement(
   hidesMasked = false,
 ): Prepared {
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
-  const { statement, tokenCount } = parseCounted(text)
+  const { statement, tokenCount } = parseCounted(text, (table) => acceptsSql(table, context))
   const plan = compilePlan(statement, context)
   return {
     id: md5((keyspace ?? "") + text),

@@ -75,7 +75,7 @@ export class RequestGuardrails {
     // Reads of system tables are exempt, because drivers could not connect if their own queries were rejected.
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
     const guard = new Guard(this.#settings, reply)
-    const usage = this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text).statement, plan)
+    const usage = this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text, () => true).statement, plan)
     this.#usages.set(prepared, usage)
     for (const feature of usage.features) guard.feature(feature)
     guard.values("table_properties", usage.properties)
@@ -182,8 +182,10 @@ function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): bool
   const restrictions = [...where.filters, ...where.conditions]
   const columns = restrictions.flatMap((each) => ("columns" in each ? each.columns : [each.column]))
   return (
-    new Set(columns.filter(({ kind }) => kind === "regular" || kind === "static")).size > 1 &&
-    !coversAll(table, restrictions, ann !== null)
+    new Set(
+      [...columns, ...(where.predicate?.columns ?? [])].filter(({ kind }) => kind === "regular" || kind === "static"),
+    ).size > 1 &&
+    (where.predicate !== null || !coversAll(table, restrictions, ann !== null))
   )
 }
 

@@ -20,6 +20,14 @@ export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
   const { table } = filtered.definition
   if (isBuiltInKeyspace(table.keyspace))
     return [explainRow("advice", table, "System tables cannot have views or indexes: use ALLOW FILTERING")]
+  if (filtered.definition.where.predicate !== null)
+    return [
+      explainRow(
+        "advice",
+        table,
+        "No key or index serves a SQL condition: use ALLOW FILTERING, preferably within one partition",
+      ),
+    ]
   const found = viewObstacle(filtered) ?? existingView(filtered) ?? newView(filtered)
   if (typeof found !== "string") return found
   return [explainRow("advice", table, `No view can serve this query as written: ${found}`), ...withoutView(filtered)]

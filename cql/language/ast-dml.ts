@@ -46,7 +46,10 @@ export interface SelectStatement {
   readonly isChecked?: true
 }
 
-/** One condition of HAVING. It holds if it holds for any of `values`, so IN is represented as = with several values. */
+/**
+ * One condition of HAVING. It holds if it holds for any of `values`, so IN is represented as = with several values.
+ * Any other SQL condition is represented as `condition = true`.
+ */
 export interface GroupCondition {
   readonly operand: Selectable
   readonly operator: ComparisonOperator

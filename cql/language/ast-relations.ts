@@ -1,5 +1,5 @@
 // Syntax tree types for the relations of a WHERE clause and the conditions of an IF clause.
-import type { Term } from "./ast-terms.ts"
+import type { Selectable, Term } from "./ast-terms.ts"
 
 export type ComparisonOperator = "=" | "<" | "<=" | ">" | ">=" | "!="
 
@@ -48,6 +48,8 @@ export type Relation =
   | { readonly kind: "tupleIn"; readonly columns: readonly string[]; readonly values: InValues }
   /** `expr(index, t)`. */
   | { readonly kind: "customIndex"; readonly index: QualifiedIndexName; readonly value: Term }
+  /** Any other boolean expression. Only materialized views accept it. */
+  | { readonly kind: "predicate"; readonly expression: Selectable }
 
 export interface QualifiedIndexName {
   readonly keyspace: string | null

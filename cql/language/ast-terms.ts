@@ -83,6 +83,8 @@ export interface FunctionNode<E> {
   readonly kind: "function"
   readonly name: FunctionName
   readonly arguments: readonly E[]
+  /** The condition of `FILTER (WHERE ...)`. It occurs only in Selectables. */
+  readonly filter?: E
 }
 /** `(type) a`. */
 export interface TypeHintNode<E> {
@@ -130,6 +132,7 @@ export interface ColumnNode {
 /** `COUNT(*)`; also written `COUNT(1)`. */
 export interface CountRowsNode {
   readonly kind: "countRows"
+  readonly filter?: Selectable
 }
 /** `WRITETIME(c)`, `MAXWRITETIME(c)`, `TTL(c)`; the operand is a column, an element, a slice or a field of one. */
 export interface CellAttributeNode {
@@ -157,6 +160,39 @@ export interface SliceNode {
   readonly to: Term | null
 }
 
+/** A SQL operator, which only materialized views accept. Its operands are in the order in which they are written. */
+export interface SqlNode {
+  readonly kind: "sql"
+  readonly operator: SqlOperator
+  readonly operands: readonly Selectable[]
+  /** True for IS NOT NULL, NOT BETWEEN, NOT IN, NOT LIKE and NOT CONTAINS. */
+  readonly isNegated?: true
+}
+
+export type SqlOperator =
+  | "or"
+  | "and"
+  | "not"
+  | "||"
+  | "="
+  | "!="
+  | "<"
+  | "<="
+  | ">"
+  | ">="
+  | "isNull"
+  | "between"
+  | "like"
+  | "contains"
+  | "containsKey"
+  | "in"
+  /** `a IN ?`. */
+  | "inList"
+  /** `CASE WHEN condition THEN result ... [ELSE result] END`. */
+  | "case"
+  /** `CASE subject WHEN value THEN result ... [ELSE result] END`. */
+  | "caseOf"
+
 export type Selectable =
   | Constant
   | NullTerm
@@ -177,3 +213,4 @@ export type Selectable =
   | FieldNode
   | ElementNode
   | SliceNode
+  | SqlNode

@@ -64,15 +64,18 @@ const RETURN = 13
 const DOT = 46
 
 /** Splits a statement into tokens. Throws SyntaxError, or InvalidRequestError if there are more than MAX_TOKENS. */
-export function tokenize(source: string): Tokens {
-  return new Lexer(source).run()
+export function tokenize(source: string, isSql = false): Tokens {
+  return new Lexer(source, isSql).run()
 }
 
 class Lexer {
   readonly #source: string
   readonly #list: Token[] = []
+  /** Whether `||` and `<>` are symbols. */
+  readonly #isSql: boolean
 
-  constructor(source: string) {
+  constructor(source: string, isSql: boolean) {
+    this.#isSql = isSql
     this.#source = source
   }
 
@@ -223,6 +226,8 @@ class Lexer {
       const pair = source.slice(start, start + 2)
       if (TWO_CHARACTERS.has(pair)) return this.#push(TOKEN.symbol, pair, start, start + 2)
     }
+    if (this.#isSql && (source.startsWith("||", start) || source.startsWith("<>", start)))
+      return this.#push(TOKEN.symbol, source.slice(start, start + 2), start, start + 2)
     const symbol = code < 128 ? (SYMBOLS[code] as string) : ""
     if (symbol === "")
       throw new SyntaxError(

@@ -4,11 +4,15 @@ import type { Term } from "./ast-terms.ts"
 import { parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { relationsOf } from "./conditions.ts"
+import { parseSelectable } from "./parse-selectables.ts"
 
 /**
  * Parses the relations after WHERE, which are joined by AND. `parseName` parses the column name that begins a relation.
+ * In SQL it is not used: a qualified name is a field selection, and so its relation is a predicate.
  */
 export function parseWhere(stream: TokenStream, parseName = parseColumn): Relation[] {
+  if (stream.isSql) return relationsOf(parseSelectable(stream))
   const relations = [parseRelation(stream, parseName)]
   while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
   return relations

@@ -2,17 +2,17 @@ import type { GroupCondition, Ordering, SelectStatement } from "./ast-dml.ts"
 import { parseOperator, parseWhere } from "./parse-relations.ts"
 import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
-import { parseTableName } from "./parse-types.ts"
+import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { TRUE_NODE } from "./conditions.ts"
+import { parseCqlOrSql } from "./sql-fallback.ts"
 
 /** Parses the rest of a statement after SELECT. */
 export function parseSelect(stream: TokenStream): SelectStatement {
   const json = takeModifier(stream, "json")
   const distinct = takeModifier(stream, "distinct")
-  const selectors = parseSelectors(stream)
-  stream.expectWord("from")
-  const table = parseTableName(stream)
+  const { selectors, table } = stream.isSql ? parseAliasedSource(stream) : parseSource(stream)
   const where = stream.takeWord("where") ? parseWhere(stream) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
@@ -42,11 +42,57 @@ export function parseSelect(stream: TokenStream): SelectStatement {
   }
 }
 
+type Source = Pick<SelectStatement, "selectors" | "table">
+
+function parseSource(stream: TokenStream): Source {
+  const selectors = parseSelectors(stream)
+  stream.expectWord("from")
+  return { selectors, table: parseTableName(stream) }
+}
+
+/** The selectors precede the alias that qualifies their columns, so they are parsed again once it is known. */
+function parseAliasedSource(stream: TokenStream): Source {
+  const backtrack = stream.checkpoint()
+  const isQualifiedStar = stream.isSymbol(".", 1) && stream.isSymbol("*", 2)
+  const parse = (): Source => {
+    if (isQualifiedStar) stream.skipTableAlias()
+    const selectors = parseSelectors(stream)
+    stream.expectWord("from")
+    const table = parseQualifiedName(stream, "table")
+    const isClause = ["group", "having", "per"].some((word) => stream.isWord(word))
+    stream.tableAlias = stream.takeWord("as") || (stream.isIdentifier() && !isClause) ? stream.identifier() : null
+    return { selectors, table }
+  }
+  stream.tableAlias = isQualifiedStar ? stream.text() : null
+  const source = parse()
+  if (stream.tableAlias === null && !isQualifiedStar) return source
+  backtrack()
+  return parse()
+}
+
 /** Parses an optional HAVING clause. Returns an empty object if there is none. */
 export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"> {
-  if (!stream.isWord("having")) return {}
+  if (!stream.takeWord("having")) return {}
+  return { having: stream.isSql ? parseSqlConditions(stream) : parseGroupConditions(stream) }
+}
+
+function parseSqlConditions(stream: TokenStream): GroupCondition[] {
+  const { at, markerCount } = stream
+  const operand = parseSelectable(stream)
+  const text = stream.sourceSince(at)
+  const general: GroupCondition[] = [{ operand, operator: "=", values: [TRUE_NODE], text }]
+  if (stream.markerCount > markerCount || stream.tableAlias !== null) return general
+  // A view stores this text apart from the rest of its definition, and must be validated as it will be read.
+  return parseCqlOrSql(text, (alone) => {
+    if (alone.isSql) return general
+    const conditions = parseGroupConditions(alone)
+    alone.expectEnd()
+    return conditions
+  })
+}
+
+function parseGroupConditions(stream: TokenStream): GroupCondition[] {
   const having: GroupCondition[] = []
-  stream.next()
   do {
     const from = stream.at
     const operand = parseSelectable(stream)
@@ -57,7 +103,7 @@ export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"
     if (isIn) stream.expectSymbol(")")
     having.push({ operand, operator, values, text: stream.sourceSince(from) })
   } while (stream.takeWord("and"))
-  return { having }
+  return having
 }
 
 /**
@@ -91,7 +137,7 @@ export function takeClause(stream: TokenStream, word: string): boolean {
 }
 
 function parseOrdering(stream: TokenStream): Ordering {
-  const column = stream.identifier()
+  const column = stream.columnName()
   const ann = stream.takeWords("ann", "of") ? parseTerm(stream) : null
   const descending = stream.takeWord("desc")
   if (!descending) stream.takeWord("asc")

@@ -8,6 +8,7 @@ import { TOKEN } from "./tokens.ts"
 import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { parseCase, parseSqlExpression, withFilter } from "./parse-sql.ts"
 
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
@@ -24,6 +25,10 @@ function parseSelector(stream: TokenStream): Selector {
 }
 
 export function parseSelectable(stream: TokenStream): Selectable {
+  return stream.isSql ? parseSqlExpression(stream, parseSum) : parseSum(stream)
+}
+
+function parseSum(stream: TokenStream): Selectable {
   stream.enter()
   let left = parseProduct(stream)
   let links = 0
@@ -97,7 +102,10 @@ function parseSubSelection(stream: TokenStream, operand: Selectable): Selectable
 function parseOperand(stream: TokenStream): Selectable {
   const leaf = parseLeaf(stream)
   if (leaf !== null) return leaf
-  if (stream.kind() !== TOKEN.symbol) return parseColumnOrCall(stream)
+  if (stream.kind() !== TOKEN.symbol) {
+    if (!stream.isSql) return parseColumnOrCall(stream)
+    return parseCase(stream, parseSelectable) ?? withFilter(stream, parseColumnOrCall(stream), parseSelectable)
+  }
   stream.enter()
   const group = parseBracketed(stream)
   stream.leave()
@@ -122,7 +130,7 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
     const special = parseSpecialCall(stream)
     if (special !== null) return special
   }
-  if (!isFunctionCall(stream)) return { kind: "column", name: stream.identifier() }
+  if (!isFunctionCall(stream)) return { kind: "column", name: stream.columnName() }
   const name = parseFunctionName(stream)
   stream.expectSymbol("(")
   if (stream.isSymbol("*")) throw stream.mismatch("')'")
@@ -143,7 +151,7 @@ function parseSpecialCall(stream: TokenStream): Selectable | null {
     case "ttl": {
       stream.next()
       stream.expectSymbol("(")
-      const operand = parseSuffixes(stream, { kind: "column", name: stream.identifier() })
+      const operand = parseSuffixes(stream, { kind: "column", name: stream.columnName() })
       stream.expectSymbol(")")
       return { kind: "cellAttribute", attribute: name, operand }
     }

@@ -9,6 +9,7 @@ import type { BindMarker, Constant, ConstantType, MapEntryNode, Term } from "./a
 import { TOKEN } from "./tokens.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { WORDS_AFTER_OPERANDS } from "./reserved-words.ts"
 
 export function parseTerm(stream: TokenStream): Term {
   // Fast path: most terms are a single token in a list.
@@ -181,7 +182,7 @@ function skipType(stream: TokenStream): boolean {
   }
 }
 
-function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
+export function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
   switch (stream.kind(ahead)) {
     case TOKEN.end:
       return false
@@ -190,6 +191,7 @@ function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
       // A colon either begins a named bind marker or follows a map key, as in {('a'): 1}.
       return "([{?".includes(stream.text(ahead)) || (stream.isSymbol(":", ahead) && stream.isIdentifier(ahead + 1))
     case TOKEN.word:
+      if (stream.isSql && WORDS_AFTER_OPERANDS.has(stream.text(ahead))) return false
       // GROUP and PER are valid identifiers, but here they begin a clause, as in k = ('a') GROUP BY.
       if (stream.isWord("group", ahead) && stream.isWord("by", ahead + 1)) return false
       if (stream.isWord("per", ahead) && stream.isWord("partition", ahead + 1)) return false

@@ -48,19 +48,29 @@ import {
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
+import { type AcceptsSql, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
 
-/** Parses one statement, with or without a trailing semicolon. Throws SyntaxError. */
-export function parseStatement(text: string): Statement {
-  return parseCounted(text).statement
+interface Counted {
+  readonly statement: Statement
+  readonly tokenCount: number
+}
+
+/**
+ * Parses one statement, with or without a trailing semicolon. Without `acceptsSql`, it must be plain CQL. Throws
+ * SyntaxError.
+ */
+export function parseStatement(text: string, acceptsSql?: AcceptsSql): Statement {
+  return parseCounted(text, acceptsSql).statement
 }
 
 /** Like `parseStatement`, but also returns the number of tokens. */
-export function parseCounted(text: string): { readonly statement: Statement; readonly tokenCount: number } {
-  const stream = new TokenStream(text)
-  const statement = parseAny(stream)
-  stream.expectEnd()
-  if (stream.hasManyLinks) checkTreeDepth(statement)
-  return { statement, tokenCount: stream.count }
+export function parseCounted(text: string, acceptsSql?: AcceptsSql): Counted {
+  try {
+    return parseChecked(new TokenStream(text))
+  } catch (error) {
+    if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error
+    return parseAsSql(text, parseChecked, acceptsSql, error)
+  }
 }
 
 /**
@@ -68,7 +78,16 @@ export function parseCounted(text: string): { readonly statement: Statement; rea
  * and stored deeper statements.
  */
 export function parseStored(text: string): Statement {
-  const stream = new TokenStream(text)
+  return parseCqlOrSql(text, parseWhole)
+}
+
+function parseChecked(stream: TokenStream): Counted {
+  const statement = parseWhole(stream)
+  if (stream.hasManyLinks || stream.isSql) checkTreeDepth(statement)
+  return { statement, tokenCount: stream.count }
+}
+
+function parseWhole(stream: TokenStream): Statement {
   const statement = parseAny(stream)
   stream.expectEnd()
   return statement

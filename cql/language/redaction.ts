@@ -48,7 +48,7 @@ export function abridged(text: string, maxLength: number): string {
 /** Returns the statement's kind, or null if the text does not parse. */
 function kindOf(text: string): Statement["kind"] | null {
   try {
-    return parseStatement(text).kind
+    return parseStatement(text, () => true).kind
   } catch {
     return null
   }

@@ -28,3 +28,8 @@ export const RESERVED_TYPE_NAMES: ReadonlySet<string> = new Set([
   "macaddr",
   "bitstring",
 ])
+
+/** The unreserved words that may follow an operand in a SQL expression. */
+export const WORDS_AFTER_OPERANDS: ReadonlySet<string> = new Set(
+  "between contains else end escape having like then union when".split(" "),
+)

@@ -17,6 +17,10 @@ const MAX_DEPTH = 200
 const MAX_LINKS = 1000
 
 export class TokenStream {
+  /** Whether the SQL extensions of materialized views are parsed (sql-fallback.ts). */
+  readonly isSql: boolean
+  /** The alias of a query's table, which may qualify its columns. */
+  tableAlias: string | null = null
   readonly #tokens: Tokens
   #at = 0
   #current: Token
@@ -25,8 +29,9 @@ export class TokenStream {
   #links = 0
   #totalLinks = 0
 
-  constructor(source: string) {
-    this.#tokens = tokenize(source)
+  constructor(source: string, isSql = false) {
+    this.isSql = isSql
+    this.#tokens = tokenize(source, isSql)
     this.#current = tokenAt(this.#tokens, 0)
   }
 
@@ -45,12 +50,24 @@ export class TokenStream {
   reset(at: number): void {
     this.#moveTo(at)
   }
+  /** Returns a function that backtracks to the current token, and also undoes the numbering of bind markers. */
+  checkpoint(): () => void {
+    const [at, markers] = [this.#at, this.#markers]
+    return () => {
+      this.#moveTo(at)
+      this.#markers = markers
+    }
+  }
   #moveTo(at: number): void {
     this.#at = at
     this.#current = this.#tokens.list[at] as Token
   }
   #token(ahead: number): Token {
     return ahead === 0 ? this.#current : tokenAt(this.#tokens, this.#at + ahead)
+  }
+  /** The number of bind markers consumed so far. */
+  get markerCount(): number {
+    return this.#markers
   }
   /** Allocates the index of the next bind marker. */
   nextMarker(): number {
@@ -125,6 +142,15 @@ export class TokenStream {
   identifier(): string {
     if (!this.isIdentifier()) throw this.noAlternative()
     return this.next()
+  }
+
+  /** Consumes `tableAlias` and a dot, if they are next. */
+  skipTableAlias(): void {
+    if (this.text() === this.tableAlias && this.isIdentifier() && this.isSymbol(".", 1)) this.#moveTo(this.#at + 2)
+  }
+  columnName(): string {
+    this.skipTableAlias()
+    return this.identifier()
   }
 
   /** Consumes the name of a keyspace, table, index or role. A bind marker in its place gets a specific error. */

@@ -20,7 +20,7 @@ import { compileSelection } from "../select/selection.ts"
 import { BindVariables, orderValues } from "../terms/bind-variables.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { columnNode, selectorOf } from "../select/expression-tree.ts"
+import { columnNode, selectorOf, usesSql } from "../select/expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
 import { callsToken, isSafeRewrite } from "./rewrite-safety.ts"
@@ -55,6 +55,7 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
       ? basePlanOrError
       : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan)) throw basePlanOrError
+  if (described.definition.where.predicate !== null) return compileSelect(statement, context)
   const query = normalizeQuery(statement, table, context)
   // A view without aggregates is worth using only if the base table cannot serve the query without ALLOW FILTERING.
   const failsWithoutFiltering = !(
@@ -78,13 +79,15 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
 
 /**
  * Returns false for queries that depend on the base table's partitions or row order, and for queries that restrict an
- * indexed column, because an index may compare values differently.
+ * indexed column, because an index may compare values differently. Queries with SQL expressions are not rewritten.
  */
 function isRewritable(
-  { distinct, perPartitionLimit, limit, orderBy, having, where }: SelectStatement,
+  { distinct, perPartitionLimit, limit, orderBy, having, where, selectors, groupBy }: SelectStatement,
   table: TableSchema,
 ): boolean {
   if (distinct || perPartitionLimit !== null || having !== undefined || table.descriptor.compact === true) return false
+  const expressions = [...(selectors ?? []).map(({ selectable }) => selectable), ...groupBy]
+  if (table.view !== null && expressions.some(usesSql)) return false
   if ((limit !== null && orderBy.length === 0) || orderBy.some(({ ann }) => ann !== null)) return false
   return where.every(
     (relation) => "column" in relation && !table.indexes.some(({ column }) => column.name === relation.column),

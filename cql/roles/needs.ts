@@ -10,6 +10,7 @@ import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
+import { columnsTestedBy } from "../select/expression-tree.ts"
 
 /**
  * Every authenticated user may read these keyspaces, and the READABLE_TABLES of the `system` keyspace, because drivers
@@ -60,9 +61,7 @@ function testedColumns(statement: Statement): readonly string[] {
   if (statement.kind === "update" || statement.kind === "delete")
     return statement.conditions.map(({ column }) => column)
   if (statement.kind !== "select") return []
-  const restricted = statement.where.flatMap((relation) =>
-    "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
-  )
+  const restricted = statement.where.flatMap(columnsTestedBy)
   // GROUP BY floor(column, ...) reveals values too, because the client chooses the group boundaries.
   const bucketed = statement.groupBy.filter(({ kind }) => kind !== "column").flatMap(bareColumns)
   const ranked = statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)

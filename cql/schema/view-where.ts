@@ -187,6 +187,7 @@ export function checkedRelation(
     case "element":
     case "tupleComparison":
     case "tupleIn":
+    case "predicate":
       throw new InvalidRequestError(
         "The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or use IS NOT NULL",
       )

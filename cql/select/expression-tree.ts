@@ -3,16 +3,20 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
-import { TokenStream } from "../language/token-stream.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import { WORDS_AFTER_OPERANDS } from "../language/reserved-words.ts"
+import { parseCqlOrSql } from "../language/sql-fallback.ts"
 import { typeNodeText } from "../values/types.ts"
 import { functionNameCql, negatedCql, termCql } from "../terms/term-text.ts"
+import { bindsLoosely, sqlText } from "./sql-text.ts"
 
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
-  const stream = new TokenStream(text)
-  const node = parseSelectable(stream)
-  stream.expectEnd()
-  return node
+  return parseCqlOrSql(text, (stream) => {
+    const node = parseSelectable(stream)
+    stream.expectEnd()
+    return node
+  })
 }
 
 export function columnNode(name: string): Selectable {
@@ -65,29 +69,86 @@ export function columnsIn(node: Selectable): string[] {
   return [...new Set(nodesIn(node).flatMap((each) => (each.kind === "column" ? [each.name] : [])))]
 }
 
+/** Returns the names of the columns that a relation tests. */
+export function columnsTestedBy(relation: Relation): readonly string[] {
+  if (relation.kind === "predicate") return columnsIn(relation.expression)
+  return relation.kind === "customIndex" ? [] : "columns" in relation ? relation.columns : [relation.column]
+}
+
+/** Replaces `alias.c`, which the parser reads as a field selection, with the column `c`. */
+export function withoutQualifier(node: Selectable, alias: string): Selectable {
+  return replaceNodes(node, (each) =>
+    each.kind === "field" && each.operand.kind === "column" && each.operand.name === alias
+      ? columnNode(each.field)
+      : null,
+  )
+}
+
+/** Whether the node calls coalesce() or nullif(), which are compiled like SQL operators. */
+export function isSqlCall(node: Selectable): boolean {
+  if (node.kind !== "function") return false
+  const { keyspace, name } = node.name
+  return (name === "coalesce" || name === "nullif") && (keyspace ?? "system") === "system"
+}
+
+/** Whether the expression has a SQL operator, a FILTER, coalesce(), nullif(), or a constant that CQL cannot type. */
+export function usesSql(node: Selectable): boolean {
+  const isSql = (each: Selectable): boolean =>
+    each.kind === "sql" ||
+    "filter" in each ||
+    isSqlCall(each) ||
+    (each.kind === "cast" && ["constant", "null"].includes(each.operand.kind))
+  return node.kind === "constant" || nodesIn(node).some(isSql)
+}
+
+/** Returns the operands of all SQL operators in the expression. In a view definition they are null if they fail. */
+export function sqlOperandsIn(node: Selectable): Set<Selectable> {
+  return new Set(
+    nodesIn(node).flatMap((each) =>
+      each.kind === "sql" ? each.operands : each.kind === "function" && isSqlCall(each) ? each.arguments : [],
+    ),
+  )
+}
+
 /**
- * Prints the expression as CQL that parses back to the same tree. No parentheses are added, because the tree already
- * has them as one-element tuples.
+ * Prints the expression as CQL that parses back to the same tree. The tree has its parentheses as one-element
+ * tuples, and more are added only around SQL operators that need them.
  */
 export function expressionCql(node: Selectable): string {
-  const list = (nodes: readonly Selectable[]): string => nodes.map(expressionCql).join(", ")
+  return printed(node, false)
+}
+
+/** The texts of SQL operators. Each is compiled with its text as its name, which would otherwise take quadratic time. */
+const sqlTexts = new WeakMap<Selectable, string>()
+
+function printed(node: Selectable, isInSql: boolean): string {
+  const text = (part: Selectable): string => printed(part, isInSql)
+  const tight = (part: Selectable): string => (bindsLoosely(part) ? `(${text(part)})` : text(part))
+  const list = (nodes: readonly Selectable[]): string => nodes.map(text).join(", ")
   switch (node.kind) {
     case "constant":
     case "null":
     case "marker":
       return termCql(node)
     case "column":
-      return quoteIdentifier(node.name)
+      return isInSql && isSqlKeyword(node.name) ? `"${node.name}"` : quoteIdentifier(node.name)
+    case "sql":
+      if (!sqlTexts.has(node))
+        sqlTexts.set(
+          node,
+          sqlText(node, (operand) => printed(operand, true)),
+        )
+      return sqlTexts.get(node) as string
     case "countRows":
-      return "count(*)"
+      return `count(*)${filterText(node.filter)}`
     case "cellAttribute":
-      return `${node.attribute}(${expressionCql(node.operand)})`
+      return `${node.attribute}(${text(node.operand)})`
     case "field":
-      return `${expressionCql(node.operand)}.${quoteIdentifier(node.field)}`
+      return `${tight(node.operand)}.${quoteIdentifier(node.field)}`
     case "element":
-      return `${expressionCql(node.operand)}[${expressionCql(node.key)}]`
+      return `${tight(node.operand)}[${text(node.key)}]`
     case "slice":
-      return `${expressionCql(node.operand)}[${[node.from, node.to].map((bound) => (bound === null ? "" : expressionCql(bound))).join(" .. ")}]`
+      return `${tight(node.operand)}[${[node.from, node.to].map((bound) => (bound === null ? "" : text(bound))).join(" .. ")}]`
     case "list":
       return `[${list(node.elements)}]`
     case "set":
@@ -95,20 +156,28 @@ export function expressionCql(node: Selectable): string {
     case "tuple":
       return `(${list(node.elements)})`
     case "map":
-      return `{${node.entries.map(({ key, value }) => `${expressionCql(key)}: ${expressionCql(value)}`).join(", ")}}`
+      return `{${node.entries.map(({ key, value }) => `${text(key)}: ${text(value)}`).join(", ")}}`
     case "udt":
-      return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${expressionCql(value)}`).join(", ")}}`
+      return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${text(value)}`).join(", ")}}`
     case "function":
-      return `${functionNameCql(node.name)}(${list(node.arguments)})`
+      return `${functionNameCql(node.name)}(${list(node.arguments)})${filterText(node.filter)}`
     case "typeHint":
-      return `(${typeNodeText(node.type)}) ${expressionCql(node.operand)}`
+      return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":
-      return `CAST(${expressionCql(node.operand)} AS ${typeNodeText(node.type)})`
+      return `CAST(${text(node.operand)} AS ${typeNodeText(node.type)})`
     case "arithmetic":
-      return `${expressionCql(node.left)} ${node.operator} ${expressionCql(node.right)}`
+      return `${tight(node.left)} ${node.operator} ${tight(node.right)}`
     case "negation":
-      return negatedCql(expressionCql(node.operand))
+      return negatedCql(tight(node.operand))
   }
+}
+
+function filterText(filter: Selectable | undefined): string {
+  return filter === undefined ? "" : ` FILTER (WHERE ${printed(filter, true)})`
+}
+
+function isSqlKeyword(name: string): boolean {
+  return name === "case" || name === "key" || WORDS_AFTER_OPERANDS.has(name)
 }
 
 /**

@@ -73,7 +73,7 @@ function groupedColumn(table: TableSchema, selectable: Selectable): ColumnSchema
   const columns =
     selectable.kind === "function" ? selectable.arguments.filter((argument) => argument.kind === "column") : []
   const [only] = columns
-  if (selectable.kind !== "function" || only === undefined || columns.length > 1)
+  if (selectable.kind !== "function" || selectable.filter !== undefined || only === undefined || columns.length > 1)
     throw new InvalidRequestError("Group by currently only supports columns of the PRIMARY KEY")
   const column = columnNamed(table, only.name)
   if (column.kind !== "clustering")

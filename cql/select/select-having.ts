@@ -1,29 +1,23 @@
 // HAVING: conditions on a group's computed values. The coordinator evaluates them when the group is complete. A null
 // value satisfies no condition.
-import type { TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"
 import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
-import type { ComparisonOperator } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { referencesDuration } from "../values/types.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
-import { nodesIn, replaceNodes } from "./expression-tree.ts"
+import { columnNode, nodesIn, replaceNodes } from "./expression-tree.ts"
 import type { FilterSource } from "./row-filter.ts"
 import type { Expression } from "./select-expression.ts"
-
-/** For each operator, the signs of a comparison result that satisfy it. */
-const SIGNS: Readonly<Record<ComparisonOperator, readonly number[]>> = {
-  "=": [0],
-  "!=": [-1, 1],
-  "<": [-1],
-  "<=": [-1, 0],
-  ">": [1],
-  ">=": [0, 1],
-}
+import { TRUE_NODE, sqlNode } from "../language/conditions.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { SATISFIES } from "./sql-logic.ts"
+import { needsSqlTyping } from "./sql-types.ts"
+import { compilePredicate } from "./where-predicates.ts"
 
 /** Returns the statement's HAVING conditions, with aliases replaced by the expressions that they name. */
 export function havingOf({ having = [], selectors }: Pick<SelectStatement, "having" | "selectors">): GroupCondition[] {
@@ -43,8 +37,17 @@ export function compileHaving(
 ): FilterSource[] {
   return conditions.map(({ operator, values }, slot): FilterSource => {
     const { name, type } = operands[slot] as Expression
+    if (values[0] === TRUE_NODE && typeName(type) !== "boolean")
+      throw new InvalidRequestError(`A condition must be of type boolean, but got ${name} of type ${typeName(type)}`)
     if (operator !== "=" && operator !== "!=" && referencesDuration(type)) {
       throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
+    }
+    if (context.allowsSql === true && values.some((value) => needsSqlTyping(value, type, context))) {
+      // Test the operand's value as if it were the only column of a row.
+      const column: ColumnSchema = { ...(table.partitionKey[0] as ColumnSchema), name, type, hidden: null }
+      const row = { ...table, columnByName: new Map([[name, column]]) }
+      const condition = sqlNode(values.length > 1 ? "in" : operator, [columnNode(name), ...values])
+      return compilePredicate(row, [condition], context).filter(() => slot)
     }
     const terms = values.map((value) => compileTerm(value, columnReceiver(table, { name, type }), context))
     const compare = compareValues(type)
@@ -57,9 +60,7 @@ export function compileHaving(
       return (group) => {
         const value = group.value(slot)
         if (value === null) return false
-        return wanted.some((other) =>
-          SIGNS[operator].includes(Math.sign(compare(value, 0, value.length, other, 0, other.length))),
-        )
+        return wanted.some((other) => SATISFIES[operator](compare(value, 0, value.length, other, 0, other.length)))
       }
     }
   })

@@ -16,7 +16,7 @@ import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
+import { columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
 import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
 import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
@@ -49,9 +49,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const clientSchema = shownTable(table)
   const across = isAcrossGroups(query, clientSchema, context) ? compileAcrossGroups(query, clientSchema, context) : null
   const definition = groupsDefinition(table)
-  const conditions = query.where.filter((relation) =>
-    columnsOf(relation).some((name) => columnNamed(clientSchema, name).kind === "regular"),
-  )
+  const conditions = query.where.filter((relation) => testsGroups(relation, clientSchema))
   const where = query.where.filter((relation) => !conditions.includes(relation))
   const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)
@@ -140,9 +138,16 @@ function groupFilters(
   if (query.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
   // These conditions cost the same as HAVING, which needs no ALLOW FILTERING either.
   const options = { ...query, allowFiltering: true }
-  const { filters, conditions } = compileWhere(clientSchema, query.where, options, { ...context, table: clientSchema })
+  const { filters, conditions, predicate } = compileWhere(clientSchema, query.where, options, {
+    ...context,
+    table: clientSchema,
+  })
   const compiled = filters.map((filter) => compileFilter(filter, slotOf))
-  return [...compiled, ...compileConditions(conditions, slotOf, () => null)]
+  return [
+    ...compiled,
+    ...compileConditions(conditions, slotOf, () => null),
+    ...(predicate === null ? [] : [predicate.filter(slotOf)]),
+  ]
 }
 
 function selectorOf(column: ColumnSchema): Selector {
@@ -153,6 +158,9 @@ function nodeOf({ name }: ColumnSchema): Selectable {
   return { kind: "column", name }
 }
 
-function columnsOf(relation: Relation): readonly string[] {
-  return relation.kind === "customIndex" ? [] : "columns" in relation ? relation.columns : [relation.column]
+/** Whether the relation tests whole groups. One on key columns alone selects the stored rows instead. */
+function testsGroups(relation: Relation, clientSchema: TableSchema): boolean {
+  const names = columnsTestedBy(relation)
+  if (relation.kind === "predicate" && names.length === 0) return true
+  return names.some((name) => columnNamed(clientSchema, name).kind === "regular")
 }

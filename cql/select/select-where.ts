@@ -28,6 +28,8 @@ import {
 import { compileLike } from "./select-like.ts"
 import { type IndexUse, type Searchable, chooseIndex, coversAll, indexesFor, isIndexedVector } from "./select-index.ts"
 import type { TermContext } from "../terms/term.ts"
+import { type WherePredicate, compilePredicate } from "./where-predicates.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 
 const NEEDS_FILTERING =
   "Cannot execute this query as it might involve data filtering and thus may have unpredictable performance. " +
@@ -44,6 +46,8 @@ export interface WhereClause {
   readonly clustering: readonly KeyRestriction[]
   readonly filters: readonly Restriction[]
   readonly conditions: readonly CollectionCondition[]
+  /** The SQL conditions of a query on a view, which also filter rows. */
+  readonly predicate: WherePredicate | null
   /** True if any clustering column is restricted, whether in `clustering` or by a filter. */
   readonly restrictsClustering: boolean
   readonly restrictsRegulars: boolean
@@ -126,7 +130,21 @@ export function compileWhere(
   if (usesIndex && partition.some(({ kind }) => kind === "in")) {
     throw new InvalidRequestError("Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
   }
-  return buildWhereClause(planning, { all, conditions, partition, clustering, others, keys, prefix, rest }, usesIndex)
+  const grouped = { all, conditions, partition, clustering, others, keys, prefix, rest }
+  const where = buildWhereClause(planning, grouped, usesIndex)
+  const { predicates } = collector
+  return predicates.length === 0 ? where : filteredBy(where, compilePredicate(table, predicates, context), filtering)
+}
+
+function filteredBy(where: WhereClause, predicate: WherePredicate, filtering: boolean): WhereClause {
+  if (!filtering) throw new InvalidRequestError(NEEDS_FILTERING)
+  const kinds = predicate.columns.map(({ kind }) => kind)
+  return {
+    ...where,
+    predicate,
+    restrictsClustering: where.restrictsClustering || kinds.includes("clustering"),
+    restrictsRegulars: where.restrictsRegulars || kinds.includes("regular"),
+  }
 }
 
 /** The restrictions of a WHERE clause, grouped by the kind of column that they restrict. */
@@ -162,6 +180,7 @@ function buildWhereClause(
     token,
     clustering: prefix,
     conditions,
+    predicate: null,
     usesIndex,
     index:
       !usesIndex || (keys !== null && (isOneRow || table.clustering.length === 0))
@@ -278,6 +297,8 @@ function collect(
       throw new InvalidRequestError(`Unsupported restriction: ${columnNamed(table, relation.column).name} IS NOT NULL`)
     case "like":
       return into.add(compileLike(table, relation, context, forWrite))
+    case "predicate":
+      return void into.predicates.push(relation.expression)
     case "customIndex":
       throw refuseExpression(table, relation.index.name)
   }
@@ -297,6 +318,7 @@ function refuseExpression(table: TableSchema, name: string): InvalidRequestError
 /** Collects restrictions, merging those on the same columns. */
 class Collector {
   readonly conditions: CollectionCondition[] = []
+  readonly predicates: Selectable[] = []
   token: TokenRestriction | null = null
   readonly #restrictions: Restriction[] = []
   /** The index of the first restriction of each column. */

@@ -24,9 +24,10 @@ import type { SlowRows } from "./adaptive-batch-size.ts"
 import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 import { aggregateIndexes } from "./view-aggregates.ts"
-import { findTable } from "../terms/find-table.ts"
+import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { joinTables } from "./joined-row.ts"
+import { withPredicates } from "./where-predicates.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -44,19 +45,26 @@ interface CompiledClauses extends Pick<
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
 export function compileSelect(written: SelectStatement, context: CompileContext): SelectPlan {
-  const clauses = compileClauses(written, context)
+  const clauses = acceptsSql(written.table, context)
+    ? compileSqlClauses(written, context)
+    : compileClauses(written, context)
   const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
   const { limit, perPartitionLimit } = clauses
   const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
   const filterColumns = [
-    ...new Set([...where.filters.flatMap(({ columns }) => columns), ...where.conditions.map(({ column }) => column)]),
+    ...new Set([
+      ...where.filters.flatMap(({ columns }) => columns),
+      ...where.conditions.map(({ column }) => column),
+      ...(where.predicate?.columns ?? []),
+    ]),
   ]
   const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
   const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
     ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(table, filter))),
     ...compileConditions(where.conditions, slotOf, (condition) => analyzingIndex(table, condition)),
+    ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
   ]
   return new SelectPlan(
     {
@@ -95,6 +103,12 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
   )
 }
 
+function compileSqlClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
+  const table = shownTable(findTable(written.table, context))
+  const where = withPredicates(table, written.where, { ...context, table })
+  return compileClauses({ ...written, where }, { ...context, allowsSql: true })
+}
+
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */
 function compileClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
   const stored = findTable(written.table, context)
@@ -102,7 +116,9 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const table = join === null ? stored : shownTable(stored)
   const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
   const statement = groups?.statement ?? written
-  const termContext: TermContext = { ...context, table, viewNodes: groups?.viewNodes }
+  // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
+  const allowsSql = context.allowsSql === true || groups !== null
+  const termContext: TermContext = { ...context, table, allowsSql, viewNodes: groups?.viewNodes }
   const having = groups?.having ?? havingOf(written)
   const selectionOf = (): Selection =>
     compileSelection(table, statement, termContext, [
@@ -154,10 +170,11 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
 
 /**
  * Returns the batching settings if rows are expensive to process, otherwise null. A user-defined function may run for
- * 200 ms per row by default, and an analyzer a few microseconds per word.
+ * 200 ms per row by default, and an analyzer a few microseconds per word. A SQL condition may be of any size.
  */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }
+  if (where.predicate !== null && table.view?.groups === undefined) return { functions, first: 256 }
   return [...where.filters, ...where.conditions].some((filter) => analyzingIndex(table, filter) !== null)
     ? { functions, first: 256 }
     : null

@@ -17,7 +17,7 @@ import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../fu
 import { type NumericName, numericName } from "../values/numbers.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
-import type { FunctionNode, Selectable, Term, TypeHintNode } from "../language/ast-terms.ts"
+import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term, TypeHintNode } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
 import type { BoundValues } from "../request.ts"
 import { nullOnFailure } from "./failing-expressions.ts"
@@ -33,6 +33,15 @@ import { selectedText, termText } from "../terms/term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import { expressionCql } from "./expression-tree.ts"
+import {
+  conditionExpression,
+  isBuiltInSqlCall,
+  misplacedFilter,
+  sqlExpression,
+  withoutFilter,
+} from "./sql-expressions.ts"
+import { type OperandCompiler, peerOperands } from "./sql-operands.ts"
 
 export class SelectableCompiler {
   readonly fetched: ColumnSchema[] = []
@@ -42,6 +51,8 @@ export class SelectableCompiler {
   readonly #slots = new Map<ColumnSchema, number>()
   readonly #table: TableSchema
   readonly #context: TermContext
+  /** The number of SQL operators around the node being compiled. Their operands may never be evaluated. */
+  #sqlDepth = 0
 
   constructor(table: TableSchema, context: TermContext) {
     this.#table = table
@@ -92,26 +103,51 @@ export class SelectableCompiler {
     return this.#context.viewNodes?.has(node) === true ? nullOnFailure(expression) : expression
   }
 
+  /** Like `compile`, for an expression that must be a boolean. */
+  condition(node: Selectable): Expression {
+    return conditionExpression(node, this.#operandCompiler())
+  }
+
+  #operandCompiler(): OperandCompiler {
+    return {
+      context: this.#context,
+      terms: this.terms,
+      compile: (node) => this.compile(node),
+      isLiteral: isTerm,
+      literal: (term, type) => this.#termExpression(term, type, "[operand]"),
+    }
+  }
+
+  #sql(node: SqlNode | FunctionNode<Selectable>): Expression {
+    this.#sqlDepth++
+    const expression = sqlExpression(node, this.#operandCompiler())
+    this.#sqlDepth--
+    return expression
+  }
+
+  #anyCall(node: FunctionNode<Selectable> | CountRowsNode): Expression {
+    if (node.filter !== undefined) {
+      const call = withoutFilter(node, node.filter)
+      const expression = this.#function(call)
+      const last = this.aggregates.at(-1)
+      if (last?.node !== call || last.function.keyspace !== undefined) throw misplacedFilter(node)
+      return { ...expression, name: expressionCql(node) }
+    }
+    if (node.kind === "function") return isBuiltInSqlCall(node, this.#context) ? this.#sql(node) : this.#function(node)
+    return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
+  }
+
   #compile(node: Selectable): Expression {
     switch (node.kind) {
+      case "sql":
+        return this.#sql(node)
       case "column":
         return this.column(columnNamed(this.#table, node.name))
       case "countRows":
-        return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
       case "function":
-        return this.#function(node)
-      case "cast": {
-        const operand = this.compile(node.operand)
-        const type = resolveTypeNode(node.type, this.#context)
-        // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
-        const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
-        if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
-        return this.#call(
-          castFunction(operand.type, type, operand.name),
-          [operand],
-          `cast(${operand.name} as ${typeName(type)})`,
-        )
-      }
+        return this.#anyCall(node)
+      case "cast":
+        return this.#cast(node)
       case "cellAttribute":
         this.needsCells = true
         return cellAttributeExpression(this.#table, node, this, this.#context.hidesMasked)
@@ -159,8 +195,24 @@ export class SelectableCompiler {
       case "set":
         return this.#elements(node)
       default:
-        throw this.#untyped(node)
+        if (node.kind !== "constant" || this.#context.allowsSql !== true) throw this.#untyped(node)
+        return peerOperands([node], this.#operandCompiler())[0] as Expression
     }
+  }
+
+  #cast(node: Extract<Selectable, { kind: "cast" }>): Expression {
+    if (node.operand.kind === "null" && this.#context.allowsSql === true)
+      return this.#typeHint({ ...node, kind: "typeHint" })
+    const operand = this.compile(node.operand)
+    const type = resolveTypeNode(node.type, this.#context)
+    // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
+    const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
+    if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
+    return this.#call(
+      castFunction(operand.type, type, operand.name),
+      [operand],
+      `cast(${operand.name} as ${typeName(type)})`,
+    )
   }
 
   /** Compiles a term for a type; returns its index in the scope's terms. */
@@ -184,7 +236,7 @@ export class SelectableCompiler {
     calculate: (values: readonly (Uint8Array | null)[]) => Uint8Array | null,
   ): Expression | null {
     const terms = operands.flatMap(({ term }) => (term === undefined ? [] : [this.terms[term] as CompiledTerm]))
-    if (terms.length === 0 || terms.length < operands.length) return null
+    if (terms.length === 0 || terms.length < operands.length || this.#sqlDepth > 0) return null
     const receiver = columnReceiver(this.#table, { name, type })
     // Only the folded term uses the operands. Blank out their own entries, so that each is evaluated once however long
     // the chain.

@@ -86,7 +86,7 @@ const NO_TERMS: readonly Buffer[] = []
  * Evaluates the selection's terms. The values are copied, because rows are computed after the request's buffer has been
  * reused.
  */
-export function bindTerms(selection: Selection, values: BoundValues): readonly (Buffer | null)[] {
+export function bindTerms(selection: Pick<Selection, "terms">, values: BoundValues): readonly (Buffer | null)[] {
   if (selection.terms.length === 0) return NO_TERMS
   return selection.terms.map((term) => {
     const value = term.value(values)

@@ -23,6 +23,7 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
 import type { SelectPlan } from "./select-plan.ts"
 import { compileSelect } from "./select.ts"
+import { acceptsSql } from "../terms/find-table.ts"
 
 export const NOW_SECONDS = 1_700_000_000
 
@@ -225,7 +226,7 @@ export class SelectSandbox extends SchemaSandbox {
 
   compile(text: string): { plan: SelectPlan; variables: BindVariables } {
     const variables = new BindVariables()
-    const statement = parseStatement(text) as SelectStatement
+    const statement = parseStatement(text, (table) => acceptsSql(table, this)) as SelectStatement
     return {
       plan: compileSelect(statement, {
         schema: this.schema,

@@ -88,6 +88,7 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     table: view,
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
+    allowsSql: true,
   }
   const { statement, having } = groupsDefinition(view)
   return compileSelection(

@@ -30,3 +30,12 @@ export function findTable(name: TableName, context: Pick<CompileContext, "schema
   if (table === null || isHiddenView(table)) throw new InvalidRequestError(`table ${name.name} does not exist`)
   return table
 }
+
+/** Whether SQL is allowed in a query on the named table or, if `name` is null, in a view definition. */
+export function acceptsSql(
+  name: TableName | null,
+  { schema, keyspace, functions }: Pick<CompileContext, "schema" | "keyspace" | "functions">,
+): boolean {
+  if (functions.hasViewExtensions !== true) return false
+  return name === null || schema.table(name.keyspace ?? keyspace ?? "", name.name)?.kind === "view"
+}

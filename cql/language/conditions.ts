@@ -1,0 +1,146 @@
+// Converts between the two forms of a WHERE clause: a boolean SQL expression, and CQL's list of relations. Only CQL's
+// relations can select keys and slices, so every conjunct that has such a form is given it.
+import { InvalidRequestError } from "../errors.ts"
+import type { ComparisonOperator, InValues, Relation } from "./ast-relations.ts"
+import type { Selectable, SqlNode, SqlOperator, Term } from "./ast-terms.ts"
+
+/** For each comparison, the one that means the same with its operands swapped. */
+const MIRRORED = { "=": "=", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" } as const
+
+export const TRUE_NODE: Term = { kind: "constant", type: "boolean", text: "true" }
+
+export function sqlNode(operator: SqlOperator, operands: readonly Selectable[], isNegated = false): SqlNode {
+  return isNegated ? { kind: "sql", operator, operands, isNegated } : { kind: "sql", operator, operands }
+}
+
+export function isComparison(operator: string): operator is ComparisonOperator {
+  return Object.hasOwn(MIRRORED, operator)
+}
+
+export function withoutParentheses(node: Selectable): Selectable {
+  return node.kind === "tuple" && node.elements.length === 1 ? withoutParentheses(node.elements[0] as Selectable) : node
+}
+
+/** Splits a condition at its outermost ANDs. */
+export function conjunctsOf(condition: Selectable): Selectable[] {
+  const node = withoutParentheses(condition)
+  return node.kind === "sql" && node.operator === "and" ? node.operands.flatMap(conjunctsOf) : [node]
+}
+
+/** Joins conditions with AND. */
+export function allOf(conditions: readonly Selectable[]): Selectable {
+  return conditions.length > 1 ? sqlNode("and", conditions) : (conditions[0] ?? TRUE_NODE)
+}
+
+export function relationsOf(condition: Selectable): Relation[] {
+  return conjunctsOf(condition).flatMap((expression): Relation[] => {
+    const relations = expression.kind === "sql" ? cqlRelations(expression) : [null]
+    return relations.every((relation) => relation !== null) ? relations : [{ kind: "predicate", expression }]
+  })
+}
+
+/** Returns a relation as a boolean expression. Throws InvalidRequestError for a custom index expression. */
+export function conditionOf(relation: Relation): Selectable {
+  const column = (name: string): Selectable => ({ kind: "column", name })
+  const among = (left: Selectable, values: InValues): Selectable =>
+    values.kind === "marker" ? sqlNode("inList", [left, values.marker]) : sqlNode("in", [left, ...values.values])
+  switch (relation.kind) {
+    case "predicate":
+      return relation.expression
+    case "comparison":
+      return sqlNode(relation.operator, [column(relation.column), relation.value])
+    case "in":
+      return among(column(relation.column), relation.values)
+    case "contains":
+      return sqlNode(relation.key ? "containsKey" : "contains", [column(relation.column), relation.value])
+    case "like":
+      return sqlNode("like", [column(relation.column), relation.value])
+    case "isNotNull":
+      return sqlNode("isNull", [column(relation.column)], true)
+    case "element":
+      return sqlNode(relation.operator, [
+        { kind: "element", operand: column(relation.column), key: relation.key },
+        relation.value,
+      ])
+    case "token":
+      return sqlNode(relation.operator, [
+        { kind: "function", name: { keyspace: null, name: "token" }, arguments: relation.columns.map(column) },
+        relation.value,
+      ])
+    case "tupleComparison":
+      return sqlNode(relation.operator, [{ kind: "tuple", elements: relation.columns.map(column) }, relation.value])
+    case "tupleIn":
+      return among({ kind: "tuple", elements: relation.columns.map(column) }, relation.values)
+    case "customIndex":
+      throw new InvalidRequestError("A custom index expression cannot be part of another expression")
+  }
+}
+
+/** Whether the node is valid where CQL expects a value: it has no columns and no SQL syntax. */
+export function isCqlTerm(node: Selectable): node is Term {
+  switch (node.kind) {
+    case "constant":
+    case "null":
+    case "marker":
+      return true
+    case "list":
+    case "set":
+    case "tuple":
+      return node.elements.every(isCqlTerm)
+    case "map":
+      return node.entries.every(({ key, value }) => isCqlTerm(key) && isCqlTerm(value))
+    case "udt":
+      return node.fields.every(({ value }) => isCqlTerm(value))
+    case "function":
+      return node.filter === undefined && node.arguments.every(isCqlTerm)
+    case "typeHint":
+    case "cast":
+    case "negation":
+      return isCqlTerm(node.operand)
+    case "arithmetic":
+      return isCqlTerm(node.left) && isCqlTerm(node.right)
+    default:
+      return false
+  }
+}
+
+/** Returns the relations that together mean the same as the node. A null stands for one that CQL cannot express. */
+function cqlRelations({ operator, operands, isNegated }: SqlNode): (Relation | null)[] {
+  const [first, second, third] = operands as readonly [Selectable, Selectable, Selectable]
+  const left = withoutParentheses(first)
+  if (isNegated === true)
+    return [operator === "isNull" && left.kind === "column" ? { kind: "isNotNull", column: left.name } : null]
+  if (isComparison(operator))
+    return [comparison(left, operator, second) ?? comparison(withoutParentheses(second), MIRRORED[operator], first)]
+  if (operator === "between") return [comparison(left, ">=", second), comparison(left, "<=", third)]
+  const terms = operands.slice(1)
+  if (!terms.every(isCqlTerm)) return [null]
+  const value = second as Term
+  if (operator === "in") return [membership(left, { kind: "values", values: terms })]
+  if (operator === "inList") return [membership(left, { kind: "marker", marker: value })]
+  if (left.kind !== "column" || terms.length !== 1) return [null]
+  if (operator === "contains" || operator === "containsKey")
+    return [{ kind: "contains", column: left.name, key: operator === "containsKey", value }]
+  return [operator === "like" ? { kind: "like", column: left.name, value } : null]
+}
+
+function comparison(left: Selectable, operator: ComparisonOperator, value: Selectable): Relation | null {
+  if (!isCqlTerm(value)) return null
+  if (left.kind === "column") return { kind: "comparison", column: left.name, operator, value }
+  if (left.kind === "element" && left.operand.kind === "column")
+    return { kind: "element", column: left.operand.name, key: left.key, operator, value }
+  const isToken =
+    left.kind === "function" && left.name.name === "token" && left.name.keyspace === null && left.filter === undefined
+  const columns = isToken ? columnNames(left.arguments) : left.kind === "tuple" ? columnNames(left.elements) : null
+  return columns === null ? null : { kind: isToken ? "token" : "tupleComparison", columns, operator, value }
+}
+
+function membership(left: Selectable, values: InValues): Relation | null {
+  if (left.kind === "column") return { kind: "in", column: left.name, values }
+  const columns = left.kind === "tuple" ? columnNames(left.elements) : null
+  return columns === null ? null : { kind: "tupleIn", columns, values }
+}
+
+function columnNames(nodes: readonly Selectable[]): string[] | null {
+  return nodes.length > 0 && nodes.every((node) => node.kind === "column") ? nodes.map(({ name }) => name) : null
+}

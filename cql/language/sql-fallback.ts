@@ -1,0 +1,56 @@
+// Chooses between the two grammars. Text is parsed as CQL first, so that valid CQL keeps its meaning and no word
+// becomes reserved. Only after a syntax error is it parsed again with the SQL extensions of materialized views, and
+// only if they are allowed. Otherwise the error is Cassandra's.
+import { SyntaxError } from "../errors.ts"
+import type { TableName } from "./ast-dml.ts"
+import { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
+
+/** Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. */
+export type AcceptsSql = (table: TableName | null) => boolean
+
+/** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
+export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
+  const parsed = attempt(() => parse(new TokenStream(text)))
+  return parsed instanceof SyntaxError ? parse(new TokenStream(text, true)) : parsed
+}
+
+/** Parses a statement that failed as CQL with `cqlError`. Throws that error if the statement may not contain SQL. */
+export function parseAsSql<T>(
+  text: string,
+  parse: (stream: TokenStream) => T,
+  accepts: AcceptsSql,
+  cqlError: SyntaxError,
+): T {
+  const stream = attempt(() => new TokenStream(text, true))
+  if (stream instanceof SyntaxError) throw cqlError
+  const isDefinition = stream.isWord("create") && stream.isWord("materialized", 1)
+  const table = isDefinition ? null : queriedTable(stream)
+  if ((!isDefinition && table === null) || !accepts(table)) throw cqlError
+  return parse(stream)
+}
+
+/** Returns the result of `parse`, or the SyntaxError that it throws. */
+function attempt<T>(parse: () => T): T | SyntaxError {
+  try {
+    return parse()
+  } catch (error) {
+    if (error instanceof SyntaxError) return error
+    throw error
+  }
+}
+
+/** Finds the table of a SELECT without parsing the statement. Returns null for other statements. */
+function queriedTable(stream: TokenStream): TableName | null {
+  if (!stream.isWord("select", stream.isWord("explain") ? 1 : 0)) return null
+  for (let at = 0, depth = 0; stream.kind(at) !== TOKEN.end; at++) {
+    if (stream.isSymbol("(", at)) depth++
+    if (stream.isSymbol(")", at)) depth--
+    if (depth > 0 || !stream.isWord("from", at)) continue
+    const first = stream.text(at + 1)
+    return stream.isSymbol(".", at + 2)
+      ? { keyspace: first, name: stream.text(at + 3) }
+      : { keyspace: null, name: first }
+  }
+  return null
+}

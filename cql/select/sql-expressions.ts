@@ -1,0 +1,184 @@
+// Compiles the SQL expressions of materialized views. AND, OR, CASE and COALESCE evaluate their operands from left to
+// right, and only as far as the result needs them, so that an earlier operand can guard against a division by zero.
+import type { CqlType } from "../../data/cql-type.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { castFunction } from "../functions/cast.ts"
+import type { CountRowsNode, FunctionNode, Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
+import { TRUE_NODE, sqlNode, withoutParentheses } from "../language/conditions.ts"
+import { expressionCql, isSqlCall } from "./expression-tree.ts"
+import type { Expression, Scope } from "./select-expression.ts"
+import { BOOLEAN, type Test, combine, isTrue, truthOf, truthValue } from "./sql-logic.ts"
+import { type OperandCompiler, described, operandBeside, operandOfType, peerOperands } from "./sql-operands.ts"
+import { comparisonTest, compileComparisons, containsTest, inListTest, inTest, likeTest } from "./sql-predicates.ts"
+import { caseParts } from "./sql-text.ts"
+import { TEXT, commonType, isText, widening } from "./sql-types.ts"
+import type { TermContext } from "../terms/term.ts"
+
+type Unnamed = Omit<Expression, "name">
+
+/** Compiles a SQL operator, or a call of coalesce() or nullif(). Throws InvalidRequestError. */
+export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler: OperandCompiler): Expression {
+  const name = expressionCql(node)
+  if (node.kind === "function")
+    return { name, ...(node.name.name === "nullif" ? nullIf : coalesce)(node.arguments, compiler) }
+  const { operator, operands } = node
+  if (operator === "case" || operator === "caseOf") return { name, ...caseExpression(node, compiler) }
+  if (operator === "||") return { name, ...concatenation(operands, compiler) }
+  const test = testOf(operator, operands, compiler)
+  const isNegated = operator === "not" || node.isNegated === true
+  return { name, type: BOOLEAN, evaluate: (scope) => truthValue(test(scope), isNegated) }
+}
+
+/** Whether the call means SQL's coalesce() or nullif(). In a query, a user-defined function of that name comes first. */
+export function isBuiltInSqlCall(node: FunctionNode<Selectable>, context: TermContext): boolean {
+  if (context.allowsSql !== true || !isSqlCall(node)) return false
+  if (node.name.keyspace !== null || "inDefinition" in node.name || "isViewDefinition" in context.functions) return true
+  const { functions = [], aggregates = [] } = context.schema.keyspaces.get(context.table?.keyspace ?? "") ?? {}
+  return ![...functions, ...aggregates].some(({ name }) => name === node.name.name)
+}
+
+export function conditionExpression(node: Selectable, compiler: OperandCompiler): Expression {
+  return operandOfType(node, BOOLEAN, "A condition", compiler)
+}
+
+/**
+ * Rewrites `f(a) FILTER (WHERE c)` as `f(CASE WHEN c THEN a END)`. Native aggregates skip nulls, so their states need
+ * not know about filters.
+ */
+export function withoutFilter(
+  call: FunctionNode<Selectable> | CountRowsNode,
+  filter: Selectable,
+): FunctionNode<Selectable> {
+  const isCount = call.kind === "countRows"
+  return {
+    kind: "function",
+    name: isCount ? { keyspace: "system", name: "count" } : call.name,
+    arguments: (isCount ? [TRUE_NODE] : call.arguments).map((argument) => sqlNode("case", [filter, argument])),
+  }
+}
+
+export function misplacedFilter(call: Selectable): InvalidRequestError {
+  return new InvalidRequestError(
+    `FILTER is only supported on native aggregate functions (got ${expressionCql(call)}): use CASE instead`,
+  )
+}
+
+/** Compiles a boolean operator, without its negation. */
+function testOf(
+  operator: Exclude<SqlOperator, "case" | "caseOf" | "||">,
+  nodes: readonly Selectable[],
+  compiler: OperandCompiler,
+): Test {
+  switch (operator) {
+    case "or":
+    case "and":
+    case "not": {
+      const conditions = nodes.map((node) => conditionExpression(node, compiler))
+      return (scope) => combine(operator === "or", conditions, (condition) => truthOf(condition.evaluate(scope)))
+    }
+    case "isNull": {
+      const [operand] = peerOperands(nodes, compiler) as [Expression]
+      return (scope) => operand.evaluate(scope) === null
+    }
+    case "between":
+      return comparisonTest(nodes, [">=", "<="], compiler)
+    case "in":
+      return inTest(nodes, compiler)
+    case "inList":
+      return inListTest(nodes, compiler)
+    case "like":
+      return likeTest(nodes, compiler)
+    case "contains":
+    case "containsKey":
+      return containsTest(nodes, operator === "containsKey", compiler)
+    default:
+      return comparisonTest(nodes, [operator], compiler)
+  }
+}
+
+function caseExpression({ operator, operands }: SqlNode, compiler: OperandCompiler): Unnamed {
+  const { subject, tests, results } = caseParts(operator, operands)
+  const choose = subject === undefined ? firstTrue(tests, compiler) : firstEqual([subject, ...tests], compiler)
+  const { type, values } = alternatives("CASE", results, compiler)
+  return {
+    type,
+    evaluate: (scope) => {
+      const chosen = choose(scope)
+      return values[chosen < 0 ? tests.length : chosen]?.(scope) ?? null
+    },
+  }
+}
+
+function firstTrue(nodes: readonly Selectable[], compiler: OperandCompiler): (scope: Scope) => number {
+  const conditions = nodes.map((node) => conditionExpression(node, compiler))
+  return (scope) => conditions.findIndex((condition) => isTrue(condition.evaluate(scope)))
+}
+
+function firstEqual(nodes: readonly Selectable[], compiler: OperandCompiler): (scope: Scope) => number {
+  const { subject, tests } = compileComparisons(nodes, [], compiler)
+  return (scope) => {
+    const value = subject.evaluate(scope)
+    return tests.findIndex((test) => test(value, scope) === true)
+  }
+}
+
+function coalesce(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
+  if (nodes.length === 0) throw new InvalidRequestError("COALESCE needs at least one argument")
+  const { type, values } = alternatives("COALESCE", nodes, compiler)
+  return { type, evaluate: (scope) => values.reduce<Uint8Array | null>((found, next) => found ?? next(scope), null) }
+}
+
+function nullIf(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
+  if (nodes.length !== 2) throw new InvalidRequestError(`NULLIF needs two arguments, but got ${nodes.length}`)
+  const { subject, tests } = compileComparisons(nodes, [], compiler)
+  return {
+    type: subject.type,
+    evaluate: (scope) => {
+      const value = subject.evaluate(scope)
+      return tests[0]?.(value, scope) === true ? null : value
+    },
+  }
+}
+
+/** Compiles the possible results of CASE or COALESCE, converted to their common type. */
+function alternatives(
+  keyword: string,
+  nodes: readonly Selectable[],
+  compiler: OperandCompiler,
+): { readonly type: CqlType; readonly values: readonly Expression["evaluate"][] } {
+  const operands = peerOperands(nodes, compiler)
+  let { type } = operands[0] as Expression
+  for (const operand of operands) {
+    const common = commonType(type, operand.type)
+    if (common === null)
+      throw new InvalidRequestError(`${keyword} cannot return both ${typeName(type)} and ${described(operand)}`)
+    type = common
+  }
+  const values = operands.map((operand): Expression["evaluate"] => {
+    const widen = widening(operand.type, type, compiler.context.functions)
+    return (scope) => {
+      const value = operand.evaluate(scope)
+      return value === null ? null : widen(value)
+    }
+  })
+  return { type, values }
+}
+
+function concatenation(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
+  const operands = nodes.map((node) =>
+    withoutParentheses(node).kind === "constant" ? compiler.compile(node) : operandBeside(node, TEXT, compiler),
+  )
+  if (!operands.some(({ type }) => isText(type)))
+    throw new InvalidRequestError(`|| needs an operand of type text, but got ${operands.map(described).join(" and ")}`)
+  const parts = operands.map((operand) => ({ operand, cast: castFunction(operand.type, TEXT, operand.name) }))
+  const { functions } = compiler.context
+  return {
+    type: TEXT,
+    evaluate: (scope) => {
+      const texts = parts.map(({ operand, cast }) => cast.execute([operand.evaluate(scope)], functions))
+      return texts.every((text) => text !== null) ? Buffer.concat(texts) : null
+    },
+  }
+}

@@ -1,0 +1,191 @@
+// Compiles the SQL operators that test values: comparisons, BETWEEN, IN, LIKE and CONTAINS.
+import { partitionPoint } from "../../data/arrays.ts"
+import { asBuffer } from "../../data/bytes.ts"
+import type { CqlType } from "../../data/cql-type.ts"
+import { unpackCollection } from "../../data/types/collections.ts"
+import { unpackTuple } from "../../data/types/tuples.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { ComparisonOperator } from "../language/ast-relations.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { withoutParentheses } from "../language/conditions.ts"
+import { testType } from "../terms/value-compatibility.ts"
+import { referencesDuration } from "../values/types.ts"
+import type { Expression, Scope } from "./select-expression.ts"
+import { type LikeMatcher, likeMatcher } from "./sql-like.ts"
+import { SATISFIES, type Test, type Truth, combine } from "./sql-logic.ts"
+import {
+  type OperandCompiler,
+  described,
+  oncePerRequest,
+  operandBeside,
+  operandOfType,
+  peerOperands,
+} from "./sql-operands.ts"
+import { type Order, TEXT, orderOf } from "./sql-types.ts"
+
+type Value = Uint8Array | null
+type Typed = Pick<Expression, "name" | "type">
+type Comparison = (a: Value, b: Value) => Truth
+
+/** A value and the operands that it is compared with. */
+export interface Comparisons {
+  readonly subject: Expression
+  readonly others: readonly Expression[]
+  /** For each of `others`, a function that evaluates it and compares the subject's value with it. */
+  readonly tests: readonly ((value: Value, scope: Scope) => Truth)[]
+}
+
+/** Compares the first node with each of the others. Where `operators` has no entry, the operator is `=`. */
+export function compileComparisons(
+  nodes: readonly Selectable[],
+  operators: readonly ComparisonOperator[],
+  compiler: OperandCompiler,
+): Comparisons {
+  const [subject, ...others] = peerOperands(nodes, compiler) as [Expression, ...Expression[]]
+  const compile = hasRow(nodes, compiler) ? rowComparison : comparison
+  const tests = others.map((other, at) => {
+    const compare = compile(operators[at] ?? "=", subject, other, compiler)
+    return (value: Value, scope: Scope): Truth => compare(value, other.evaluate(scope))
+  })
+  return { subject, others, tests }
+}
+
+/** Compiles a comparison, or the two of BETWEEN. */
+export function comparisonTest(
+  nodes: readonly Selectable[],
+  operators: readonly ComparisonOperator[],
+  compiler: OperandCompiler,
+): Test {
+  return combined(false, compileComparisons(nodes, operators, compiler))
+}
+
+export function inTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+  const comparisons = compileComparisons(nodes, [], compiler)
+  const { subject, others } = comparisons
+  const isSortable = others.every(({ term, type }) => term !== undefined && testType(type, subject.type) === "exact")
+  if (!isSortable || hasRow(nodes, compiler)) return combined(true, comparisons)
+  return searchTest(subject, others, (scope) => others.map((other) => other.evaluate(scope)), compiler)
+}
+
+/** Compiles `a IN ?`. */
+export function inListTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+  const subject = compiler.compile(nodes[0] as Selectable)
+  const list = operandBeside(nodes[1] as Selectable, { kind: "list", element: subject.type, frozen: false }, compiler)
+  const elements = oncePerRequest([list], (scope): readonly Value[] => {
+    const value = list.evaluate(scope)
+    return value === null ? [null] : unpackCollection(asBuffer(value))
+  })
+  if (!hasRow(nodes, compiler)) return searchTest(subject, [list], elements, compiler)
+  const equals = rowComparison("=", subject, subject, compiler)
+  return (scope) => {
+    const row = subject.evaluate(scope)
+    return combine(true, elements(scope), (element) => equals(row, element))
+  }
+}
+
+export function likeTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+  const operands = nodes.map((node) => operandOfType(node, TEXT, "An operand of LIKE", compiler))
+  const [subject, ...pattern] = operands as [Expression, ...Expression[]]
+  // An invalid constant pattern fails the statement, even if there are no rows.
+  matcherOf(pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null))
+  const matcher = oncePerRequest(pattern, (scope) => matcherOf(pattern.map((part) => part.evaluate(scope))))
+  return (scope) => {
+    const value = subject.evaluate(scope)
+    return value === null ? null : (matcher(scope)?.(asBuffer(value).toString()) ?? null)
+  }
+}
+
+export function containsTest(nodes: readonly Selectable[], isKey: boolean, compiler: OperandCompiler): Test {
+  const collection = compiler.compile(nodes[0] as Selectable)
+  const { type, name } = collection
+  if (type.kind !== "map" && (isKey || (type.kind !== "list" && type.kind !== "set")))
+    throw new InvalidRequestError(`Cannot use CONTAINS${isKey ? " KEY" : ""} on ${described(collection)}`)
+  const element = type.kind !== "map" ? type.element : isKey ? type.key : type.value
+  const wanted = operandBeside(nodes[1] as Selectable, element, compiler)
+  const order = checkedOrder({ name: `an element of ${name}`, type: element }, wanted, compiler)
+  const isSearched = (at: number): boolean => type.kind !== "map" || at % 2 === (isKey ? 0 : 1)
+  return (scope) => {
+    const whole = collection.evaluate(scope)
+    const value = wanted.evaluate(scope)
+    if (whole === null || value === null) return null
+    return unpackCollection(asBuffer(whole)).some((part, at) => isSearched(at) && order(part, value) === 0)
+  }
+}
+
+function combined(decisive: boolean, { subject, tests }: Comparisons): Test {
+  return (scope) => {
+    const value = subject.evaluate(scope)
+    return value === null ? null : combine(decisive, tests, (test) => test(value, scope))
+  }
+}
+
+/** IN by binary search. REQUIRES: `valuesOf` reads only `terms`, and returns values of the subject's type. */
+function searchTest(
+  subject: Expression,
+  terms: readonly Expression[],
+  valuesOf: (scope: Scope) => readonly Value[],
+  compiler: OperandCompiler,
+): Test {
+  const order = checkedOrder(subject, subject, compiler)
+  const listOf = oncePerRequest(terms, (scope) => {
+    const values = valuesOf(scope)
+    return { sorted: values.filter((value) => value !== null).sort(order), hasNull: values.includes(null) }
+  })
+  return (scope) => {
+    const value = subject.evaluate(scope)
+    if (value === null) return null
+    const { sorted, hasNull } = listOf(scope)
+    const found = sorted[partitionPoint(sorted, (each) => order(each, value) < 0)]
+    if (found !== undefined && order(found, value) === 0) return true
+    return hasNull ? null : false
+  }
+}
+
+function comparison(operator: ComparisonOperator, left: Typed, right: Typed, compiler: OperandCompiler): Comparison {
+  const order = checkedOrder(left, right, compiler)
+  if (operator !== "=" && operator !== "!=" && referencesDuration(left.type))
+    throw new InvalidRequestError(`Cannot use ${operator} on ${described(left)}: durations have no order`)
+  const satisfies = SATISFIES[operator]
+  return (a, b) => (a === null || b === null ? null : satisfies(order(a, b)))
+}
+
+/** Whether any node is a row such as `(a, b)`. A null in a row is unknown, whereas in a stored tuple it sorts first. */
+function hasRow(nodes: readonly Selectable[], compiler: OperandCompiler): boolean {
+  return nodes.some((node) => withoutParentheses(node).kind === "tuple" && !compiler.isLiteral(node))
+}
+
+function rowComparison(operator: ComparisonOperator, left: Typed, right: Typed, compiler: OperandCompiler): Comparison {
+  const [first, second] = [left.type, right.type]
+  if (first.kind !== "tuple" || second.kind !== "tuple" || first.elements.length !== second.elements.length)
+    throw incomparable(left, right)
+  const fields = first.elements.map((type, at) => {
+    const a = { name: `a part of ${left.name}`, type }
+    const b = { name: `a part of ${right.name}`, type: second.elements[at] as CqlType }
+    return { at, equals: comparison("=", a, b, compiler), holds: comparison(operator, a, b, compiler) }
+  })
+  return (leftRow, rightRow) => {
+    if (leftRow === null || rightRow === null) return null
+    const a = unpackTuple(asBuffer(leftRow))
+    const b = unpackTuple(asBuffer(rightRow))
+    const test = ({ at, holds }: (typeof fields)[number]): Truth => holds(a[at] ?? null, b[at] ?? null)
+    if (operator === "=" || operator === "!=") return combine(operator === "!=", fields, test)
+    const deciding = fields.find(({ at, equals }) => equals(a[at] ?? null, b[at] ?? null) !== true)
+    return deciding === undefined ? SATISFIES[operator](0) : test(deciding)
+  }
+}
+
+function checkedOrder(left: Typed, right: Typed, { context }: OperandCompiler): Order {
+  const order = orderOf(left.type, right.type, context.functions)
+  if (order === null) throw incomparable(left, right)
+  return order
+}
+
+function incomparable(left: Typed, right: Typed): InvalidRequestError {
+  return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}`)
+}
+
+function matcherOf(parts: readonly Value[]): LikeMatcher | null {
+  if (!parts.every((part) => part !== null)) return null
+  const [pattern = "", escape = ""] = parts.map((part) => asBuffer(part).toString())
+  return likeMatcher(pattern, escape)
+}

@@ -1,0 +1,110 @@
+// The type rules of SQL operators: the type that a literal takes, the common type of alternatives, and the order of
+// values of different types. Values of one type compare as they do in a key, so that a filter agrees with a slice.
+import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
+import { compareValues } from "../../data/types/type-operations.ts"
+import { arithmeticType } from "../functions/arithmetic.ts"
+import { castFunction } from "../functions/cast.ts"
+import type { FunctionContext } from "../functions/context.ts"
+import type { Term } from "../language/ast-terms.ts"
+import { testType } from "../terms/value-compatibility.ts"
+import { preferredType } from "../values/literals.ts"
+import {
+  type NumericName,
+  decodeAsNumber,
+  decodeInteger,
+  encodeInteger,
+  isInteger,
+  numericName,
+  parseInteger,
+} from "../values/numbers.ts"
+import { BindVariables } from "../terms/bind-variables.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import type { TermContext } from "../terms/term.ts"
+import { InvalidRequestError } from "../errors.ts"
+
+export type Order = (a: Uint8Array, b: Uint8Array) => number
+
+export const TEXT = nativeType("text")
+/** Types whose values are all values of another type. */
+const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
+  ascii: "text",
+  timeuuid: "uuid",
+  date: "timestamp",
+}
+
+export function isText(type: CqlType): boolean {
+  return testType(type, TEXT) !== "none"
+}
+
+/** The type of a literal or bind marker beside a value of type `other`. A number that does not fit keeps its own. */
+export function typeBeside(term: Term, other: CqlType): CqlType {
+  const name = numericName(other)
+  if (name === null || !isInteger(name) || term.kind !== "constant") return other
+  if (term.type === "float") return nativeType(preferredType(term))
+  if (term.type !== "integer") return other
+  const value = parseInteger(term.text)
+  return decodeInteger(encodeInteger(name, value)) === value ? other : nativeType(preferredType(term))
+}
+
+/**
+ * Whether a term that is compared with a value of this type needs SQL's rules, because CQL's reject it. Examples are
+ * 1.5 for an int, `(1)` and `coalesce(?, 0)`.
+ */
+export function needsSqlTyping(term: Term, type: CqlType, context: TermContext): boolean {
+  if (term.kind === "constant" || term.kind === "marker") return typeBeside(term, type) !== type
+  try {
+    compileTerm(term, { keyspace: "", table: "", name: "", type }, { ...context, variables: new BindVariables() })
+    return false
+  } catch (error) {
+    if (error instanceof InvalidRequestError) return true
+    throw error
+  }
+}
+
+/** Returns the type that holds the values of both, or null if there is none. */
+export function commonType(a: CqlType, b: CqlType): CqlType | null {
+  if (testType(a, b) === "exact") return a
+  const [first, second] = [numericName(a), numericName(b)]
+  if (first !== null && second !== null) return nativeType(arithmeticType(first, second))
+  if (a.kind !== "native" || b.kind !== "native") return null
+  return WIDER[a.name] === b.name ? b : WIDER[b.name] === a.name ? a : null
+}
+
+/** Returns the conversion to a common type. An empty value stays empty. */
+export function widening(from: CqlType, to: CqlType, functions: FunctionContext): (value: Uint8Array) => Uint8Array {
+  if (testType(from, to) === "exact" || typeName(to) === "uuid") return (value) => value
+  const cast = castFunction(from, to, typeName(from))
+  return (value) => cast.execute([value], functions) ?? value
+}
+
+/** Returns null if values of the two types cannot be compared. */
+export function orderOf(left: CqlType, right: CqlType, functions: FunctionContext): Order | null {
+  const type = commonType(left, right)
+  if (type === null) return null
+  const [first, second] = [numericName(left), numericName(right)]
+  if (first !== null && second !== null && first !== second) {
+    const isExactDecimal = [first, second].includes("decimal") && (isInteger(first) || isInteger(second))
+    if (!isExactDecimal) return numberOrder(first, second)
+  }
+  const compare = compareValues(type)
+  const widenLeft = widening(left, type, functions)
+  const widenRight = widening(right, type, functions)
+  return (leftValue, rightValue) => {
+    const a = widenLeft(leftValue)
+    const b = widenRight(rightValue)
+    return compare(a, 0, a.length, b, 0, b.length)
+  }
+}
+
+/** Integers are not rounded. As within one type, an empty value is the least and NaN the greatest. */
+function numberOrder(left: NumericName, right: NumericName): Order {
+  const decode = (name: NumericName, value: Uint8Array): number | bigint =>
+    isInteger(name) ? decodeInteger(value) : decodeAsNumber(name, value)
+  return (leftValue, rightValue) => {
+    if (leftValue.length === 0 || rightValue.length === 0) return leftValue.length - rightValue.length
+    const a = decode(left, leftValue)
+    const b = decode(right, rightValue)
+    return a < b ? -1 : a > b ? 1 : Number(Number.isNaN(a)) - Number(Number.isNaN(b))
+  }
+}

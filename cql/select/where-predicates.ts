@@ -1,0 +1,93 @@
+// The SQL conditions in the WHERE clause of a query on a view. They never select keys or slices: like CQL's filters,
+// they test each merged row.
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
+import { allOf, conditionOf } from "../language/conditions.ts"
+import type { TermContext } from "../terms/term.ts"
+import type { FilterSource } from "./row-filter.ts"
+import type { Scope } from "./select-expression.ts"
+import { columnNamed } from "./select-restriction.ts"
+import { SelectableCompiler } from "./selectable.ts"
+import { bindTerms } from "./selection.ts"
+import { isTrue } from "./sql-logic.ts"
+import { needsSqlTyping } from "./sql-types.ts"
+
+export interface WherePredicate {
+  readonly columns: readonly ColumnSchema[]
+  /** `slotOf` returns the reader's slot for a column. */
+  filter(slotOf: (column: ColumnSchema) => number): FilterSource
+}
+
+/** Turns the relations that CQL can parse but not execute, such as `a != 1`, into predicates. */
+export function withPredicates(table: TableSchema, relations: readonly Relation[], context: TermContext): Relation[] {
+  // CQL allows one lower and one upper bound for each column. An equality counts as both.
+  const lower = new Set<string>()
+  const upper = new Set<string>()
+  const isRepeated = (relation: Relation): boolean => {
+    if (relation.kind !== "comparison" && relation.kind !== "in") return false
+    const operator = relation.kind === "in" ? "=" : relation.operator
+    const bounds = operator === "=" ? [lower, upper] : operator.startsWith(">") ? [lower] : [upper]
+    if (bounds.some((columns) => columns.has(relation.column))) return true
+    for (const columns of bounds) columns.add(relation.column)
+    return false
+  }
+  return relations.map((relation) =>
+    needsSql(table, relation, context) || isRepeated(relation)
+      ? { kind: "predicate", expression: conditionOf(relation) }
+      : relation,
+  )
+}
+
+/** Compiles the conjunction of the conditions. Throws InvalidRequestError. */
+export function compilePredicate(
+  table: TableSchema,
+  conditions: readonly Selectable[],
+  context: TermContext,
+): WherePredicate {
+  // Like any restriction, it tests real values, and so needs SELECT_MASKED (roles/needs.ts).
+  const compiler = new SelectableCompiler(table, { ...context, hidesMasked: false })
+  const condition = compiler.condition(allOf(conditions))
+  if (compiler.aggregates.length > 0)
+    throw new InvalidRequestError("Aggregate functions are not allowed in WHERE: use HAVING")
+  if (compiler.needsCells)
+    throw new InvalidRequestError("writetime() and ttl() are not allowed in WHERE: select them instead")
+  return {
+    columns: compiler.fetched,
+    filter(slotOf) {
+      const slots = compiler.fetched.map(slotOf)
+      return (values) => {
+        const terms = bindTerms(compiler, values)
+        return (read) => {
+          const row: Scope["row"] = { value: (slot) => read.value(slots[slot] as number), cells: () => [] }
+          return isTrue(condition.evaluate({ row, terms, aggregates: [], nowSeconds: 0 }))
+        }
+      }
+    },
+  }
+}
+
+function needsSql(table: TableSchema, relation: Relation, context: TermContext): boolean {
+  if ("operator" in relation && relation.operator === "!=") return true
+  const isMistyped = (name: string, value: Term): boolean =>
+    needsSqlTyping(value, columnNamed(table, name).type, context)
+  switch (relation.kind) {
+    case "like":
+    case "isNotNull":
+      return true
+    case "element":
+      return relation.operator !== "="
+    case "comparison":
+      return isMistyped(relation.column, relation.value)
+    case "in":
+      return (
+        relation.values.kind === "values" && relation.values.values.some((value) => isMistyped(relation.column, value))
+      )
+    case "tupleComparison":
+    case "tupleIn":
+      return relation.columns.some((name) => columnNamed(table, name).kind !== "clustering")
+    default:
+      return false
+  }
+}
