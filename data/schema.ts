@@ -33,9 +33,9 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
 /**
  * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
- * COMPACT STORAGE table.
+ * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
  */
-export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact"
+export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId
@@ -182,6 +182,8 @@ export interface ViewDescriptor {
    * earlier rules (cql/schema/view-rules.ts).
    */
   readonly rules?: 2
+  /** Set if releases below FEATURE_LEVEL.sqlViews could misread the view (coordinator/cluster/required-release.ts). */
+  readonly needsSqlViews?: true
   /**
    * If set, only the values count towards the size limit of the view's clustering. Otherwise each column counts four
    * more bytes.

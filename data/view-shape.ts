@@ -4,7 +4,16 @@
 // that the base row matched the key; an entry without one is a retraction. Virtual cells are unselected base cells,
 // stored without their values to keep the row alive. See view-entry.ts and docs/reference/glossary.md.
 import { Buffer, assert } from "../runtime/pure.ts"
-import type { ColumnId, ComputedColumn, TableId, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
+import type {
+  ColumnDescriptor,
+  ColumnId,
+  ComputedColumn,
+  TableDescriptor,
+  TableId,
+  TableSchema,
+  ViewDescriptor,
+  ViewFilter,
+} from "./schema.ts"
 import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
 import { ValueParts } from "./types/value-parts.ts"
@@ -125,6 +134,12 @@ function buildShape(view: TableSchema): ViewShape {
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,
   }
+}
+
+/** Returns the hidden column that computes a view's read condition (cql/select/read-condition.ts), or null. */
+export function conditionColumn({ view, columns }: TableDescriptor): ColumnDescriptor | null {
+  if (view === null) return null
+  return (view.join?.columns ?? columns).find(({ hidden }) => hidden === "condition") ?? null
 }
 
 /** Returns the ids of the view's base table and, for a join, of the right table. */

@@ -6,7 +6,7 @@
 //    times. This is idempotent: the replicas' copies merge, and an interrupted restore can be run again.
 // 4. Create the views and roles. Views are built from their base tables and then verified.
 import { setTimeout } from "node:timers/promises"
-import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { type RequiredRelease, requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
@@ -18,6 +18,7 @@ import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { mutationsOf } from "../../storage/snapshot-rows.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupManifest, partsOf, readManifest } from "../../node/admin/backup-manifest.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 /** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
 const MUTATION_BYTES = 512 * 1024
@@ -44,26 +45,27 @@ export async function restoreBackup(
   for (const { items } of mutationsIn(directory, manifest)) rows += items
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
-  const view = viewWithNewRules(manifest.schema)
-  if (view !== null) await checkUpgraded(target, view)
+  await checkUpgraded(target, requiredRelease(manifest.schema))
   await askNode(target, "restoretables", factor, definitions)
   for (const body of toRequestBodies(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
   await askNode(target, "restorerest", factor, definitions)
   return { rows, manifest }
 }
 
-/**
- * Throws if the target runs an older release. `view` names a view in the backup that older releases would accept but
- * maintain by different rules (see viewWithNewRules). An older release is recognized by its lack of the `restorecheck`
- * operation. An upgraded node checks the other members itself.
- */
-async function checkUpgraded(target: Target, view: string): Promise<void> {
+/** Throws if the target's release is too old for a view in the backup. An upgraded node checks the other members. */
+async function checkUpgraded(target: Target, { level, view }: RequiredRelease): Promise<void> {
+  if (level === FEATURE_LEVEL.none || (await featureLevelOf(target)) >= level) return
+  throw new Error(
+    `Restoring materialized view ${view} requires every node to be upgraded: ${target.host} runs an older release`,
+  )
+}
+
+async function featureLevelOf(target: Target): Promise<number> {
   try {
-    await askNode(target, "restorecheck", [])
+    return Number((await askNode(target, "restorecheck", []))["featureLevel"])
   } catch (error) {
     if (!(error as Error).message.startsWith("there is no operation")) throw error
-    const message = `Restoring materialized view ${view} requires every node to be upgraded`
-    throw new Error(`${message}: ${target.host} runs an older release`, { cause: error })
+    return FEATURE_LEVEL.none
   }
 }
 

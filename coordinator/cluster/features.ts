@@ -12,10 +12,12 @@ export const FEATURE_LEVEL = {
   viewRules: 2,
   /** The requests and responses that make reads of views and indexes cost no more than their results. */
   readShortcuts: 3,
+  /** Views whose definitions use SQL beyond CQL (`ViewDescriptor.needsSqlViews`). */
+  sqlViews: 4,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.readShortcuts
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.sqlViews
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {

@@ -1,20 +1,36 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
-// follows newer rules for IS NOT NULL and grouping, but would return different rows. Once the schema has such a view,
-// older releases must therefore not join the cluster, open its data directories or restore its backups.
-import type { SchemaDescriptor } from "../../data/schema.ts"
-import { FEATURE_LEVEL } from "./features.ts"
+// uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
+// therefore not join the cluster, open its data directories or restore its backups.
+import type { SchemaDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 
-/** The qualified name of a view that requires FEATURE_LEVEL.viewRules, or null if there is none. */
-export function viewWithNewRules({ keyspaces }: SchemaDescriptor): string | null {
+export interface RequiredRelease {
+  /** The lowest FEATURE_LEVEL at which a node understands every view. */
+  readonly level: number
+  /** The qualified name of a view that needs this level. It is empty for FEATURE_LEVEL.none. */
+  readonly view: string
+}
+
+export function requiredRelease({ keyspaces }: SchemaDescriptor): RequiredRelease {
+  let required: RequiredRelease = { level: FEATURE_LEVEL.none, view: "" }
   for (const { name, tables } of keyspaces) {
-    const found = tables.find(({ view }) => view?.rules !== undefined)
-    if (found !== undefined) return `${name}.${(tables.find(({ id }) => id === found.view?.partOf) ?? found).name}`
+    for (const table of tables) {
+      const level = levelOf(table.view)
+      if (level <= required.level) continue
+      required = { level, view: `${name}.${(tables.find(({ id }) => id === table.view?.partOf) ?? table).name}` }
+    }
   }
-  return null
+  return required
 }
 
 /** The reason why a node with this feature level cannot be a member, or null if it can. */
-export function whyTooOld(schema: SchemaDescriptor, level: number): string | null {
-  const view = level >= FEATURE_LEVEL.viewRules ? null : viewWithNewRules(schema)
-  return view === null ? null : `materialized view ${view} requires a newer release than the node runs. Upgrade it`
+export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string | null {
+  if (nodeLevel >= OWN_FEATURE_LEVEL) return null
+  const { level, view } = requiredRelease(schema)
+  return nodeLevel >= level ? null : `materialized view ${view} requires a newer release than the node runs. Upgrade it`
+}
+
+function levelOf(view: ViewDescriptor | null): number {
+  if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
+  return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
 }

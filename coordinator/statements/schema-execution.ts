@@ -22,6 +22,7 @@ import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Access } from "./access.ts"
 import { prepareReplicationChange } from "./schema-replication.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
+import { requiredRelease } from "../cluster/required-release.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -63,7 +64,7 @@ export async function executeSchema(
     access?.checkSchema(reply.client, plan, snapshot)
     const owner = access?.ownerFor(reply.client) ?? null
     const outcome = transformSchema(transform, snapshot, timestamps, random, isNewest)
-    checkUpgraded(metadata, outcome)
+    checkUpgraded(metadata, snapshot, outcome)
     const warnings = [
       ...earlierWarnings,
       ...outcome.warnings,
@@ -174,7 +175,13 @@ function schemaChange(
   }
 }
 
-function checkUpgraded(metadata: ClusterMetadata, { needsUpgradeFor }: SchemaOutcome): void {
+function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, needsUpgradeFor }: SchemaOutcome): void {
+  const { level, view } = requiredRelease(next)
+  // Once the schema requires a level, no older node can be a member.
+  if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {
+    const tooOld = metadata.outdatedMember(level)
+    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, `The SQL in materialized view ${view}`))
+  }
   if (needsUpgradeFor === undefined) return
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, needsUpgradeFor))

@@ -11,6 +11,7 @@ import { type Searchable, indexesFor } from "../select/select-index.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
 import { type FilteredQuery, trySchema } from "./try-schema.ts"
 import { changesEquality, restrictionsOf, viewCandidates, viewObstacle } from "./view-candidates.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
 
 /** Bounds the schema changes that one EXPLAIN tries. */
 const MAX_INDEXES = 10
@@ -41,6 +42,7 @@ function existingView(filtered: FilteredQuery): ExplainRow[] | null {
     const { view } = each
     if (view === null || (view.written ?? view.groups ?? view.join) !== undefined) return false
     if (isHiddenView(each) || !isImmediate(each) || view.filters.length > 0) return false
+    if (conditionColumn(each.descriptor) !== null) return false
     if (!view.newKeyColumns.every((id) => restricted.includes(id))) return false
     if (filtered.query.selectors === null && each.columns.length < table.columns.length) return false
     return !(trySchema(filtered, [], each.name) instanceof RequestError)

@@ -10,6 +10,7 @@ import type { SelectDefinition } from "../select/select-definition.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { SelectRun, type Target } from "../select/select-run.ts"
 import { columnList, counted, explainRow } from "./explain-rows.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
 
 export interface ReadAccess {
   readonly rows: readonly ExplainRow[]
@@ -37,6 +38,14 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     const detail = `Finds ${index === null ? "the nearest" : "candidate"} rows by ${columnList([searched.column])}`
     rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
   }
+  if (conditionColumn(table.descriptor) !== null)
+    rows.push(
+      explainRow(
+        "filter",
+        table,
+        "Tests the view's WHERE in every row that is read: the view also stores rows that fail it",
+      ),
+    )
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
   for (const step of stepsOf(definition)) rows.push(explainRow("step", table, step))

@@ -116,20 +116,27 @@ export interface JoinClause {
   /** The pairs of columns that the ON clause requires to be equal. */
   readonly on: readonly (readonly [string, string])[]
 }
-export interface CreateViewStatement {
-  readonly kind: "createView"
-  readonly view: TableName
-  readonly ifNotExists: boolean
+/** The SELECT of a view definition. */
+export interface ViewQuery {
   /** Null for `SELECT *`. */
   readonly selectors: readonly Selector[] | null
   readonly baseTable: TableName
+  /** The alias of `baseTable`. A join has its aliases in `join`. */
+  readonly alias?: string
   readonly join?: JoinClause
   readonly where: readonly Relation[]
   /** The GROUP BY terms. Empty if the view has no GROUP BY clause. */
   readonly groupBy: readonly Selectable[]
   /** The HAVING conditions, if there are any. */
   readonly having?: readonly GroupCondition[]
-  /** Has no columns if the clause was omitted, which is allowed only with GROUP BY or aggregates. */
+}
+export interface CreateViewStatement extends ViewQuery {
+  readonly kind: "createView"
+  readonly view: TableName
+  readonly ifNotExists: boolean
+  /** Set if only the SQL grammar accepts the statement. */
+  readonly isSql?: true
+  /** Has no columns if the clause was omitted. */
   readonly primaryKey: PrimaryKeyDefinition
   readonly clusteringOrder: readonly ClusteringOrder[]
   readonly compactStorage: boolean

@@ -1,18 +1,19 @@
 // Parses JOIN in a view definition, and suggests alternatives for SQL features that views do not support.
 import { SyntaxError } from "../errors.ts"
-import { type CreateViewStatement, QUALIFIER_MARK } from "./ast-schema.ts"
+import { QUALIFIER_MARK, type ViewQuery } from "./ast-schema.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
 /** Keywords that may follow a table name. They are read as an alias only after AS. */
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
+const CLAUSE_WORDS = ["group", "having", "union", "intersect", "except"]
 
 /**
- * Parses what follows FROM: either `s` alone, or
+ * Parses what follows FROM: either `s [[AS] a]`, or
  * `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND ...]`.
  */
-export function parseFrom(stream: TokenStream): Pick<CreateViewStatement, "baseTable" | "join"> {
+export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
   const leftAlias = takeAlias(stream)
@@ -20,7 +21,11 @@ export function parseFrom(stream: TokenStream): Pick<CreateViewStatement, "baseT
   stream.takeWord(isOuter ? "outer" : "inner")
   if (!stream.takeWord("join")) {
     stream.reset(start)
-    return { baseTable: parseTableName(stream) }
+    if (!stream.isSql || leftAlias === null) return { baseTable: parseTableName(stream) }
+    parseQualifiedName(stream, "table")
+    if (CLAUSE_WORDS.some((word) => stream.isWord(word))) return { baseTable }
+    takeAlias(stream)
+    return { baseTable, alias: leftAlias }
   }
   const table = parseQualifiedName(stream, "table")
   const rightAlias = takeAlias(stream)

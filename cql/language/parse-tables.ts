@@ -1,31 +1,24 @@
-// Parses CREATE and ALTER for keyspaces, tables and materialized views.
+// Parses CREATE and ALTER for keyspaces and tables.
 import { pushAll } from "../../data/arrays.ts"
-import { SyntaxError } from "../errors.ts"
 import type {
   AlterKeyspaceStatement,
   AlterTableStatement,
-  AlterViewStatement,
   ClusteringOrder,
   ColumnDefinition,
   ColumnMask,
   CreateKeyspaceStatement,
   CreateTableStatement,
-  CreateViewStatement,
   PrimaryKeyDefinition,
   Property,
   TableAlteration,
 } from "./ast-schema.ts"
-import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties, parseProperty } from "./parse-properties.ts"
-import { parseWhere } from "./parse-relations.ts"
-import { parseHaving, takeClause } from "./parse-select.ts"
-import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseTerm } from "./parse-terms.ts"
 import { parseFunctionName, parseTableName, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-const parseColumn = (stream: TokenStream): string => stream.identifier()
+export const parseColumn = (stream: TokenStream): string => stream.identifier()
 
 /** Parses the rest of a statement after CREATE KEYSPACE. */
 export function parseCreateKeyspace(stream: TokenStream): CreateKeyspaceStatement {
@@ -81,7 +74,7 @@ function parseMask(stream: TokenStream): ColumnMask {
 }
 
 /** Parses what follows PRIMARY KEY: `(a, b)` or `((a, b), c)`. */
-function parsePrimaryKey(stream: TokenStream, parseName = parseColumn): PrimaryKeyDefinition {
+export function parsePrimaryKey(stream: TokenStream, parseName = parseColumn): PrimaryKeyDefinition {
   stream.expectSymbol("(")
   let partitionKey: string[]
   if (stream.takeSymbol("(")) {
@@ -100,7 +93,7 @@ interface TableProperties {
 }
 
 /** Parses an optional WITH clause. */
-function parseTableProperties(stream: TokenStream, parseName = parseColumn): TableProperties {
+export function parseTableProperties(stream: TokenStream, parseName = parseColumn): TableProperties {
   const clusteringOrder: ClusteringOrder[] = []
   const properties: Property[] = []
   let compactStorage = false
@@ -185,60 +178,4 @@ export function parseRenames(stream: TokenStream): { from: string; to: string }[
     renames.push({ from, to: stream.identifier() })
   } while (stream.takeWord("and"))
   return renames
-}
-
-/** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
-export function parseCreateView(stream: TokenStream): CreateViewStatement {
-  const start = stream.at
-  try {
-    return parseViewDefinition(stream)
-  } catch (error) {
-    throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
-  }
-}
-
-function parseViewDefinition(stream: TokenStream): CreateViewStatement {
-  const ifNotExists = takeIfNotExists(stream)
-  const view = parseTableName(stream)
-  stream.expectWord("as")
-  stream.expectWord("select")
-  const selectors = parseSelectors(stream)
-  stream.expectWord("from")
-  const from = parseFrom(stream)
-  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
-  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
-  const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
-  const having = parseHaving(stream)
-  // A view with GROUP BY or an aggregate function may omit its PRIMARY KEY.
-  const hasGroups =
-    groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
-  const hasKey = !hasGroups || stream.isWord("primary")
-  if (hasKey) stream.expectWord("primary")
-  if (hasKey) stream.expectWord("key")
-  const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
-  const properties = parseTableProperties(stream, parseName)
-  // Check for the end here rather than in parse.ts, so that an error about trailing tokens also gets advice
-  // (`withAdvice`).
-  stream.expectEnd()
-  return {
-    kind: "createView",
-    view,
-    ifNotExists,
-    selectors,
-    ...from,
-    where,
-    groupBy,
-    ...having,
-    primaryKey,
-    ...properties,
-  }
-}
-
-/** Parses the rest of a statement after ALTER MATERIALIZED VIEW. */
-export function parseAlterView(stream: TokenStream): AlterViewStatement {
-  const ifExists = takeIfExists(stream)
-  const view = parseTableName(stream)
-  stream.expectWord("with")
-  const properties = parseProperties(stream)
-  return { kind: "alterView", view, ifExists, properties }
 }

@@ -24,14 +24,7 @@ import {
   parseList,
 } from "./parse-roles.ts"
 import { parseSelect } from "./parse-select.ts"
-import {
-  parseAlterKeyspace,
-  parseAlterTable,
-  parseAlterView,
-  parseCreateKeyspace,
-  parseCreateTable,
-  parseCreateView,
-} from "./parse-tables.ts"
+import { parseAlterKeyspace, parseAlterTable, parseCreateKeyspace, parseCreateTable } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import {
   parseAlterType,
@@ -45,6 +38,7 @@ import {
   parseDropTrigger,
   parseUserTypeName,
 } from "./parse-types-and-functions.ts"
+import { parseAlterView, parseCreateView } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"

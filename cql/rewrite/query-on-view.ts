@@ -12,6 +12,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { bareColumns, hasAggregate } from "../select/select-having.ts"
 import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "../select/expression-tree.ts"
 import { overBase } from "../schema/view-source.ts"
+import { isSqlExpression } from "../schema/sql-features.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
 
@@ -118,7 +119,7 @@ interface ExposedColumn {
 
 /**
  * Maps CQL expressions over the base table to the view columns that expose them. Computed columns themselves are
- * excluded.
+ * excluded, and so are SQL expressions: in a query on a table, their names can only mean user-defined functions.
  */
 function viewColumnsByExpression(base: TableSchema, view: TableSchema): ReadonlyMap<string, ExposedColumn> {
   const selectors = view.view?.groups?.selectors
@@ -126,10 +127,11 @@ function viewColumnsByExpression(base: TableSchema, view: TableSchema): Readonly
   return new Map(
     shownTable(view)
       .columns.filter(({ computed }) => computed === undefined)
-      .map(({ id, name }) => {
+      .flatMap(({ id, name }) => {
         const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
         const hidesFailures = columnsIn(expression).some(isComputed)
-        return [expressionCql(overBase(expression, view, base)), { name, hidesFailures }]
+        const onTable = overBase(expression, view, base)
+        return isSqlExpression(onTable) ? [] : [[expressionCql(onTable), { name, hidesFailures }] as const]
       }),
   )
 }

@@ -98,7 +98,14 @@ export function withGroups(
     const bare = bareColumns(node).find((name) => !keys.has(name))
     if (bare !== undefined) throw notAggregated(bare, table)
   }
-  const context = { schema, keyspace: null, table, variables: new BindVariables(), functions: DETERMINISTIC_CONTEXT }
+  const context = {
+    schema,
+    keyspace: null,
+    table,
+    variables: new BindVariables(),
+    functions: DETERMINISTIC_CONTEXT,
+    allowsSql: true,
+  }
   const compiler = new SelectableCompiler(table, context)
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
   const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => ({

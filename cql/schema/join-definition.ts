@@ -13,6 +13,7 @@ import { checkColumnName } from "./columns.ts"
 import { columnNode, columnsIn, selectorName } from "../select/expression-tree.ts"
 import type { BySide, JoinColumn, JoinScope } from "./join-scope.ts"
 import { twoColumns } from "./view-selection.ts"
+import { type JoinWhere, joinWhere } from "./join-where.ts"
 
 /** A column of the view. Its expression refers to columns by their full names, such as `o.id`. */
 export interface Output {
@@ -22,6 +23,7 @@ export interface Output {
 
 export interface JoinDefinition {
   readonly outputs: readonly Output[]
+  readonly where: JoinWhere
   readonly partitionKey: readonly (Output & BySide<JoinColumn>)[]
   /** The clustering columns. If `descending` is undefined, the column keeps the order that it has in its table. */
   readonly clustering: readonly (Output & { readonly side: JoinSide; readonly descending: boolean | undefined })[]
@@ -85,7 +87,7 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   if (ordered.length > 0 && JSON.stringify(ordered) !== JSON.stringify(clustering.map(({ name }) => name))) {
     throw new InvalidRequestError("Clustering key columns must exactly match columns in CLUSTERING ORDER BY directive")
   }
-  return { outputs: outputs.all, partitionKey, clustering }
+  return { outputs: outputs.all, where: joinWhere(statement, join, scope), partitionKey, clustering }
 }
 
 function joinedPairs({ on }: JoinClause, scope: JoinScope): BySide<JoinColumn>[] {

@@ -18,14 +18,13 @@ import type {
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { Relation } from "../language/ast-relations.ts"
 import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import { isGrouped } from "./grouped-view.ts"
 import { freeze } from "../values/types.ts"
-import { hiddenName } from "./view-columns.ts"
-import { checkedRelation } from "./view-where.ts"
+import { CONDITION_COLUMN, hiddenName } from "./view-columns.ts"
+import { checkBoolean } from "./view-predicates.ts"
 import { checkedType, computationOf } from "../select/computation.ts"
-import { columnNode, columnsIn, expressionCql, selectorOf } from "../select/expression-tree.ts"
+import { columnNode, columnsIn, selectorOf } from "../select/expression-tree.ts"
 import { type JoinDefinition, type Output, joinDefinition } from "./join-definition.ts"
 import { type BySide, JoinScope, SIDES, qualifiedCql } from "./join-scope.ts"
 import { joinedColumnsWithForms } from "./keys-by-value.ts"
@@ -68,7 +67,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   const { written: _, ...rightView } = right.view as ViewDescriptor
   const view: ViewDescriptor = {
     ...(left.view as ViewDescriptor),
-    whereClause: statement.where.map((relation) => relationCql(statement, relation, scope)).join(" AND "),
+    whereClause: definition.where.text,
     written: {
       from: input.left.id,
       selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })),
@@ -98,9 +97,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
 
 function checkTables({ statement, left, right }: JoinInput): void {
   if (isGrouped(statement)) {
-    throw new InvalidRequestError(
-      "A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read",
-    )
+    throw new InvalidRequestError("A materialized view with JOIN cannot have groups: aggregate when the view is read")
   }
   for (const { name, view, compact } of [left, right]) {
     if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
@@ -117,7 +114,7 @@ function checkTables({ statement, left, right }: JoinInput): void {
  * `o.id`.
  */
 function sideStatement(
-  { statement, join }: JoinInput,
+  { statement }: JoinInput,
   scope: JoinScope,
   definition: JoinDefinition,
   side: JoinSide,
@@ -128,19 +125,10 @@ function sideStatement(
     .flatMap(({ expression }) => columnsIn(expression))
     .filter((name) => scope.named(name).side === side)
   const expressions = [...[...partitionKey, ...read].map(columnNode), ...clustering.map(({ expression }) => expression)]
-  const where = statement.where.flatMap((given) => {
-    const relation = checkedRelation(statement, given)
-    const found = scope.find(relation.column)
-    if (join.isOuter && found.side === "right") {
-      throw new InvalidRequestError(
-        `A condition on ${found.fullName} would filter out the unmatched rows that LEFT JOIN keeps: use JOIN`,
-      )
-    }
-    return found.side === side ? [{ ...relation, column: found.column.name }] : []
-  })
   return {
     ...statement,
-    where,
+    alias: scope.aliases[side],
+    where: definition.where.sides[side],
     selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
     primaryKey: { partitionKey, clustering: clustering.map(({ expression }) => qualifiedCql(expression)) },
     clusteringOrder: clustering.flatMap(({ expression, descending }) =>
@@ -150,9 +138,12 @@ function sideStatement(
   }
 }
 
-function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output[] {
+/** Returns the columns outside the key, including the hidden one for the read condition. */
+function valuesOf({ outputs, where, partitionKey, clustering }: JoinDefinition): Output[] {
   const key = new Set([...partitionKey, ...clustering].map(({ name }) => name))
-  return outputs.filter(({ name }) => !key.has(name))
+  const condition =
+    where.readCondition === null ? [] : [{ name: CONDITION_COLUMN.name, expression: where.readCondition }]
+  return [...outputs.filter(({ name }) => !key.has(name)), ...condition]
 }
 
 /**
@@ -199,7 +190,8 @@ function visibleColumns(
     .map(({ shown }) => shown)
   const regular = { kind: "regular", position: -1, reversed: false } as const
   for (const { name, expression } of valuesOf(definition)) {
-    const plain = expression.kind === "column" ? scope.named(expression.name) : null
+    const isCondition = name === CONDITION_COLUMN.name
+    const plain = expression.kind === "column" && !isCondition ? scope.named(expression.name) : null
     if (plain !== null && storedAs(plain.side, plain.fullName).kind === "regular") {
       show(plain.side, plain.fullName, { name })
       continue
@@ -207,6 +199,7 @@ function visibleColumns(
     // This column is computed at read time. That includes a column in one side's key, which has no cell and so no write
     // time.
     const type = checkedType(expression, scope.both, userFunctions)
+    if (isCondition) checkBoolean(type, qualifiedCql(expression))
     const sources = columnsIn(expression).map((each) =>
       show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }),
     )
@@ -216,7 +209,7 @@ function visibleColumns(
       name,
       type: isMultiCell(type) ? freeze(type) : type,
       ...regular,
-      hidden: null,
+      hidden: isCondition ? CONDITION_COLUMN.hidden : null,
       computed,
     })
   }
@@ -229,13 +222,4 @@ function fromCql({ isOuter }: JoinClause, { tables, aliases }: JoinScope): strin
     return `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${aliases[side] === name ? "" : ` AS ${quoteIdentifier(aliases[side])}`}`
   })
   return `${left} ${isOuter ? "LEFT JOIN" : "JOIN"} ${right}`
-}
-
-function relationCql(statement: CreateViewStatement, given: Relation, scope: JoinScope): string {
-  const relation = checkedRelation(statement, given)
-  const { fullName } = scope.find(relation.column)
-  if (relation.kind === "isNotNull") return `${fullName} IS NOT NULL`
-  if (relation.kind === "comparison") return `${fullName} ${relation.operator} ${expressionCql(relation.value)}`
-  const { values } = relation
-  return `${fullName} IN ${expressionCql(values.kind === "marker" ? values.marker : { kind: "tuple", elements: values.values })}`
 }

@@ -19,11 +19,15 @@ import { hiddenName } from "./view-columns.ts"
 import { whereConditions } from "./where-text.ts"
 import { tableWithId } from "./view-dependencies.ts"
 import { notNull } from "./view-source.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 
 /** Returns true if Cassandra would accept the view, that is, it uses none of Belvedere's view extensions. */
-export function isCassandraView({ view, columns }: TableDescriptor, base: TableDescriptor): boolean {
-  const { written, groups, join, partOf, maintenance, newKeyColumns, filters, whereClause } = view as ViewDescriptor
-  if ((written ?? groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false
+export function isCassandraView(table: TableDescriptor, base: TableDescriptor): boolean {
+  if (hasExpressions(table)) return false
+  const { view, columns } = table
+  const { groups, join, partOf, maintenance, newKeyColumns, filters, whereClause } = view as ViewDescriptor
+  if ((groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false
   const baseKey = new Set(base.columns.filter(isInKey).map(({ id }) => id))
   if (!filters.every(({ column }) => baseKey.has(column))) return false
   const restricted = new Set(whereConditions(whereClause).map(({ column }) => column))
@@ -72,6 +76,17 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
   }
 }
 
+/**
+ * Makes a view that was written in SQL apply its IS NOT NULL conditions, even if Cassandra would accept its normalized
+ * definition. It gets explicit maintenance options, which DESCRIBE prints, so that its output has the same meaning.
+ */
+export function withSqlNotNull(table: TableDescriptor, base: TableDescriptor): TableDescriptor {
+  const { view } = table
+  if (view?.needsSqlViews !== true || !isCassandraView(table, base) || ignoredColumns(table, base).length === 0)
+    return table
+  return { ...table, view: { ...view, maintenance: maintenanceOf(table) } }
+}
+
 /** Returns true if the view filters by IS NOT NULL on a non-frozen column. Earlier releases cannot read such a view. */
 export function hasNonFrozenFilter(keyspace: KeyspaceDescriptor, { view }: TableDescriptor): boolean {
   const filtered = new Set(view?.filters.map(({ column }) => column))
@@ -90,11 +105,12 @@ function rootOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDesc
 
 /**
  * Returns the non-key base columns that have IS NOT NULL in the view's WHERE clause. The result is empty for a view
- * with aliases, expressions or a parent view (`written` is set), whose conditions are all filters already and may refer
+ * with aliases, expressions or a parent view, whose conditions are all filters already and may refer
  * to aliases.
  */
-function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
-  if (view === null || view.written !== undefined) return []
+function requiredColumns(table: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
+  const { view } = table
+  if (view === null || hasExpressions(table)) return []
   const conditions = whereConditions(view.whereClause)
   const names = new Set(conditions.filter(({ isNotNull }) => isNotNull).map(({ column }) => column))
   return base.columns.filter((column) => !isInKey(column) && names.has(column.name))
@@ -109,6 +125,10 @@ function unfiltered({ view }: TableDescriptor, columns: readonly ColumnDescripto
   const { context, filters } = view as ViewDescriptor
   const applied = new Set([...context.map(({ base }) => base), ...filters.map(({ column }) => column)])
   return columns.filter(({ id }) => !applied.has(id))
+}
+
+function hasExpressions(table: TableDescriptor): boolean {
+  return (table.view?.written ?? table.view?.computed ?? conditionColumn(table)) !== null
 }
 
 function isInKey({ kind }: ColumnDescriptor): boolean {

@@ -10,7 +10,7 @@
 //
 // A non-frozen column with IS NOT NULL gets no context column. Unless it is selected, it gets a virtual column. A
 // computed column stores no cells. The columns that it is computed from, its sources, are stored instead, in hidden
-// columns unless the view already has them.
+// columns unless the view already has them. The read condition is a hidden computed column.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { viewEqualForms } from "../../data/key-forms.ts"
 import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../data/schema.ts"
@@ -73,7 +73,8 @@ export class ViewColumns {
         pair.view,
       ]),
     )
-    for (const { id, name, type } of values) {
+    const condition = where.readCondition === null ? [] : [{ ...where.readCondition, ...CONDITION_COLUMN }]
+    for (const { id, name, type, hidden } of [...values, ...condition]) {
       const computation = source.computation(id)
       if (computation === null) continue
       for (const column of source.sourcesOf(id).filter((each) => !viewIdByBaseId.has(each.id))) {
@@ -82,7 +83,7 @@ export class ViewColumns {
         viewIdByBaseId.set(pair.base, pair.view)
       }
       const sources = computation.sources.map((each) => viewIdByBaseId.get(each) as ColumnId)
-      this.#add({ name, type, hidden: null, computed: { text: computation.text, sources } })
+      this.#add({ name, type, hidden, computed: { text: computation.text, sources } })
     }
     const unselected = base.regulars.filter(
       ({ id }) => !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
@@ -126,6 +127,7 @@ export class ViewColumns {
   }
 }
 
+export const CONDITION_COLUMN = { name: `${HIDDEN_NAME_PREFIX}condition`, hidden: "condition" } as const
 const WITNESS_NAME = `${HIDDEN_NAME_PREFIX}witness`
 
 export function hiddenName(role: HiddenRole, column: string): string {

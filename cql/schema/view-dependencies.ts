@@ -15,7 +15,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { parseWhere } from "../language/parse-relations.ts"
 import { TokenStream } from "../language/token-stream.ts"
 import { referencesUserType } from "../values/types.ts"
-import { nodesIn, parseExpression } from "../select/expression-tree.ts"
+import { columnsIn, nodesIn, parseExpression } from "../select/expression-tree.ts"
 
 /**
  * Returns the views that read the table or, if `column` is given, that column. A view that is hidden from clients, such
@@ -88,16 +88,16 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
       !hasTableColumnNames(view.written.from)
     )
       continue
-    if (
-      !parseWhere(new TokenStream(view.whereClause)).some(
-        (relation) => "column" in relation && relation.column === column,
-      )
-    )
-      continue
+    if (!namesInWhere(view).includes(column)) continue
     throw new InvalidRequestError(
       `Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`,
     )
   }
+}
+
+function namesInWhere({ whereClause, needsSqlViews }: ViewDescriptor): string[] {
+  if (needsSqlViews === true) return columnsIn(parseExpression(whereClause))
+  return parseWhere(new TokenStream(whereClause)).flatMap((relation) => ("column" in relation ? [relation.column] : []))
 }
 
 /**
@@ -121,8 +121,14 @@ export function checkTypeChange(
     const keys = view.computed ?? []
     const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))
     const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
+    const ofGroups = [...(view.groups?.selectors ?? []), view.groups?.having ?? []].flat().flatMap((text) => {
+      if (!columns.some(uses)) return []
+      const node = parseExpression(text)
+      const names = columnsIn(node)
+      return columns.some((column) => names.includes(column.name) && uses(column)) ? nodesIn(node) : []
+    })
     // A literal of the type also names fields. In a selector, such a literal is parsed as a map.
-    const losesField = [...ofKeys, ...ofValues].some((node) =>
+    const losesField = [...ofKeys, ...ofValues, ...ofGroups].some((node) =>
       node.kind === "field"
         ? renamed.includes(node.field)
         : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"),

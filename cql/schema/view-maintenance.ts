@@ -7,6 +7,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import type { Property } from "../language/ast-schema.ts"
 import { durationMs } from "../values/duration-text.ts"
 import { Properties } from "./properties.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
 
 const NAMES: ReadonlySet<string> = new Set([
   "synchronous_updates",
@@ -47,7 +48,7 @@ export function withMaintenance(
   const staleness = given.text("max_staleness")
   const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
   const rewritesQueries = given.boolean("query_rewrite") ?? before.rewritesQueries
-  if (rewritesQueries === true) checkRewritable(table.view)
+  if (rewritesQueries === true) checkRewritable(table)
   const maintenance: ViewMaintenance = {
     ...(rewritesQueries === true ? { rewritesQueries } : {}),
     refresh,
@@ -76,10 +77,11 @@ export function withMaintenance(
  * Rejects `query_rewrite` for a view with JOIN, HAVING, or computed keys or conditions, because no query on the base
  * table can be shown to ask for exactly its rows.
  */
-function checkRewritable({ join, groups, computed = [] }: ViewDescriptor): void {
+function checkRewritable(table: TableDescriptor): void {
+  const { join, groups, computed = [] } = table.view as ViewDescriptor
   // An aggregate view without GROUP BY may have one computed column: its constant partition key.
-  if (join === undefined && groups?.having === undefined && computed.length <= (groups?.isWhole === true ? 1 : 0))
-    return
+  const computes = computed.length > (groups?.isWhole === true ? 1 : 0) || conditionColumn(table) !== null
+  if (join === undefined && groups?.having === undefined && !computes) return
   throw new ConfigurationError(
     "query_rewrite is not supported with JOIN, HAVING, or computed keys or conditions: name the view in the query",
   )

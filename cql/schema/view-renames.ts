@@ -45,12 +45,17 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
       columns: renamesOwnColumn ? columns : table.columns,
       view: {
         ...view,
-        whereClause: renameInWhereClause(view.whereClause, rename.from, rename.to),
+        whereClause: renamedWhere(view, rename),
         ...(written === undefined ? {} : { written: { ...written, selectors } }),
         ...(groups === undefined || !renamesOwnColumn ? {} : { groups: renamedGroups(groups, rename) }),
       },
     }
   })
+}
+
+function renamedWhere({ whereClause, needsSqlViews }: ViewDescriptor, rename: Rename): string {
+  if (needsSqlViews === true && whereClause !== "") return renamedIn(whereClause, rename)
+  return renameInWhereClause(whereClause, rename.from, rename.to)
 }
 
 function renamedIn(expression: string, { from, to }: Rename): string {

@@ -14,12 +14,13 @@ import type {
   ViewFilter,
 } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { FIRST_COMPUTED_ID, baseColumnOf } from "../../data/view-shape.ts"
+import { FIRST_COMPUTED_ID, baseColumnOf, conditionColumn } from "../../data/view-shape.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { freeze } from "../values/types.ts"
 import { checkedType, computationOf, expressionOf } from "../select/computation.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
+import { conjunctsOf } from "../language/conditions.ts"
 
 export class ViewSource {
   readonly from: TableSchema
@@ -51,7 +52,7 @@ export class ViewSource {
   /** Returns a computed column with the same values as `column`, because a view stores each base column only once. */
   copyOf(column: ColumnSchema): ColumnSchema {
     if (column.id >= FIRST_COMPUTED_ID) return column
-    return { ...this.#compute(baseNode(this.base, column.id)), name: column.name, reversed: column.reversed }
+    return { ...this.compute(baseNode(this.base, column.id)), name: column.name, reversed: column.reversed }
   }
 
   /** Returns the computed column with this id, or null if the id is that of a base column. */
@@ -90,11 +91,27 @@ export class ViewSource {
     }))
   }
 
-  #ofBase(node: Selectable): ColumnSchema {
-    return node.kind === "column" ? (this.base.columnByName.get(node.name) as ColumnSchema) : this.#compute(node)
+  /** Returns a computed column for each conjunct of the parent view's read condition. */
+  inheritedPredicates(): ColumnId[] {
+    const { view, descriptor } = this.from
+    const computed = conditionColumn(descriptor)?.computed
+    if (view === null || computed === undefined) return []
+    const condition = expressionOf(computed, (id) => baseNode(this.base, baseColumnOf(view, id) as ColumnId))
+    return conjunctsOf(condition).map((node) => this.compute(node).id)
   }
 
-  #compute(node: Selectable): ColumnSchema {
+  /** Returns the expression over the base table that defines a base or computed column. */
+  definitionOf(id: ColumnId): Selectable {
+    const computed = this.computation(id)
+    return computed === null ? baseNode(this.base, id) : expressionOf(computed, (each) => baseNode(this.base, each))
+  }
+
+  #ofBase(node: Selectable): ColumnSchema {
+    return node.kind === "column" ? (this.base.columnByName.get(node.name) as ColumnSchema) : this.compute(node)
+  }
+
+  /** Returns the computed column for an expression over the base table. */
+  compute(node: Selectable): ColumnSchema {
     const computation = computationOf(node, this.base)
     const name = `${computation.sources.join()} ${computation.text}`
     let computed = this.#computedByText.get(name)
@@ -147,9 +164,13 @@ export function overBase(node: Selectable, from: TableSchema, base: TableSchema)
   return replaceColumns(node, (name) => {
     const { id, computed } = from.columnByName.get(name) as ColumnSchema
     const inner = computed === undefined ? stored(id) : expressionOf(computed, stored)
-    const isBare = node.kind === "column" || !["arithmetic", "negation", "typeHint"].includes(inner.kind)
-    return isBare ? inner : { kind: "tuple", elements: [inner] }
+    return node.kind === "column" ? inner : asOperand(inner)
   })
+}
+
+/** Adds the parentheses that an expression needs in order to replace a column in another one. */
+export function asOperand(node: Selectable): Selectable {
+  return ["arithmetic", "negation", "typeHint", "sql"].includes(node.kind) ? { kind: "tuple", elements: [node] } : node
 }
 
 /** Returns the expression over base columns that defines `id`, an id from the view's `keyColumns` or `filters`. */

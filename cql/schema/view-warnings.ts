@@ -14,6 +14,7 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import { DETERMINISTIC_CONTEXT } from "../select/computation.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression } from "../select/expression-tree.ts"
 import { JoinScope } from "./join-scope.ts"
+import { rejectsNull } from "./null-inputs.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 
@@ -54,7 +55,7 @@ export function viewWarnings(
  * stored.
  */
 function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, scope: JoinScope): string[] {
-  const restricted = new Set(where.flatMap((relation) => ("column" in relation ? [scope.find(relation.column)] : [])))
+  const restricted = new Set(where.flatMap(nonNullColumns).map((name) => scope.find(name)))
   const nullable = join.on
     .flat()
     .map((name) => scope.find(name))
@@ -64,12 +65,17 @@ function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, sc
 }
 
 function nullGroupWarnings({ statement, from, keys }: GroupedView): string[] {
-  const restricted = new Set(statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : [])))
+  const restricted = new Set(statement.where.flatMap(nonNullColumns))
   const unrestricted = [...keys].filter(([name]) => !restricted.has(name) || from.columnByName.has(name))
   return unrestricted
     .flatMap(([, expression]) => columnsIn(expression))
     .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
     .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), ": null forms no group"))
+}
+
+function nonNullColumns(relation: CreateViewStatement["where"][number]): string[] {
+  if (relation.kind !== "predicate") return "column" in relation ? [relation.column] : []
+  return columnsIn(relation.expression).filter((name) => rejectsNull(relation.expression, name))
 }
 
 /** Returns true if the column can be null. A view's column cannot be null if that view's WHERE clause restricts it. */
@@ -149,6 +155,7 @@ function typeOf(node: Selectable, table: TableSchema, schema: Schema): string {
     table,
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
+    allowsSql: true,
   }
   return typeName(new SelectableCompiler(table, context).compile(node).type)
 }

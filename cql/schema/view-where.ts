@@ -3,15 +3,16 @@
 // Under Cassandra's rules, every column of the view's key must be restricted, and columns outside the base table's
 // primary key may only have IS NOT NULL. With `materialized_view_extensions_enabled`, regular columns may have
 // comparisons too, and IS NOT NULL is implied for unrestricted key columns. Every comparison becomes a filter of the
-// view.
+// view. Any other condition is a predicate (view-predicates.ts).
 import type { ColumnDescriptor, ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
-import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import type { Term } from "../language/ast-terms.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import { cqlLiteral } from "../terms/cql-literal.ts"
@@ -20,13 +21,15 @@ import type { ViewRelation } from "./where-text.ts"
 import { referencesDuration } from "../values/types.ts"
 import { UNSET, columnReceiver } from "../terms/term.ts"
 import { termCql } from "../terms/term-text.ts"
-import { columnNode } from "../select/expression-tree.ts"
+import { columnNode, expressionCql, replaceColumns, selectorName } from "../select/expression-tree.ts"
 import type { ViewSelection } from "./view-selection.ts"
-import { type ViewSource, notNull } from "./view-source.ts"
+import { type ViewSource, asOperand, notNull } from "./view-source.ts"
+import { conditionOf } from "../language/conditions.ts"
+import { isPredicate, isSqlExpression } from "./sql-features.ts"
+import { type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./view-predicates.ts"
 
-export interface ViewWhere {
+export interface ViewWhere extends ViewConditions {
   readonly text: string
-  readonly filters: readonly ViewFilter[]
 }
 
 /** The context in which the constants in the WHERE clause are evaluated. */
@@ -50,28 +53,28 @@ export function viewWhere(
   const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
   const withEquality = new Set<string>()
-  const relations = statement.where.map((relation) => checkedRelation(statement, relation))
+  const general = new Set(isExtended ? statement.where.filter((each) => needsPredicate(each, source, selection)) : [])
+  const relations = statement.where.filter((each) => !general.has(each)).map((each) => checkedRelation(statement, each))
+  const predicates = [...general].map((relation) => asConjunct(conditionOf(relation)))
   const filters: ViewFilter[] = []
   const filtered = new Set<string>()
-  const texts: string[] = []
+  const texts = predicates.map(expressionCql)
   const illegal = new Set<string>()
   const restricted = new Set<string>()
   for (const relation of relations) {
-    const name = relation.column
-    const column =
-      (from.columnByName.has(name) ? undefined : selection.columns.get(name)) ?? source.resolve(columnNode(name), name)
+    const column = columnNamed(relation.column, source, selection)
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
       // `written` is null if the view only selects table columns under their own names. For such a view,
       // not-null-conditions.ts decides from the whole definition whether the condition applies outside the key.
-      if (selection.written === null) continue
+      if (selection.written === null && predicates.length === 0) continue
       refuseStaticCondition(column)
       filters.push(notNull(column.id))
       continue
     }
     const isEqual = relation.kind === "in" || relation.operator === "="
-    if (isEqual ? filtered.has(column.name) : withEquality.has(column.name)) {
+    if (!isExtended && (isEqual ? filtered : withEquality).has(column.name)) {
       throw new InvalidRequestError(
         `${column.name} cannot be restricted by more than one relation if it includes an Equal`,
       )
@@ -89,17 +92,57 @@ export function viewWhere(
   if (isExtended && !mustOmitImpliedConditions(relations, selection, source, keyNames)) {
     for (const name of unrestricted) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   }
-  if (!isExtended && unrestricted.length > 0) {
+  if (!isExtended) checkCassandraRules(unrestricted, [...illegal])
+  const key = keyNames.map((name) => selection.columns.get(name) as ColumnSchema)
+  const placed = placePredicates({
+    source,
+    key,
+    filters: [...source.inheritedFilters(), ...filters],
+    predicates: [...source.inheritedPredicates(), ...predicates.map((node) => predicateId(node, statement, source))],
+    alias: statement.alias,
+  })
+  const keyIds = key.map(({ id }) => id)
+  return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
+}
+
+function checkCassandraRules(unrestricted: readonly string[], illegal: readonly string[]): void {
+  if (unrestricted.length > 0) {
     const names = unrestricted.join(", ")
     throw new InvalidRequestError(`Primary key columns ${names} must be restricted with 'IS NOT NULL' or otherwise`)
   }
-  if (illegal.size > 0) {
+  if (illegal.length > 0) {
     throw new InvalidRequestError(
-      `Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${[...illegal].join(",")} restricted illegally)`,
+      `Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${illegal.join(",")} restricted illegally)`,
     )
   }
-  const key = keyNames.map((name) => (selection.columns.get(name) as ColumnSchema).id)
-  return { text: texts.join(" AND "), filters: neededFilters([...source.inheritedFilters(), ...filters], key, source) }
+}
+
+function columnNamed(name: string, source: ViewSource, { columns }: ViewSelection): ColumnSchema {
+  return (source.from.columnByName.has(name) ? undefined : columns.get(name)) ?? source.resolve(columnNode(name), name)
+}
+
+/** A filter needs one live cell for each input, so even `x = 1` is a predicate if x stands for `coalesce(a, 1)`. */
+function needsPredicate(relation: Relation, source: ViewSource, selection: ViewSelection): boolean {
+  if (isPredicate(relation)) return true
+  if (!("column" in relation)) return false
+  const { id } = columnNamed(relation.column, source, selection)
+  const node = source.definitionOf(id)
+  if (node.kind === "column" && relation.kind === "isNotNull") return false
+  return isSqlExpression(node) || source.sourcesOf(id).some(({ type }) => isMultiCell(type))
+}
+
+/** Validates a predicate, and returns the id of the column that computes it. */
+function predicateId(predicate: Selectable, { selectors }: CreateViewStatement, source: ViewSource): ColumnId {
+  const overFrom = replaceColumns(predicate, (name) => {
+    const aliased = source.from.columnByName.has(name)
+      ? undefined
+      : selectors?.find((each) => selectorName(each) === name)
+    return aliased === undefined ? columnNode(name) : asOperand(aliased.selectable)
+  })
+  const { id, type } = source.copyOf(source.resolve(overFrom, ""))
+  checkBoolean(type, expressionCql(predicate))
+  for (const column of source.sourcesOf(id)) refuseStaticCondition(column)
+  return id
 }
 
 /**
@@ -154,14 +197,10 @@ export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
   )
 }
 
-/** Checks that a column can have a comparison, which must be decidable from a single cell of the row. */
-export function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
-  const { name, type } = column
+/** Checks that a column can have a comparison. */
+function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
+  const { type } = column
   refuseStaticCondition(column)
-  if (isMultiCell(type))
-    throw new InvalidRequestError(
-      `Non-frozen column '${name}' of type ${typeName(type)} cannot have a condition in a materialized view`,
-    )
   if (!isEqual && referencesDuration(type))
     throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
 }

@@ -40,6 +40,11 @@ import { ViewColumns } from "./view-columns.ts"
 import { correctedView, viewText } from "./view-correction.ts"
 import { type WhereScope, viewWhere } from "./view-where.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
+import { withDerivedJoinKey, withDerivedKey } from "./derived-key.ts"
+import { JoinScope } from "./join-scope.ts"
+import { withSqlNotNull } from "./not-null-conditions.ts"
+import { withFeatureLevel } from "./sql-features.ts"
+import { withoutShorthands } from "./view-shorthands.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -89,18 +94,21 @@ export function createView(
       )
     }
     const scope = { schema, nowMicros, functions }
+    const definition = normalized(statement, base, keyspace, functions)
     const input = {
-      statement: withoutMaintenance(statement, functions),
+      statement: withoutMaintenance(definition, functions),
       base,
       scope,
       id: descriptor.nextTableId,
       newUuid,
     }
     const built = statement.join === undefined ? [buildWithoutJoin(input)] : buildJoin(input, statement.join, keyspace)
-    const maintained = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
+    const maintained = withFeatureLevel(built, definition, base, schema).map((view) =>
+      withSqlNotNull(withMaintenance(view, statement.properties, nowMicros), base),
+    )
     const draft = withTables(keyspace, maintained)
     const created = maintained[0] as TableDescriptor
-    const warnings = [...checkRules(draft, created), ...viewWarnings(statement, base, created, schema)]
+    const warnings = [...checkRules(draft, created), ...viewWarnings(definition, base, created, schema)]
     const views = withCurrentRules(draft, created)
     const next = {
       ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))),
@@ -129,6 +137,21 @@ function selectedFrom(
   throw new InvalidRequestError(
     `Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`,
   )
+}
+
+/** Returns the statement without shorthands, and with a PRIMARY KEY unless it has aggregates. */
+function normalized(
+  statement: CreateViewStatement,
+  base: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  functions: FunctionContext,
+): CreateViewStatement {
+  if (functions.hasViewExtensions !== true) return statement
+  const from = resolveTable(base)
+  const plain = withoutShorthands(statement, from)
+  const { join } = plain
+  if (join === undefined) return withDerivedKey(plain, from)
+  return withDerivedJoinKey(plain, join, new JoinScope(base, selectedFrom(keyspace, join.table.name, functions), join))
 }
 
 interface ViewInput {

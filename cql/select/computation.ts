@@ -15,7 +15,15 @@ import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import type { TermContext } from "../terms/term.ts"
-import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
+import {
+  columnNode,
+  columnsIn,
+  expressionCql,
+  nodesIn,
+  parseExpression,
+  replaceColumns,
+  sqlOperandsIn,
+} from "./expression-tree.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -72,6 +80,17 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   return expression.type
 }
 
+/** Returns false if the expression needs SQL's rules, as the untyped constant in `CAST(1 AS text)` does. */
+export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
+  try {
+    compile(node, table, false)
+    return true
+  } catch (error) {
+    if (error instanceof InvalidRequestError) return false
+    throw error
+  }
+}
+
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
 export function rejectionOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
@@ -111,10 +130,16 @@ export function evaluatorOf(table: TableSchema, computation: Computation): Evalu
   return evaluator
 }
 
-function newEvaluator(table: TableSchema, { text, sources }: Computation): Evaluator {
+/** Returns a table whose columns are the sources of the computation, under the names that its text uses. */
+export function sourceTable(table: TableSchema, { sources }: Computation): TableSchema {
   const columns = sources.map((id): ColumnSchema => ({ ...(table.columnById[id] as ColumnSchema), hidden: null }))
-  const columnByName = new Map(columns.map((column, index) => [`s${index}`, column]))
-  const { compiler, expression, terms } = compile(parseExpression(text), { ...table, columnByName })
+  return { ...table, columnByName: new Map(columns.map((column, index) => [`s${index}`, column])) }
+}
+
+function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
+  const sources = sourceTable(table, computation)
+  const columns = [...sources.columnByName.values()]
+  const { compiler, expression, terms } = compile(parseExpression(computation.text), sources)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
   return (values) => {
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
@@ -133,6 +158,7 @@ function newEvaluator(table: TableSchema, { text, sources }: Computation): Evalu
 function compile(
   node: Selectable,
   table: TableSchema,
+  allowsSql = true,
 ): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
   const context: TermContext = {
     schema: resolveSchema({ keyspaces: [], nextTableId: 0 }, []),
@@ -140,6 +166,8 @@ function compile(
     table: null,
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
+    allowsSql,
+    viewNodes: sqlOperandsIn(node),
   }
   const compiler = new SelectableCompiler(table, context)
   const expression = compiler.compile(node)

@@ -23,6 +23,7 @@ import { boundLimit } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundSlices } from "./select-targets.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const EVERY_ROW: readonly ClusteringSlice[] = [
@@ -95,6 +96,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     if (table.kind === "virtual" || equalKey === null || selection.plain === null) return null
     if (
       filters.length > 0 ||
+      conditionColumn(table.descriptor) !== null ||
       grouping !== null ||
       distinct ||
       sortColumns > 0 ||

@@ -19,6 +19,7 @@ import { GROUP_LEVEL, SCAN_LEVEL, groupDepth, showsWrittenKey } from "../../data
 import { Buffer } from "../../runtime/pure.ts"
 import { prefixOf } from "./select-groups.ts"
 import type { Group, GroupAggregates } from "./view-aggregates.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
 
 /** Reading this many rows costs about as much as the two round trips needed to skip them. */
 const LARGE_GROUP_ROWS = 200
@@ -93,6 +94,9 @@ export class AggregateReadPlanner {
     this.mayScan &&=
       (slices === null || (slices.length === 1 && target.kind === "partition")) &&
       (clustering === null || componentCount(clustering, 0, clustering.length) >= depth)
+    // A page can also end after the first rows of a group, if they fail the view's read condition.
+    if (clustering !== null && conditionColumn(this.#view.descriptor) !== null)
+      this.mayScan &&= componentCount(clustering, 0, clustering.length) === depth
     if (!this.mayScan) return command
     return {
       ...command,

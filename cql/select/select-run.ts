@@ -40,6 +40,7 @@ import { boundLimit } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import type { AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
+import { ReadCondition, passingAggregates } from "./read-condition.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -59,6 +60,9 @@ export class SelectRun implements Select, AggregatesSink {
   readonly #definition: SelectDefinition
   readonly #release: (run: SelectRun) => void
   readonly #page: Page
+  readonly #condition: ReadCondition | null
+  /** The number of rows that `#skips` has rejected for this page. Commands grow with it, to save round trips. */
+  #skipped = 0
   /** Set only if rows are expensive to process. */
   readonly #batchSize: AdaptiveBatchSize | null
   /** Set only if the query can request groups' aggregates instead of reading all their rows. */
@@ -109,6 +113,7 @@ export class SelectRun implements Select, AggregatesSink {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
+    this.#condition = ReadCondition.of(definition.table)
     this.#batchSize = definition.slowRows === null ? null : new AdaptiveBatchSize(definition.slowRows)
   }
 
@@ -132,6 +137,7 @@ export class SelectRun implements Select, AggregatesSink {
     this.#stopped = false
     this.#isPaused = false
     this.#hasPosition = false
+    this.#skipped = 0
     this.#batchSize?.start()
     this.#resuming = options.pagingState === null ? null : decodePagingState(definition.table.id, options.pagingState)
     this.#limit = boundLimit(definition.limit, "limit", values)
@@ -260,12 +266,12 @@ export class SelectRun implements Select, AggregatesSink {
           : { kind: "range", range: target.range },
       slices: this.#slices,
       limit: Math.min(
-        this.#page.wanted,
+        this.#page.wanted + 4 * this.#skipped,
         maxRows,
         this.#batchSize?.rows ?? NO_LIMIT,
         this.#aggregatePlanner?.rows ?? NO_LIMIT,
       ),
-      perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
+      perPartitionLimit: this.#rowsPerPartition(),
       index: this.#index,
       // Push the ANN search down only when the whole table is read. The nearest rows of a part of it may be different
       // ones.
@@ -276,6 +282,11 @@ export class SelectRun implements Select, AggregatesSink {
     }
     if (this.#aggregatePlanner !== null) this.#command = this.#asGroupScan(this.#aggregatePlanner, this.#command)
     return this.#command
+  }
+
+  #rowsPerPartition(): number {
+    if (this.#condition !== null) return NO_LIMIT
+    return this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT
   }
 
   #asGroupScan(planner: AggregateReadPlanner, command: ReadCommand): ReadCommand {
@@ -306,13 +317,14 @@ export class SelectRun implements Select, AggregatesSink {
   /**
    * Receives a group's aggregates. Null means that they are unavailable, so the rest of the page reads rows instead.
    */
-  aggregates(aggregates: GroupAggregates | null): void {
-    if (aggregates === null) {
+  aggregates(stored: GroupAggregates | null): void {
+    if (stored === null) {
       this.#aggregatePlanner = null
       return
     }
     const planner = this.#aggregatePlanner as AggregateReadPlanner
-    const { token, key, prefix } = planner.onAggregates(aggregates)
+    const { token, key, prefix } = planner.onAggregates(stored)
+    const aggregates = this.#condition === null ? stored : passingAggregates(stored)
     // If the group's rows were deleted after some of them had been read, passing on the empty aggregates removes it
     // from the page.
     if (aggregates.rows > 0 || this.#hasPosition) {
@@ -324,7 +336,9 @@ export class SelectRun implements Select, AggregatesSink {
     if (planner.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
   }
 
-  group({ token, key, prefix }: Group, aggregates: GroupAggregates): boolean {
+  group({ token, key, prefix }: Group, stored: GroupAggregates): boolean {
+    const aggregates = this.#condition === null ? stored : passingAggregates(stored)
+    if (aggregates.rows === 0) return true
     this.partition(token, key, null)
     this.#stopped = !this.#page.row(rowOfGroup(prefix), 0, aggregates)
     if (!this.#stopped) this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
@@ -368,17 +382,26 @@ export class SelectRun implements Select, AggregatesSink {
       return true
     }
     this.#counted++
-    this.#partitionRows++
-    if (!this.#page.row(bytes, from)) {
+    if (this.#condition !== null && this.#skips(this.#condition, bytes, from)) this.#skipped++
+    else if (this.#page.row(bytes, from)) this.#partitionRows++
+    else {
       this.#stopped = true
       return false
     }
-    const finishes =
-      this.#page.partitionIsFull || this.#definition.distinct || this.#definition.table.clustering.length === 0
+    const finishes = this.#isPartitionComplete || this.#definition.table.clustering.length === 0
     if (finishes) this.#moveTo(NO_BYTES, 0, -1)
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
     this.#stopIfDue()
     return !this.#stopped
+  }
+
+  get #isPartitionComplete(): boolean {
+    return this.#page.partitionIsFull || (this.#definition.distinct && this.#partitionRows > 0)
+  }
+
+  /** Replicas apply neither a view's read condition nor, if there is one, the limit for each partition. */
+  #skips(condition: ReadCondition, bytes: Buffer, from: number): boolean {
+    return this.#isPartitionComplete || !condition.holds(this.#key, bytes, from, this.#nowSeconds)
   }
 
   partitionEnd(): void {

@@ -2,8 +2,8 @@
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
-import { groupDepth } from "../../data/view-groups.ts"
-import { viewShape } from "../../data/view-shape.ts"
+import { groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
+import { conditionColumn, viewShape } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { AggregateState } from "../functions/function.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
@@ -91,12 +91,10 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     allowsSql: true,
   }
   const { statement, having } = groupsDefinition(view)
-  return compileSelection(
-    view,
-    statement,
-    context,
-    having.map(({ operand }) => operand),
-  )
+  const operands = having.map(({ operand }) => operand)
+  // This counts the rows that meet the read condition (`passingAggregates`).
+  if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
+  return compileSelection(view, statement, context, operands)
 }
 
 /**
@@ -114,6 +112,8 @@ export function aggregateIndexes(
   // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
   // fingerprints would not reveal.
   if (viewShape(view).nonEmpty.length > 1) return null
+  // The group shows the key of its first row that meets the read condition, which only reading its rows can find.
+  if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view)) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
   const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)

@@ -6,21 +6,23 @@
 // Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when nodes are
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
-// would compute different rows.
+// would compute different rows. Format 4 does the same for a view with `needsSqlViews`.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { existsSync, readFileSync } from "node:fs"
-import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { BackupGaps } from "./backup-gaps.ts"
 import type { BackupRange, BackupRing } from "./backup-ring.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 export const BACKUP_FORMAT = 1
 export const PARTIAL_BACKUP_FORMAT = 2
 export const VIEW_RULES_BACKUP_FORMAT = 3
+const SQL_VIEWS_BACKUP_FORMAT = 4
 
 /** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
@@ -53,7 +55,9 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
 
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
-  if (viewWithNewRules(schema) !== null) return VIEW_RULES_BACKUP_FORMAT
+  const { level } = requiredRelease(schema)
+  if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_BACKUP_FORMAT
+  if (level >= FEATURE_LEVEL.viewRules) return VIEW_RULES_BACKUP_FORMAT
   return isPartial ? PARTIAL_BACKUP_FORMAT : BACKUP_FORMAT
 }
 
@@ -84,8 +88,10 @@ export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
   if (!existsSync(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
   const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
-  if (![BACKUP_FORMAT, PARTIAL_BACKUP_FORMAT, VIEW_RULES_BACKUP_FORMAT].includes(manifest.format)) {
-    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${VIEW_RULES_BACKUP_FORMAT}`)
+  if (
+    ![BACKUP_FORMAT, PARTIAL_BACKUP_FORMAT, VIEW_RULES_BACKUP_FORMAT, SQL_VIEWS_BACKUP_FORMAT].includes(manifest.format)
+  ) {
+    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${SQL_VIEWS_BACKUP_FORMAT}`)
   }
   return manifest
 }

@@ -4,7 +4,7 @@
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
-import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
@@ -116,15 +116,16 @@ async function planOf(
  * those rules, keeps the old ones, or throws if a view or table in the backup needs a newer release.
  */
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
+  const { level, view } = requiredRelease(schema)
+  const tooOld = level === FEATURE_LEVEL.none ? null : metadata.outdatedMember(level)
+  if (tooOld !== null) throw new OperationError(outdatedMessage(tooOld, `Restoring materialized view ${view}`))
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
   const keeping = schema.keyspaces.flatMap(({ tables }) => tables).find((each) => each.keepsVectors && !each.view)
   if (keeping !== undefined) {
     throw new OperationError(outdatedMessage(outdated, `Restoring table ${keeping.keyspace}.${keeping.name}`))
   }
-  const newer = viewWithNewRules(schema)
-  if (newer === null) return withoutLongKeys(schema)
-  throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer}`))
+  return withoutLongKeys(schema)
 }
 
 /** Validates the ids in the backup, because they become the directory names of tables and indexes on every node. */

@@ -2,6 +2,7 @@
 import type { Disk } from "../../runtime/disk.ts"
 import type { Random } from "../../runtime/random.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 const FILE = "identity"
 /**
@@ -11,8 +12,10 @@ const FILE = "identity"
  * - 2: the metadata state may lag, with the remaining changes in the metadata log.
  * - 3: the schema has had a view with newer semantics, for which an earlier release would compute different rows. Until
  *   then a directory stays at 2, so that an upgrade can be rolled back.
+ * - 4: likewise, for a view that needs FEATURE_LEVEL.sqlViews.
  */
-const FORMAT_VERSION = 3
+const FORMAT_VERSION = 4
+const VIEW_RULES_FORMAT_VERSION = 3
 const FIRST_FORMAT_VERSION = 2
 /**
  * Peers refuse a process with a lower start count than an earlier one. A possibly old copy (--on-stale-data keep)
@@ -80,8 +83,14 @@ export function clusterNameFor(disk: Disk, directory: string, configured: string
   return saved?.clusterName === converted ? converted : configured
 }
 
-/** Makes older releases refuse the directory. Resolves once that is durable. */
-export async function closeToOlderReleases(disk: Disk, directory: string, identity: Identity): Promise<void> {
-  if (identity.formatVersion === FORMAT_VERSION) return
-  await writeStateFile(disk, directory, FILE, { ...identity, formatVersion: FORMAT_VERSION })
+/** Makes releases below the feature level refuse the directory. Resolves once that is durable. */
+export async function closeToOlderReleases(
+  disk: Disk,
+  directory: string,
+  identity: Identity,
+  level: number,
+): Promise<void> {
+  const formatVersion = level >= FEATURE_LEVEL.sqlViews ? FORMAT_VERSION : VIEW_RULES_FORMAT_VERSION
+  if (identity.formatVersion < formatVersion)
+    await writeStateFile(disk, directory, FILE, { ...identity, formatVersion })
 }

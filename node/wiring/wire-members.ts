@@ -3,7 +3,7 @@
 import { minOf } from "../../data/arrays.ts"
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { MessageRouter } from "../../coordinator/requests/messages.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
@@ -210,15 +210,24 @@ function endpointOfNode(metadata: MetadataService, node: number): string | null 
  * rows.
  */
 function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
-  let isClosed = false
+  let closedBelow: number = FEATURE_LEVEL.none
+  let isWriting = false
   const follow = ({ schemaDescriptor }: Snapshot): void => {
-    if (isClosed || viewWithNewRules(schemaDescriptor) === null) return
-    isClosed = true
-    closeToOlderReleases(disk, config.dataDirectory, identity).catch((error: unknown) => {
-      // The next change of the metadata tries again.
-      isClosed = false
-      log.warn(`Could not mark the data directory as unusable by older releases: ${String(error)}`)
-    })
+    const { level } = requiredRelease(schemaDescriptor)
+    if (isWriting || level <= closedBelow) return
+    isWriting = true
+    closeToOlderReleases(disk, config.dataDirectory, identity, level).then(
+      () => {
+        isWriting = false
+        closedBelow = level
+        return follow(metadata.current())
+      },
+      (error: unknown) => {
+        // The next change of the metadata tries again.
+        isWriting = false
+        log.warn(`Could not mark the data directory as unusable by older releases: ${String(error)}`)
+      },
+    )
   }
   metadata.subscribe(follow)
   follow(metadata.current())

@@ -21,6 +21,7 @@ import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { livePartOfEntry } from "../../../data/view-entry.ts"
 import { ViewVisibility } from "../../../data/view-visibility.ts"
 import { type Buffer, md5Text } from "../../../runtime/pure.ts"
+import { ReadCondition } from "../../../cql/select/read-condition.ts"
 
 const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES
@@ -119,6 +120,7 @@ export class EntryAggregator {
   readonly #reader: RowReader
   readonly #scope: Scope
   readonly #visibility: ViewVisibility
+  readonly #condition: ReadCondition | null
   readonly #singles: PartialAggregate[] = []
   /**
    * For each call, the index of the first call with the same arguments, so that `sum(n)` and `max(n)` evaluate `n` once.
@@ -148,6 +150,7 @@ export class EntryAggregator {
     this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
     this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
     this.#visibility = new ViewVisibility(view)
+    this.#condition = ReadCondition.of(view)
   }
 
   /** Returns the partial aggregate of no entries. */
@@ -192,6 +195,8 @@ export class EntryAggregator {
     )
     for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
     try {
+      // An entry that fails is still in the fingerprint, because merging it with another replica's may make it pass.
+      if (this.#condition?.holds(key, bytes, at, nowSeconds) === false) return untilSeconds
       this.#reader.partition(key)
       this.#reader.row(bytes, at, nowSeconds)
       for (let index = 0; index < this.#calls.length; index++) {

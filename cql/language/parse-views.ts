@@ -1,0 +1,81 @@
+// Parses CREATE and ALTER MATERIALIZED VIEW.
+import { SyntaxError } from "../errors.ts"
+import type { AlterViewStatement, CreateViewStatement, ViewQuery } from "./ast-schema.ts"
+import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
+import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
+import { addProperty, parseProperties } from "./parse-properties.ts"
+import { parseRefreshClauses } from "./parse-refresh-clauses.ts"
+import { parseWhere } from "./parse-relations.ts"
+import { parseHaving, takeClause } from "./parse-select.ts"
+import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
+import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tables.ts"
+import { parseQualifiedName, parseTableName } from "./parse-types.ts"
+import type { TokenStream } from "./token-stream.ts"
+
+/** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
+export function parseCreateView(stream: TokenStream): CreateViewStatement {
+  const start = stream.at
+  try {
+    return parseViewDefinition(stream)
+  } catch (error) {
+    throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
+  }
+}
+
+/** Parses the rest of a statement after ALTER MATERIALIZED VIEW. */
+export function parseAlterView(stream: TokenStream): AlterViewStatement {
+  const ifExists = takeIfExists(stream)
+  const view = parseTableName(stream)
+  stream.expectWord("with")
+  const properties = parseProperties(stream)
+  return { kind: "alterView", view, ifExists, properties }
+}
+
+function parseViewDefinition(stream: TokenStream): CreateViewStatement {
+  const ifNotExists = takeIfNotExists(stream)
+  const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
+  const properties = stream.isSql ? parseRefreshClauses(stream) : []
+  stream.expectWord("as")
+  const query = parseViewQuery(stream)
+  const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
+  const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))
+  if (hasKey) stream.expectWord("primary")
+  if (hasKey) stream.expectWord("key")
+  const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
+  const options = parseTableProperties(stream, parseName)
+  for (const property of options.properties) addProperty(properties, property)
+  // Check for the end here rather than in parse.ts, so that an error about trailing tokens also gets advice
+  // (`withAdvice`).
+  stream.expectEnd()
+  const grammar = stream.isSql ? { isSql: true as const } : {}
+  return { kind: "createView", view, ifNotExists, ...grammar, ...query, primaryKey, ...options, properties }
+}
+
+/** Parses `SELECT ... FROM ... [WHERE ...] [GROUP BY ...] [HAVING ...]`. */
+function parseViewQuery(stream: TokenStream): ViewQuery {
+  stream.expectWord("select")
+  const starred = stream.isSql ? takeQualifiedStar(stream) : null
+  const selectors = starred === null ? parseSelectors(stream) : null
+  stream.expectWord("from")
+  const from = parseFrom(stream)
+  if (starred !== null && (from.join !== undefined || starred !== (from.alias ?? from.baseTable.name)))
+    throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
+  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
+  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
+  const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
+  return { selectors, ...from, where, groupBy, ...parseHaving(stream) }
+}
+
+/** Parses `t.*` and returns `t`. Returns null, having consumed nothing, for anything else. */
+function takeQualifiedStar(stream: TokenStream): string | null {
+  const start = stream.at
+  const table = stream.isIdentifier() ? stream.identifier() : null
+  if (table !== null && stream.takeSymbol(".") && stream.takeSymbol("*")) return table
+  stream.reset(start)
+  return null
+}
+
+/** Without the SQL grammar, only these views may omit their PRIMARY KEY. */
+function hasGroups({ groupBy, selectors }: ViewQuery): boolean {
+  return groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
+}

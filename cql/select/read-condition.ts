@@ -1,0 +1,42 @@
+// A view's read condition: the part of its WHERE clause that a null can satisfy, such as `a IS NULL` or
+// `a = 1 OR b = 2`, or that reads a non-frozen column. The view stores rows whether or not they meet it.
+//
+// The condition is applied to merged rows, like a query's own filter, and is not part of an entry's visibility. Two
+// versions that fail it can merge into one that passes, and a row can start to pass when a cell expires. Digests,
+// fingerprints and skipped ranges rely on neither happening to visibility (law L8 of docs/internals/views.md).
+import type { TableSchema } from "../../data/schema.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { RowReader } from "./select-row-reader.ts"
+import { isTrue } from "./sql-logic.ts"
+import type { GroupAggregates } from "./view-aggregates.ts"
+
+export class ReadCondition {
+  readonly #reader: RowReader
+
+  /** Returns null if there is no read condition. For a join, `table` is the schema of the joined rows. */
+  static of(table: TableSchema): ReadCondition | null {
+    const column = conditionColumn(table.descriptor)
+    return column === null ? null : new ReadCondition(new RowReader(table, [column], false))
+  }
+
+  private constructor(reader: RowReader) {
+    this.#reader = reader
+  }
+
+  /** Tests the row at `bytes[from, ...)` of the partition `key`. */
+  holds(key: Buffer, bytes: Buffer, from: number, nowSeconds: number): boolean {
+    this.#reader.partition(key)
+    this.#reader.row(bytes, from, nowSeconds)
+    return isTrue(this.#reader.value(0))
+  }
+}
+
+/**
+ * Returns a group's aggregates with `rows` counting only the rows that meet the read condition. REQUIRES: the view has
+ * one, so that the last of its aggregates is count(*) (`viewAggregates`).
+ */
+export function passingAggregates({ states }: GroupAggregates): GroupAggregates {
+  const count = states.at(-1)?.compute() as Uint8Array
+  return { rows: count.reduce((sum, byte) => sum * 256 + byte, 0), states }
+}
