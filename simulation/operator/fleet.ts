@@ -81,7 +81,7 @@ export class Fleet {
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20,
       obligationChecksPerEvent: 1,
-      storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
+      storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES, ...plan.storeOptions },
       warned: (id, line) => events.logged(`node${id}`, line),
       configure: (id) => this.#configOf(this.#machine(id)),
       ports: (ports, process) => this.#portsOf(ports, process),
@@ -157,11 +157,11 @@ export class Fleet {
     )
   }
 
-  kill(machine: Machine): void {
+  kill(machine: Machine, how: "kill" | "powerLoss" = "kill"): void {
     if (machine.clock === null) return
     this.checkForBugs()
     machine.clock = null
-    this.cluster.kill(machine.id)
+    this.cluster[how](machine.id)
     for (const ended of machine.onEnd) ended()
     machine.onEnd.clear()
   }
@@ -236,7 +236,7 @@ export class Fleet {
   }
 
   #configOf(machine: Machine): Partial<NodeConfig> {
-    const { tokensPerNode, keepsHints } = this.#plan
+    const { tokensPerNode, keepsHints, hasViewExtensions = false } = this.#plan
     const { dataCenter, rack, options } = machine
     const storage = {
       ...DEFAULT_STORAGE_SETTINGS,
@@ -245,7 +245,7 @@ export class Fleet {
     }
     // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)
-    return { dataCenter, rack, tokensPerNode, storage, seeds, begin: false, ...options }
+    return { dataCenter, rack, tokensPerNode, storage, seeds, hasViewExtensions, begin: false, ...options }
   }
 
   #portsOf(ports: NodePorts, { node, clock }: SimulatedProcess): NodePorts {

@@ -24,7 +24,8 @@ const STUCK_AFTER_MS = 90_000
 interface Fault {
   /** The number of further operations after which the fault ends. */
   operationsLeft: number
-  readonly machine: Machine
+  /** Null for a fault of the whole cluster. */
+  readonly machine: Machine | null
   /** Whether the fault must end before a jump in time. A slow link must, or it would delay messages by days. */
   readonly isBrief: boolean
   readonly end: () => void | Promise<void>
@@ -63,7 +64,7 @@ export class Operator {
   }
 
   /** Registers a fault that has begun. It lasts through `operations` further operations. */
-  addFault(machine: Machine, operations: number, end: Fault["end"], isBrief = false): void {
+  addFault(machine: Machine | null, operations: number, end: Fault["end"], isBrief = false): void {
     this.#faults.push({ operationsLeft: operations, machine, end, isBrief })
   }
 
@@ -94,7 +95,8 @@ export class Operator {
   async finish(): Promise<void> {
     this.traffic.start()
     if (!(await this.supervisor.until(() => this.supervisor.unfinished === null, OPERATION_WAIT_MS))) return
-    if (this.#faults.every(({ machine }) => this.world.fleet.serving.includes(machine) && !machine.isCutOff)) {
+    const { serving } = this.world.fleet
+    if (this.#faults.every(({ machine }) => machine === null || (serving.includes(machine) && !machine.isCutOff))) {
       this.supervisor.noteSettled()
     }
   }

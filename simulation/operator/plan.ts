@@ -3,6 +3,7 @@
 // does not. The operations themselves are drawn during the run, because each depends on the state that the previous one
 // left.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
 
 export const OPERATION_KINDS = [
@@ -45,6 +46,9 @@ export interface Plan {
   readonly aborts: boolean
   readonly operations: number
   readonly kinds: readonly OperationKind[]
+  /** Node settings for a run with an extension (extension.ts). They are never drawn. */
+  readonly hasViewExtensions?: boolean
+  readonly storeOptions?: Partial<StoreOptions>
 }
 
 export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions = {}): Plan {

@@ -18,6 +18,7 @@ import type { NodeParts } from "../../node/wiring/wire-node.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
 import type { Value } from "./model.ts"
+import { TABLES } from "./traffic.ts"
 import { type World, numberOf, placementOf } from "./world.ts"
 
 export interface FoundRow {
@@ -38,7 +39,7 @@ export interface QuorumResponse {
 export async function checkQuorums(world: World): Promise<void> {
   const { model } = world
   for (const table of world.fleet.snapshot.schema.keyspaces.get("ks")?.tables.values() ?? []) {
-    if (table.kind !== "table" || table.name === "bulk") continue
+    if (!TABLES.includes(table.name) && !model.extraTables.has(table.name)) continue
     const expected = Map.groupBy(model.rowsOf(table.name), ({ k }) => k)
     for (const { reader, partition, rows } of await readQuorums(world, table, [...expected.keys()])) {
       const foreign = rows.find(({ key: [, c = 0] }) => model.find(table.name, partition, c) === null)

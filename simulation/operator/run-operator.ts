@@ -6,6 +6,7 @@ import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"
 import { oneIn, pick } from "./draws.ts"
+import type { Extension } from "./extension.ts"
 import { checkConvergence, checkTables, readSerially } from "./final-check.ts"
 import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
 import { Operator } from "./operator.ts"
@@ -41,13 +42,14 @@ const DRAWS_PER_OPERATION = 4
 const LIMITS = { maxMs: Infinity, maxEvents: 20_000_000 }
 
 /** Runs the plan and returns the result. REQUIRES: no other simulation is running in this process. */
-export async function runOperator(plan: Plan): Promise<SimulationResult> {
+export async function runOperator(plan: Plan, extend?: (operator: Operator) => Extension): Promise<SimulationResult> {
   const world = new World(plan)
   const { scheduler, trace } = world.fleet.cluster.simulation
   let isOver = false
   try {
     await withAmbientStubs(() => {
-      void run(new Operator(world, new SimulatedRandom(`operator ${plan.seed}`))).then(() => (isOver = true))
+      const operator = new Operator(world, new SimulatedRandom(`operator ${plan.seed}`))
+      void run(operator, extend?.(operator) ?? null).then(() => (isOver = true))
       return scheduler.run(() => isOver || world.failure !== null, LIMITS)
     })
   } catch (error) {
@@ -64,16 +66,19 @@ export async function runOperator(plan: Plan): Promise<SimulationResult> {
   return { failure, history: world.history.entries, events: scheduler.eventCount, trace: trace.hash() }
 }
 
-async function run(operator: Operator): Promise<void> {
+async function run(operator: Operator, extension: Extension | null): Promise<void> {
   const {
     world: { plan },
     random,
     traffic,
   } = operator
   await begin(operator)
+  if (extension !== null) await extension.begin()
+  traffic.extension = extension
   for (let left = plan.operations; left > 0; left--) {
     await traffic.burst()
     if (oneIn(random, 3)) await operator.missWrites()
+    if (extension !== null) await extension.beforeOperation()
     await performOne(operator)
     await operator.advance(left === 1)
     if (plan.overlaps && oneIn(random, 2)) continue
@@ -82,7 +87,7 @@ async function run(operator: Operator): Promise<void> {
     if (oneIn(random, 2)) await traffic.readDeletedSerially()
     if (!operator.hasBriefFault) await operator.passTime(pick(random, PAUSES_MS))
   }
-  await end(operator)
+  await end(operator, extension)
 }
 
 /**
@@ -118,11 +123,11 @@ async function begin({ world, world: { fleet, plan } }: Operator): Promise<void>
   }
 }
 
-async function end(operator: Operator): Promise<void> {
+async function end(operator: Operator, extension: Extension | null): Promise<void> {
   const { world, random, traffic } = operator
   await operator.checkSettled()
   await ring.addMissingNodes(operator)
-  await operator.passTime(pick(random, LAST_PAUSES_MS))
+  await (extension?.check() ?? operator.passTime(pick(random, LAST_PAUSES_MS)))
   await operator.checkSettled()
   world.note("final checks")
   await readSerially(world, traffic, random)

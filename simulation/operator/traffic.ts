@@ -4,6 +4,7 @@
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
+import type { Extension } from "./extension.ts"
 import { type Machine, SEGMENT_BYTES } from "./fleet.ts"
 import type { RowModel, Write } from "./model.ts"
 import { type StatementResult, DAY_MS, HOUR_MS, type World } from "./world.ts"
@@ -22,7 +23,8 @@ export const SCHEMA: readonly string[] = [
 /** A batch writes the partitions k and k + BATCH_OFFSET. */
 export const BATCH_OFFSET = 100_000
 
-const TABLES = ["registers", "registers", "locks", "locks", "locks", "counters", "counters", "batches", "series"]
+/** The tables of SCHEMA that the model covers. A repeated table gets more of the statements. */
+export const TABLES = ["registers", "registers", "locks", "locks", "locks", "counters", "counters", "batches", "series"]
 const TTLS_MS = [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS]
 const COUNTERS = 12
 const RECENT_ROWS = 3
@@ -36,6 +38,8 @@ export class Traffic {
    * it is set, the clients slow down more gradually.
    */
   slowLinkMachine: Machine | null = null
+  /** If set, it supplies three statements in four. */
+  extension: Extension | null = null
   readonly #world: World
   readonly #random: Random
   readonly #running = new Set<Promise<void>>()
@@ -129,6 +133,7 @@ export class Traffic {
   #step(machine: Machine): Promise<void> {
     const { model } = this.#world
     const random = this.#random
+    if (this.extension !== null && !oneIn(random, 4)) return this.extension.step(machine)
     const table = machine === this.slowLinkMachine && oneIn(random, 2) ? "counters" : pick(random, TABLES)
     if (table === "counters") return this.#increment(machine, model.row(table, random.below(COUNTERS)))
     if (table === "series") {

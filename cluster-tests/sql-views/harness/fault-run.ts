@@ -1,0 +1,130 @@
+// A run of the operator workload with the faults of faults.ts. One view exists from the start, and another is created
+// under faults. When the cluster has healed:
+//
+// 1. After WAIT FOR VIEW, each view equals SQLite's result at ONE through every node.
+// 2. A view scrub finds nothing.
+// 3. Once the remaining cells with a TTL have expired, the nodes stop writing, and 1 holds again.
+import { isDeepStrictEqual } from "node:util"
+import { CONSISTENCY, RequestError } from "../../../cql/errors.ts"
+import type { Random } from "../../../runtime/random.ts"
+import { type Environment, SLOW_DISK } from "../../../simulation/cluster/environment.ts"
+import { oneIn, pick } from "../../../simulation/operator/draws.ts"
+import type { Extension } from "../../../simulation/operator/extension.ts"
+import type { Machine } from "../../../simulation/operator/fleet.ts"
+import type { Operator } from "../../../simulation/operator/operator.ts"
+import { type Plan, drawPlan } from "../../../simulation/operator/plan.ts"
+import { runOperator } from "../../../simulation/operator/run-operator.ts"
+import { HOUR_MS, timeText } from "../../../simulation/operator/world.ts"
+import { injectFaults } from "./faults.ts"
+import { type Feature, type View, baseTables, createStatement } from "./feature.ts"
+import { Session, isCausedByFault } from "./session.ts"
+import { type Table, createTable } from "./tables.ts"
+import { ViewSet } from "./view-set.ts"
+import { randomWrite } from "./writes.ts"
+
+const TTLS_SECONDS = [2, 9000, 9000]
+const EXPIRY_MS = 3 * HOUR_MS
+const READS = 3
+const ATTEMPTS = 5
+
+export async function runWithFaults(feature: Feature, environment: Environment): Promise<void> {
+  const { seed, knobs } = environment
+  const plan: Plan = {
+    ...drawPlan(seed, { operations: Number(process.env["SQL_VIEWS_OPERATIONS"] ?? (seed % 3 === 0 ? 2 : 1)) }),
+    hasViewExtensions: true,
+    storeOptions: { commitlogSync: knobs.sync, ...(knobs.diskReads === "slow" ? SLOW_DISK : {}) },
+  }
+  const { failure, history } = await runOperator(plan, (operator) => new ViewWorkload(operator, feature, environment))
+  if (process.env["SQL_VIEWS_VERBOSE"] !== undefined)
+    console.log(
+      history.map((entry) => `${timeText(entry.begunMs)} ${entry.actor} ${entry.text}: ${entry.response}`).join("\n"),
+    )
+  if (failure !== null) throw new Error(`${failure.place}: ${failure.message}`)
+}
+
+class ViewWorkload implements Extension {
+  readonly #operator: Operator
+  readonly #environment: Environment
+  readonly #random: Random
+  readonly #session: Session
+  readonly #early: readonly View[]
+  readonly #late: readonly View[]
+  readonly #tables: readonly Table[]
+  readonly #set: ViewSet
+
+  constructor(operator: Operator, feature: Feature, environment: Environment) {
+    const { fleet } = operator.world
+    this.#operator = operator
+    this.#environment = environment
+    this.#random = fleet.cluster.simulation.random.child(feature.name)
+    this.#session = new Session(fleet.cluster, fleet)
+    this.#early = feature.draw(this.#random, "early")
+    this.#late = feature.draw(this.#random, "late")
+    this.#tables = baseTables([...this.#early, ...this.#late])
+    this.#set = new ViewSet(this.#session, feature, this.#tables)
+  }
+
+  async begin(): Promise<void> {
+    await this.#session.run(this.#tables.map(createTable))
+    await this.#set.create(this.#early)
+    await this.#operator.settle()
+    this.#set.startClient()
+  }
+
+  async step(machine: Machine): Promise<void> {
+    const random = this.#random
+    const { fleet, history } = this.#operator.world
+    if (oneIn(random, 25)) void fleet.operate(machine, pick(random, ["flush", "compact"]), { keyspace: "ks" })
+    if (oneIn(random, 8)) return this.#set.warm(machine.id).catch(ignoreFault)
+    const nowMicros = fleet.cluster.simulation.clock.nowMicros()
+    const text = randomWrite(random, this.#tables, { nowMicros, tieMicros: 300_000, ttlsSeconds: TTLS_SECONDS })
+    const consistency = pick(random, [CONSISTENCY.one, CONSISTENCY.quorum])
+    const ended = history.begin(machine.name, text)
+    await this.#session.send(text, { node: machine.id, consistency }).then(() => ended("done", "ok"), ignoreFault)
+  }
+
+  async beforeOperation(): Promise<void> {
+    // Without a Raft majority, CREATE is rejected or gets no response. `check` repeats it.
+    void this.#session
+      .sleep(this.#random.below(1000))
+      .then(() => this.#createLate())
+      .catch((error: unknown) => error instanceof RequestError || ignoreFault(error))
+    await injectFaults(this.#operator, this.#environment, this.#random)
+  }
+
+  async check(): Promise<void> {
+    const set = this.#set
+    this.#operator.world.note("compare the views with SQLite")
+    await set.create(this.#late)
+    await this.#compare(() => set.expectCleanScrub())
+    await this.#operator.passTime(EXPIRY_MS)
+    await set.expectWritingStops()
+    await this.#operator.settle()
+    await this.#compare()
+    set.client?.stop()
+  }
+
+  async #createLate(): Promise<void> {
+    const [node = 0] = this.#session.nodes
+    for (const view of this.#late) await this.#session.send(createStatement(view), { node })
+  }
+
+  /** Starts over only if the base rows changed during the comparison, through expiry or a replayed batch. */
+  async #compare(andThen?: () => Promise<void>): Promise<void> {
+    const set = this.#set
+    for (let attempt = 1; ; attempt++) {
+      const base = await set.readBase()
+      await set.waitForViews()
+      try {
+        await set.compare(base, READS)
+        return await andThen?.()
+      } catch (error) {
+        if (attempt === ATTEMPTS || isDeepStrictEqual(base, await set.readBase())) throw error
+      }
+    }
+  }
+}
+
+function ignoreFault(error: unknown): void {
+  if (!isCausedByFault(error)) throw error
+}

@@ -1,0 +1,134 @@
+// The views of one run, and the checks that all kinds of run share.
+import { expect } from "vitest"
+import { CONSISTENCY } from "../../../cql/errors.ts"
+import type { Random } from "../../../runtime/random.ts"
+import { oneIn, pick } from "../../../simulation/operator/draws.ts"
+import { NOTHING_FOUND } from "../../simulated/view-session.ts"
+import { type ConcurrentClient, type Feature, type View, createStatement } from "./feature.ts"
+import { ViewReader } from "./reads.ts"
+import { rowText } from "./rows.ts"
+import type { SendOptions, Session } from "./session.ts"
+import { type BaseRows, Sqlite, readBase } from "./sqlite.ts"
+import type { Table } from "./tables.ts"
+
+/** Writing has stopped if nothing is written after each of these jumps in time. They outlast any back-off. */
+const QUIET_JUMPS_MS = [0, 61_000, 600_000]
+const QUIET_MS = 1200
+const QUIET_ATTEMPTS = 3
+
+export class ViewSet {
+  readonly views: View[] = []
+  readonly readers: ViewReader[] = []
+  client: ConcurrentClient | undefined
+  readonly #session: Session
+  readonly #feature: Feature
+  readonly #tables: readonly Table[]
+  readonly #random: Random
+
+  constructor(session: Session, feature: Feature, tables: readonly Table[]) {
+    this.#session = session
+    this.#feature = feature
+    this.#tables = tables
+    this.#random = session.cluster.simulation.random.child("reads")
+  }
+
+  async create(views: readonly View[]): Promise<void> {
+    for (const view of views) {
+      await this.#session.send(createStatement(view))
+      this.readers.push(await ViewReader.open(this.#session, view.name))
+      this.views.push(view)
+    }
+  }
+
+  startClient(): void {
+    this.client = this.#feature.startClient?.(this.#session, this.#random.child("client"), [...this.views])
+  }
+
+  /** Reads the base tables at ALL, which also repairs them. */
+  readBase(): Promise<BaseRows> {
+    return readBase(this.#tables, (query) => this.#session.rows(query))
+  }
+
+  async waitForViews(): Promise<void> {
+    await this.#session.run(this.views.map(({ name }) => `WAIT FOR VIEW ${name} USING TIMEOUT 10m`))
+  }
+
+  /** Reads a view that may be changing, to fill the caches that later writes must keep right. */
+  async warm(node: number): Promise<void> {
+    const reader = pick(this.#random, this.readers)
+    const options = { ...this.#drawOptions(), node, isPrepared: false }
+    const { cql, values = [] } = reader.drawRead(this.#random)
+    await (oneIn(this.#random, 2) ? reader.scan(null, options) : this.#session.rows(cql, { ...options, values }))
+  }
+
+  /** Compares each view with SQLite: a scan at ONE through every node, and `reads` random reads. */
+  async compare(base: BaseRows, reads: number): Promise<void> {
+    using expected = new Sqlite(base, this.views)
+    for (const [at, view] of this.views.entries()) {
+      try {
+        await this.#compareView(this.readers[at]!, expected, reads)
+      } catch (error) {
+        const rows = [...base].flatMap(([{ name }, all]) => all.map((row) => `${name}: ${rowText(row)}`))
+        const shown = process.env["SQL_VIEWS_VERBOSE"] === undefined ? [] : rows
+        if (error instanceof Error)
+          error.message = [error.message, createStatement(view), `SQLite: ${view.sql}`, ...shown].join("\n")
+        throw error
+      }
+    }
+    await this.client?.check(expected)
+  }
+
+  /** Waits for the views and compares them. REQUIRES: no cell expires meanwhile. */
+  async check(reads: number): Promise<void> {
+    const base = await this.readBase()
+    await this.waitForViews()
+    await this.compare(base, reads)
+  }
+
+  async expectCleanScrub(views: readonly View[] = this.views): Promise<void> {
+    for (const view of views) {
+      const jobs = await this.#session.rows(`REPAIR MATERIALIZED VIEW ${view.name} DRY RUN`)
+      expect(jobs, `${jobs.map((job) => rowText(job)).join()} for ${view.cql}`).toMatchObject([NOTHING_FOUND])
+    }
+  }
+
+  /** Checks that the nodes stop writing to the keyspace, including its hidden tables. */
+  async expectWritingStops(): Promise<void> {
+    const { cluster, stored } = this.#session
+    const counts = (): string[] =>
+      cluster.running.flatMap(({ node, store }) =>
+        stored.map(({ id, name }) => `${name} on node ${node} (${store.scrub!.changes(id)} writes)`),
+      )
+    for (let attempt = 1; ; attempt++) {
+      const before = counts()
+      for (const ms of QUIET_JUMPS_MS) {
+        cluster.simulation.scheduler.jump(ms * 1000)
+        await this.#session.sleep(QUIET_MS)
+      }
+      const written = counts().filter((count) => !before.includes(count))
+      if (written.length === 0) return
+      if (attempt === QUIET_ATTEMPTS) throw new Error(`background writing does not stop: ${written.join(", ")}`)
+    }
+  }
+
+  async #compareView(reader: ViewReader, expected: Sqlite, reads: number): Promise<void> {
+    const random = this.#random
+    for (const node of this.#session.nodes) await reader.scan(expected, { node, consistency: CONSISTENCY.one })
+    if (reads === 0) return
+    await reader.limitedScan(random, await reader.scan(expected, this.#drawOptions()), this.#drawOptions())
+    for (let left = reads; left > 0; left--) {
+      const own = oneIn(random, 3) ? this.#feature.drawRead?.(random, reader.name, reader.columns) : undefined
+      await reader.compare(own ?? reader.drawRead(random), expected, this.#drawOptions())
+    }
+  }
+
+  #drawOptions(): SendOptions {
+    const random = this.#random
+    return {
+      node: pick(random, this.#session.nodes),
+      consistency: pick(random, [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]),
+      pageSize: pick(random, [0, 1, 2, 5, 5000]),
+      isPrepared: oneIn(random, 2),
+    }
+  }
+}
