@@ -15,6 +15,7 @@ import { comparisonTest, compileComparisons, containsTest, inListTest, inTest, l
 import { caseParts } from "./sql-text.ts"
 import { TEXT, commonType, isText, widening } from "./sql-types.ts"
 import type { TermContext } from "../terms/term.ts"
+import { isAggregateName } from "../functions/view-function-names.ts"
 
 type Unnamed = Omit<Expression, "name">
 
@@ -34,7 +35,8 @@ export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler
 /** Whether the call means SQL's coalesce() or nullif(). In a query, a user-defined function of that name comes first. */
 export function isBuiltInSqlCall(node: FunctionNode<Selectable>, context: TermContext): boolean {
   if (context.allowsSql !== true || !isSqlCall(node)) return false
-  if (node.name.keyspace !== null || "inDefinition" in node.name || "isViewDefinition" in context.functions) return true
+  if (node.name.keyspace !== null || node.name.inDefinition === true || context.functions.isViewDefinition === true)
+    return true
   const { functions = [], aggregates = [] } = context.schema.keyspaces.get(context.table?.keyspace ?? "") ?? {}
   return ![...functions, ...aggregates].some(({ name }) => name === node.name.name)
 }
@@ -52,6 +54,8 @@ export function withoutFilter(
   filter: Selectable,
 ): FunctionNode<Selectable> {
   const isCount = call.kind === "countRows"
+  // Each argument gets a copy of the filter, so a call that cannot be a native aggregate is rejected first.
+  if (!isCount && (!isAggregateName(call.name) || call.arguments.length > 2)) throw misplacedFilter(call)
   return {
     kind: "function",
     name: isCount ? { keyspace: "system", name: "count" } : call.name,

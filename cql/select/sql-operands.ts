@@ -3,13 +3,14 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
-import { withoutParentheses } from "../language/conditions.ts"
+import { isCqlTerm, withoutParentheses } from "../language/conditions.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
 import { termText } from "../terms/term-text.ts"
 import { inferType } from "../terms/test-assignment.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { TEXT, commonType, isText, typeBeside } from "./sql-types.ts"
+import { TEXT, commonType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
+import { usesSql } from "./expression-tree.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {
@@ -34,13 +35,31 @@ export function operandOfType(node: Selectable, type: CqlType, role: string, com
   throw new InvalidRequestError(`${role} must be of type ${typeName(type)}, but got ${described(operand)}`)
 }
 
-/** Compiles nodes that are compared with each other, or are alternatives for one value. */
+/** Compiles nodes such as the results of CASE. Literals take the common type of the others. */
 export function peerOperands(nodes: readonly Selectable[], compiler: OperandCompiler): Expression[] {
   const compiled = nodes.map((node) => (compiler.isLiteral(node) ? null : compiler.compile(node)))
   const known = compiled.flatMap((operand) => operand?.type ?? [])
   const types = known.length > 0 ? known : literalTypes(nodes as readonly Term[], compiler.context)
   const type = types.reduce((a, b) => commonType(a, b) ?? a)
   return nodes.map((node, at) => compiled[at] ?? operandBeside(node, type, compiler))
+}
+
+/** Compiles nodes that are compared. Terms take their type from the first node that is not a term. */
+export function comparedOperands(nodes: readonly Selectable[], compiler: OperandCompiler): Expression[] {
+  const anchorAt = nodes.findIndex((node) => !isCqlTerm(node))
+  if (anchorAt < 0) return peerOperands(nodes, compiler)
+  const anchor = compiler.compile(nodes[anchorAt] as Selectable)
+  return nodes.map((node, at) => (at === anchorAt ? anchor : comparedOperand(node, anchor.type, compiler)))
+}
+
+/**
+ * A relation of CQL computes a term such as `1 / 2` in the column's type. The same is done here, so that a comparison
+ * keeps its meaning under OR or NOT.
+ */
+export function comparedOperand(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
+  if (compiler.isLiteral(node) || usesSql(node)) return operandBeside(node, type, compiler)
+  const isTypedByCql = isCqlTerm(node) && !needsSqlTyping(node, type, compiler.context)
+  return isTypedByCql ? compiler.literal(node, type) : compiler.compile(node)
 }
 
 export function described({ name, type }: Pick<Expression, "name" | "type">): string {

@@ -19,7 +19,8 @@ import {
   oncePerRequest,
   operandBeside,
   operandOfType,
-  peerOperands,
+  comparedOperand,
+  comparedOperands,
 } from "./sql-operands.ts"
 import { type Order, TEXT, orderOf } from "./sql-types.ts"
 
@@ -41,7 +42,7 @@ export function compileComparisons(
   operators: readonly ComparisonOperator[],
   compiler: OperandCompiler,
 ): Comparisons {
-  const [subject, ...others] = peerOperands(nodes, compiler) as [Expression, ...Expression[]]
+  const [subject, ...others] = comparedOperands(nodes, compiler) as [Expression, ...Expression[]]
   const compile = hasRow(nodes, compiler) ? rowComparison : comparison
   const tests = others.map((other, at) => {
     const compare = compile(operators[at] ?? "=", subject, other, compiler)
@@ -101,7 +102,7 @@ export function containsTest(nodes: readonly Selectable[], isKey: boolean, compi
   if (type.kind !== "map" && (isKey || (type.kind !== "list" && type.kind !== "set")))
     throw new InvalidRequestError(`Cannot use CONTAINS${isKey ? " KEY" : ""} on ${described(collection)}`)
   const element = type.kind !== "map" ? type.element : isKey ? type.key : type.value
-  const wanted = operandBeside(nodes[1] as Selectable, element, compiler)
+  const wanted = comparedOperand(nodes[1] as Selectable, element, compiler)
   const order = checkedOrder({ name: `an element of ${name}`, type: element }, wanted, compiler)
   const isSearched = (at: number): boolean => type.kind !== "map" || at % 2 === (isKey ? 0 : 1)
   return (scope) => {
