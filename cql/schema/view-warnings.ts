@@ -121,7 +121,7 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
     const wider = type === "bigint" || isComputed(typed) ? "varint" : "bigint"
     return [
       `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. ` +
-        `Write sum(${expressionCql(widened(typed, wider))}) instead`,
+        `Write ${expressionCql({ ...node, arguments: [widened(typed, wider)] })} instead`,
     ]
   })
 }

@@ -48,9 +48,13 @@ const EXPRESSIONS = 10 * Number(process.env["SIMULATION_SEEDS"] ?? 30)
 const box = new SelectSandbox()
 const sqlite = new DatabaseSync(":memory:")
 
+function pick<T>(random: SimulatedRandom, choices: readonly T[]): T {
+  return choices[random.below(choices.length)] as T
+}
+
 function draw(random: SimulatedRandom, symbol: string, depth: number): string {
   const [leaves = "", ...others] = GRAMMAR[symbol] ?? []
-  const production = random.pick(depth === 0 || random.chance(0.2) ? leaves.split(";") : others)
+  const production = pick(random, depth === 0 || random.below(5) === 0 ? leaves.split(";") : others)
   return production.replaceAll(/[CNT]/g, (inner) => draw(random, inner, depth - 1))
 }
 
@@ -62,11 +66,11 @@ beforeAll(() => {
   sqlite.exec(`PRAGMA case_sensitive_like = ON; CREATE TABLE v ${table}`)
   const random = new SimulatedRandom(1)
   for (let c = 0; c < 30; c++) {
-    const a = random.pick([null, -1, 0, 1, 2])
-    const b = random.pick([null, 1n, 2n, 5_000_000_000n])
-    const d = random.pick([null, 1, 1.5, -2])
-    const s = random.pick([null, "", "a", "A", "ab", "a\nb", "a%", "😀😀"])
-    const f = random.pick([null, true, false])
+    const a = pick(random, [null, -1, 0, 1, 2])
+    const b = pick(random, [null, 1n, 2n, 5_000_000_000n])
+    const d = pick(random, [null, 1, 1.5, -2])
+    const s = pick(random, [null, "", "a", "A", "ab", "a\nb", "a%", "😀😀"])
+    const f = pick(random, [null, true, false])
     box.put("v", { k: 0, c, a, b, d, s, f })
     sqlite.prepare("INSERT INTO v VALUES (0, ?, ?, ?, ?, ?, ?)").run(c, a, b, d, s, f === null ? null : Number(f))
   }
@@ -148,4 +152,15 @@ test("a bound list is used by its own request only", () => {
 test("LIKE does not backtrack", () => {
   const matches = likeMatcher(`${"%a".repeat(400)}%b`, "")
   expect([matches("a".repeat(100_000)), matches(`${"a".repeat(100_000)}b`)]).toEqual([false, true])
+})
+
+test.each([
+  ["SELECT c FROM v WHERE c = 1 OR c = 2", "no viable alternative at input 'OR'"],
+  ["SELECT c FROM v WHERE c != 1", 'Unsupported "!=" relation'],
+  ["SELECT coalesce(c, 1) FROM v", "Unknown function 'coalesce'"],
+  ["SELECT 1 FROM v", "Cannot infer type"],
+])("without view extensions, %s has Cassandra's error", (query, message) => {
+  const strict = new SelectSandbox()
+  strict.schema = box.schema
+  expect(() => strict.select(query)).toThrow(message)
 })

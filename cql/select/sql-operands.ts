@@ -57,8 +57,8 @@ export function comparedOperands(nodes: readonly Selectable[], compiler: Operand
  * keeps its meaning under OR or NOT.
  */
 export function comparedOperand(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
-  if (compiler.isLiteral(node) || usesSql(node)) return operandBeside(node, type, compiler)
-  const isTypedByCql = isCqlTerm(node) && !needsSqlTyping(node, type, compiler.context)
+  if (compiler.isLiteral(node)) return operandBeside(node, type, compiler)
+  const isTypedByCql = isCqlTerm(node) && !usesSql(node) && !needsSqlTyping(node, type, compiler.context)
   return isTypedByCql ? compiler.literal(node, type) : compiler.compile(node)
 }
 
