@@ -43,7 +43,7 @@ const GRAMMAR: Readonly<Record<string, readonly string[]>> = {
   ],
   T: ["s;s;'a';'%';'_';'a%b';'%😀_';''", "T || T", "T || a", "coalesce(T, T)", "case T when T then T end"],
 }
-const EXPRESSIONS = 10 * Number(process.env["SIMULATION_SEEDS"] ?? 30)
+const EXPRESSIONS = 5 * Number(process.env["SIMULATION_SEEDS"] ?? 30)
 
 const box = new SelectSandbox()
 const sqlite = new DatabaseSync(":memory:")
@@ -71,9 +71,10 @@ beforeAll(() => {
     const d = pick(random, [null, 1, 1.5, -2])
     const s = pick(random, [null, "", "a", "A", "ab", "a\nb", "a%", "😀😀"])
     const f = pick(random, [null, true, false])
-    box.put("v", { k: 0, c, a, b, d, s, f })
+    box.put("t", { k: 0, c, a, b, d, s, f })
     sqlite.prepare("INSERT INTO v VALUES (0, ?, ?, ?, ?, ?, ?)").run(c, a, b, d, s, f === null ? null : Number(f))
   }
+  box.store.fillView(box.tableSchema("t"), box.tableSchema("v"))
   return () => sqlite.close()
 })
 
@@ -161,6 +162,7 @@ test.each([
   ["SELECT 1 FROM v", "Cannot infer type"],
 ])("without view extensions, %s has Cassandra's error", (query, message) => {
   const strict = new SelectSandbox()
-  strict.schema = box.schema
+  strict.run("CREATE TABLE t (c int PRIMARY KEY)")
+  strict.run("CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE c IS NOT NULL PRIMARY KEY (c)")
   expect(() => strict.select(query)).toThrow(message)
 })

@@ -11,7 +11,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareTokens, rangeContains, tokenOf } from "../../data/token.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { decodeValue, encodeValue } from "../../data/types/type-operations.ts"
-import { entryVisible } from "../../data/view-entry.ts"
+import { entryVisible, projectEntry } from "../../data/view-entry.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { CONSISTENCY } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -85,6 +85,17 @@ export class FakeStore {
     rows.sort((a, b) =>
       table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length),
     )
+  }
+
+  /** Stores the entry of each base row. REQUIRES: the view has the table's primary key, with one partition key column. */
+  fillView(base: TableSchema, view: TableSchema): void {
+    for (const { key, rows } of this.#tables.get(base.id)?.values() ?? []) {
+      for (const row of rows) {
+        const values = [key, ...decodeClustering(row.clustering)] as Buffer[]
+        const entry = projectEntry(base, view, { row, key, token: tokenOf(key) }, values)
+        this.putRow(view, key, { ...entry, clustering: row.clustering })
+      }
+    }
   }
 
   #partition(table: TableSchema, key: Buffer): Partition {
