@@ -45,6 +45,8 @@ export interface BindMarker {
 export interface FunctionName {
   readonly keyspace: string | null
   readonly name: string
+  /** Set not by the parser but on the calls in a stored view definition, which never mean a user-defined function. */
+  readonly inDefinition?: true
 }
 
 /** `[a, b]`: a list or a vector. */

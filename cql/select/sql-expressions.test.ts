@@ -1,4 +1,5 @@
 // Compares SQL expressions in queries on a view with SQLite, and checks their printing and limits.
+// @module-tag bulk
 import { DatabaseSync } from "node:sqlite"
 import { beforeAll, expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
