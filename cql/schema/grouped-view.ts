@@ -30,6 +30,7 @@ import { twoColumns } from "./view-selection.ts"
 import { rowKeyOf, userFunctionNames } from "./view-source.ts"
 import { checkColumnName } from "./columns.ts"
 import type { WhereScope } from "./view-where.ts"
+import { needsSqlTyping } from "../select/sql-types.ts"
 
 interface Grouped {
   /** The GROUP BY expressions, keyed by their column names in the view. */
@@ -127,14 +128,12 @@ export function withGroups(
     checkColumnName(name)
     columns.push({ id: columns.length, name, type, kind: "regular", position: -1, reversed: false, hidden: null })
   }
+  const operands = having.map(({ operand }) => compiler.compile(operand))
+  const isSqlTyped = operands.some(({ type }, at) =>
+    having[at]?.values.some((value) => needsSqlTyping(value, type, context)),
+  )
   // Evaluate the constants once, so that an error in them fails this statement instead of every read.
-  for (const filter of compileHaving(
-    table,
-    having,
-    having.map(({ operand }) => compiler.compile(operand)),
-    context,
-  ))
-    filter(NO_VALUES)
+  for (const filter of compileHaving(table, having, operands, context)) filter(NO_VALUES)
   for (const term of compiler.terms) term.value(NO_VALUES)
   const groups: ViewGroups = {
     columns,
@@ -142,7 +141,7 @@ export function withGroups(
     ...(having.length === 0 ? {} : { having: having.map(({ text }) => text).join(" AND ") }),
     ...(statement.groupBy.length === 0 ? { isWhole: true } : {}),
   }
-  return { ...rows, view: { ...(rows.view as ViewDescriptor), groups } }
+  return { ...rows, view: { ...(rows.view as ViewDescriptor), groups, ...(isSqlTyped ? { needsSqlViews: true } : {}) } }
 }
 
 /** Returns the GROUP BY expressions, keyed by their column names in the view. Throws InvalidRequestError. */

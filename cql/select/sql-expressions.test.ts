@@ -167,3 +167,11 @@ test.each([
   strict.run("CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE c IS NOT NULL PRIMARY KEY (c)")
   expect(() => strict.select(query)).toThrow(message)
 })
+
+test("a HAVING clause that only SQL's type rules accept needs the feature level", () => {
+  const flags = ["1", "1.5"].map((bound, at) => {
+    box.run(`CREATE MATERIALIZED VIEW g${at} AS SELECT k, count(*) FROM t GROUP BY k HAVING count(*) > ${bound}`)
+    return box.tableSchema(`g${at}`).view?.needsSqlViews
+  })
+  expect(flags).toEqual([undefined, true])
+})
