@@ -68,6 +68,22 @@ const AGGREGATES = [
   "max(writetime(t))",
   "sum(cast(x AS float))",
 ]
+/** Aggregates that tables lack. Many of the arguments gain a value when a cell expires. */
+const SQL_AGGREGATES = [
+  "stddev(x)",
+  "var_pop(d)",
+  "variance(coalesce(n, 4))",
+  "min_by(t, n)",
+  "max_by(t, d)",
+  "max_by(q, coalesce(t, 'zzz'))",
+  "min_by(d, x) FILTER (WHERE n IS NULL)",
+  "count(*) FILTER (WHERE t IS NULL)",
+  "sum(q)",
+  "sum(q) FILTER (WHERE x IS NULL OR n > 2)",
+  "min(CASE WHEN d IS NULL THEN q END)",
+  "sum(greatest(n, q))",
+  "max(concat(t, n))",
+]
 const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
 const ROWS_PER_PARTITION = 24
 const MAX_TTL_SECONDS = 12
@@ -89,22 +105,25 @@ export class GroupHistory {
   readonly #environment: Environment
   readonly #random: Random
   readonly #views: readonly Definition[]
+  /** The table or view on which the views' queries are run for comparison. */
+  readonly #queried: string
   #timestamp = 1000
 
-  private constructor(cluster: SimulatedCluster, environment: Environment, random: Random) {
+  private constructor(cluster: SimulatedCluster, environment: Environment, random: Random, usesSql: boolean) {
+    this.#queried = usesSql ? "copy" : "base"
     this.#cluster = cluster
     this.#environment = environment
     this.#random = random
     this.#views = ["early", "late"].map((name) => ({
       name,
       groupBy: this.#pick(GROUPINGS),
-      where: this.#pick([[], [], ["n > 0"]]),
+      where: this.#pick(usesSql ? [[], ["t IS NULL"], ["coalesce(n, 1) > 0"]] : [[], [], ["n > 0"]]),
       minRows: this.#pick([0, 0, 4]),
-      aggregates: ["count(*)", ...AGGREGATES.filter(() => random.below(4) === 0)],
+      aggregates: ["count(*)", ...(usesSql ? SQL_AGGREGATES : AGGREGATES).filter(() => random.below(4) === 0)],
     }))
   }
 
-  static async start(environment: Environment): Promise<GroupHistory> {
+  static async start(environment: Environment, usesSql = false): Promise<GroupHistory> {
     const random = new SimulatedRandom(`groups ${environment.seed}`)
     const aggregateSizes = {
       leafBits: 1 + random.below(2),
@@ -120,11 +139,12 @@ export class GroupHistory {
       // A recount must see the whole view at one point in time.
       storeOptions: { rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },
     })
-    const history = new GroupHistory(cluster, environment, random)
+    const history = new GroupHistory(cluster, environment, random, usesSql)
     await history.#rows(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
     await history.#rows(
       "CREATE TABLE k.base (p int, q int, a int, b int, n int, x double, d decimal, t text, PRIMARY KEY (p, q))",
     )
+    if (usesSql) await history.#rows("CREATE MATERIALIZED VIEW k.copy AS SELECT * FROM k.base PRIMARY KEY (p, q)")
     for (const view of history.#views) {
       await history.#rows(createText(view))
       for (let row = 0; row < ROWS_PER_PARTITION; row++) await history.#rows(history.#statement(true))
@@ -188,7 +208,7 @@ export class GroupHistory {
       return rows.toSorted()
     }
     const query = (key: string[]): string =>
-      `SELECT ${[...groupBy, ...aggregates].join(", ")} FROM k.base ${whereText([...key, ...where])} ${having} ALLOW FILTERING`
+      `SELECT ${[...groupBy, ...aggregates].join(", ")} FROM k.${this.#queried} ${whereText([...key, ...where])} ${having} ALLOW FILTERING`
     const expected = await eachGroup(query, CONSISTENCY.all)
     const named = await eachGroup((key) => `${select} ${whereText(key)}`, this.#pick(LEVELS))
     const scanned = (await this.#rows(select, this.#pick(LEVELS), node, 1 + this.#random.below(3))).toSorted()
@@ -202,6 +222,7 @@ export class GroupHistory {
     const nowSeconds = Math.floor(this.#cluster.simulation.clock.nowMicros() / 1e6) + this.#pick([0, 0, 0, 0, -2, 3])
     for (const node of this.#cluster.running) {
       for (const view of node.metadata.current().schema.table("k", "base")?.views ?? []) {
+        if (view.name === this.#queried) continue
         this.recounts += expectRecount(node, view, nowSeconds, this.#random.below(GROUP_LEVEL + 1))
       }
     }
