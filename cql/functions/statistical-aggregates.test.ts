@@ -76,7 +76,9 @@ test.each([
   const rank = (value: number | null): number => (value === null ? 9 : sign * value)
   fc.assert(
     fc.property(fc.array(fc.tuple(small, small)), (rows) => {
-      const sorted = rows.filter(([, key]) => key !== null).sort((a, b) => rank(a[1]) - rank(b[1]) || rank(a[0]) - rank(b[0]))
+      const sorted = rows
+        .filter(([, key]) => key !== null)
+        .sort((a, b) => rank(a[1]) - rank(b[1]) || rank(a[0]) - rank(b[0]))
       const encoded = rows.map((row) => row.map(int))
       expect(stateOf(name, ["int", "int"], encoded).compute()).toEqual(int(sorted[0]?.[0] ?? null))
     }),

@@ -23,7 +23,12 @@ function evaluate(text: string): { type: string; value: string | null } {
   const compiler = new SelectableCompiler(table, context)
   const expression = compiler.compile(parseExpression(text))
   const terms = compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null)
-  const bytes = expression.evaluate({ row: { value: () => null, cells: () => [] }, terms, aggregates: [], nowSeconds: 0 })
+  const bytes = expression.evaluate({
+    row: { value: () => null, cells: () => [] },
+    terms,
+    aggregates: [],
+    nowSeconds: 0,
+  })
   const type = typeName(expression.type) as NativeTypeName
   return { type, value: bytes === null ? null : nativeText(type, asBuffer(bytes)) }
 }
@@ -44,7 +49,7 @@ function asInPostgres(sql: string): string {
 }
 
 test("results equal those recorded from PostgreSQL", () => {
-  const recorded = readFileSync(new URL("postgres-results.txt", import.meta.url), "utf8")
+  const recorded = readFileSync(new URL("testdata/postgres-results.txt", import.meta.url), "utf8")
   const cases = [...recorded.matchAll(/^(\w.*) => (.*)$/gm)]
   expect(cases.length).toBeGreaterThan(250)
   const differences = cases.flatMap(([line, sql, result]) => {

@@ -8,7 +8,8 @@ import { TOKEN } from "./tokens.ts"
 import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { parseCase, parseSqlExpression, withFilter } from "./parse-sql.ts"
+import { parseKeywordCall } from "./parse-keyword-calls.ts"
+import { parseCase, parseConcatenation, parseSqlExpression, withFilter } from "./parse-sql.ts"
 
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
@@ -165,7 +166,7 @@ function parseSpecialCall(stream: TokenStream): Selectable | null {
       return { kind: "cast", operand, type }
     }
     default:
-      return null
+      return stream.isSql ? parseKeywordCall(stream, () => parseConcatenation(stream, parseSum)) : null
   }
 }
 

@@ -49,6 +49,11 @@ export function withFilter(stream: TokenStream, call: Selectable, parse: Parse):
   return { ...call, filter }
 }
 
+/** Parses an expression without comparisons or logical operators. */
+export function parseConcatenation(stream: TokenStream, parseSum: Parse): Selectable {
+  return parseChain(stream, "||", parseSum)
+}
+
 function parseChain(stream: TokenStream, operator: "or" | "and" | "||", parse: Parse): Selectable {
   const first = parse(stream)
   const operands = [first]
@@ -71,7 +76,7 @@ function parseNegation(stream: TokenStream, parseSum: Parse): Selectable {
 }
 
 function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
-  const operand = (): Selectable => parseChain(stream, "||", parseSum)
+  const operand = (): Selectable => parseConcatenation(stream, parseSum)
   const left = operand()
   const symbol = stream.isSymbol("<>") ? "!=" : stream.text()
   if (stream.kind() === TOKEN.symbol && isComparison(symbol)) {

@@ -9,8 +9,15 @@ import { viewShape } from "../../data/view-shape.ts"
 import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { bareColumns, hasAggregate } from "../select/select-having.ts"
-import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "../select/expression-tree.ts"
+import { bareColumns, isCassandraAggregate, isViewFunctionCall } from "../select/select-having.ts"
+import {
+  columnNode,
+  columnsIn,
+  expressionCql,
+  nodesIn,
+  parseExpression,
+  replaceNodes,
+} from "../select/expression-tree.ts"
 import { overBase } from "../schema/view-source.ts"
 import { isSqlExpression } from "../schema/sql-features.ts"
 
@@ -46,7 +53,8 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   let hidesFailures = false
   const inView = (expression: Selectable): Selectable =>
     replaceNodes(expression, (node) => {
-      const column = exposedColumns.get(expressionCql(node))
+      // On the table, a name such as `length` means a user-defined function, and in the view a native one.
+      const column = nodesIn(node).some(isViewFunctionCall) ? undefined : exposedColumns.get(expressionCql(node))
       if (column === undefined && node.kind === "column") isComplete = false
       if (column?.hidesFailures === true) hidesFailures = true
       return column === undefined ? null : columnNode(column.name)
@@ -81,7 +89,7 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
 }
 
 export function isAggregating({ selectors, groupBy }: Query): boolean {
-  return groupBy.length > 0 || selectors.some(({ selectable }) => hasAggregate(selectable))
+  return groupBy.length > 0 || selectors.some(({ selectable }) => nodesIn(selectable).some(isCassandraAggregate))
 }
 
 /**

@@ -34,6 +34,9 @@ const MONOTONIC = new Set([
   "maxtimeuuid",
 ])
 
+/** The view functions that do so. User-defined functions of these names need not. */
+const MONOTONIC_IN_VIEWS = new Set(["date_trunc", "year", "ceil", "ceiling"])
+
 /** Returns null if there is no GROUP BY. Throws InvalidRequestError. */
 export function compileGrouping(
   table: TableSchema,
@@ -94,7 +97,9 @@ function compileFunction(
     functionSite(context, null),
   )
   if (found === null) throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
-  if (found.kind !== "scalar" || !MONOTONIC.has(found.name))
+  const isMonotonicInView =
+    found.keyspace === undefined && MONOTONIC_IN_VIEWS.has(found.name) && node.arguments.at(-1)?.kind === "column"
+  if (found.kind !== "scalar" || !(MONOTONIC.has(found.name) || isMonotonicInView))
     throw new InvalidRequestError(
       `Only monotonic functions are supported in the GROUP BY clause. Got: ${signature(found, node)} `,
     )

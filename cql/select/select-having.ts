@@ -4,7 +4,9 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { isAggregateName } from "../functions/view-function-names.ts"
+import { callsViewFunction } from "../functions/registry.ts"
+import { functionSite } from "../terms/test-assignment.ts"
+import { isAggregateName, isViewFunction } from "../functions/view-function-names.ts"
 import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { referencesDuration } from "../values/types.ts"
@@ -19,10 +21,23 @@ import { SATISFIES } from "./sql-logic.ts"
 import { needsSqlTyping } from "./sql-types.ts"
 import { compilePredicate } from "./where-predicates.ts"
 
-/** Returns the statement's HAVING conditions, with aliases replaced by the expressions that they name. */
-export function havingOf({ having = [], selectors }: Pick<SelectStatement, "having" | "selectors">): GroupCondition[] {
+/**
+ * Returns the statement's HAVING conditions, with aliases replaced by the expressions that they name. A query passes its
+ * context, because a name such as `variance` may mean a user-defined function there.
+ */
+export function havingOf(
+  { having = [], selectors }: Pick<SelectStatement, "having" | "selectors">,
+  context?: TermContext,
+): GroupCondition[] {
+  const isAggregate = (node: Selectable): boolean => {
+    if (context === undefined || node.kind !== "function" || isCassandraAggregate(node)) return isNativeAggregate(node)
+    return isNativeAggregate(node) && callsViewFunction(node.name, node.arguments.length, functionSite(context, null))
+  }
   const aliased = (name: string): Selectable | undefined => selectors?.find(({ alias }) => alias === name)?.selectable
-  return having.map((condition) => ({ ...condition, operand: replaceBareColumns(condition.operand, aliased) }))
+  return having.map((condition) => ({
+    ...condition,
+    operand: replaceBareColumns(condition.operand, aliased, isAggregate),
+  }))
 }
 
 /**
@@ -75,12 +90,25 @@ export function isNativeAggregate(node: Selectable): boolean {
   return isAggregateName(node.name)
 }
 
+/** Like `isNativeAggregate`, for a query on a table, where the aggregates of views do not exist. */
+export function isCassandraAggregate(node: Selectable): boolean {
+  return isNativeAggregate(node) && !isViewFunctionCall(node)
+}
+
+export function isViewFunctionCall(node: Selectable): boolean {
+  return node.kind === "function" && isViewFunction(node.name, node.arguments.length)
+}
+
 /**
  * Replaces the columns that appear outside native aggregate calls. A column is kept if `replacement` returns undefined.
  */
-function replaceBareColumns(selectable: Selectable, replacement: (name: string) => Selectable | undefined): Selectable {
+function replaceBareColumns(
+  selectable: Selectable,
+  replacement: (name: string) => Selectable | undefined,
+  isAggregate = isNativeAggregate,
+): Selectable {
   return replaceNodes(selectable, (node) =>
-    node.kind === "column" ? (replacement(node.name) ?? node) : isNativeAggregate(node) ? node : null,
+    node.kind === "column" ? (replacement(node.name) ?? node) : isAggregate(node) ? node : null,
   )
 }
 

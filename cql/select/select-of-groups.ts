@@ -68,7 +68,10 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
     replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
   const having = [
     ...definition.having,
-    ...havingOf(query).map((condition) => ({ ...condition, operand: computed(condition.operand) })),
+    ...havingOf(query, { ...context, table: clientSchema }).map((condition) => ({
+      ...condition,
+      operand: computed(condition.operand),
+    })),
   ]
   const operands: Selectable[] = []
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
@@ -106,7 +109,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
  * that are not supported on groups.
  */
 function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, context: CompileContext): boolean {
-  const operands = havingOf(query).map(({ operand }) => operand)
+  const operands = havingOf(query, { ...context, table: clientSchema }).map(({ operand }) => operand)
   const { aggregates } = compileSelection(
     clientSchema,
     query,

@@ -119,7 +119,7 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
   const allowsSql = context.allowsSql === true || groups !== null
   const termContext: TermContext = { ...context, table, allowsSql, viewNodes: groups?.viewNodes }
-  const having = groups?.having ?? havingOf(written)
+  const having = groups?.having ?? havingOf(written, termContext)
   const selectionOf = (): Selection =>
     compileSelection(table, statement, termContext, [
       ...having.map(({ operand }) => operand),

@@ -1,0 +1,77 @@
+// Parses the calls of standard SQL whose arguments are separated by keywords. Each becomes an ordinary call, qualified
+// with `system` so that no user-defined function can take its place.
+//
+//   EXTRACT(field FROM t)                                   date_part('field', t)
+//   POSITION(part IN s)                                     strpos(s, part)
+//   SUBSTRING(s [FROM start] [FOR count])                   substring(s, start, count)
+//   TRIM([LEADING | TRAILING | BOTH] [characters] FROM s)   ltrim, rtrim or trim(s, characters)
+import type { Selectable } from "./ast-terms.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
+
+type Operand = () => Selectable
+
+interface Form {
+  /** The keywords that distinguish this form from an ordinary call of the same name. */
+  readonly keywords: readonly string[]
+  parse(stream: TokenStream, operand: Operand): Selectable
+}
+
+const FORMS: ReadonlyMap<string, Form> = new Map([
+  ["extract", { keywords: ["from"], parse: parseExtract }],
+  ["position", { keywords: ["in"], parse: parsePosition }],
+  ["substring", { keywords: ["from", "for"], parse: parseSubstring }],
+  ["trim", { keywords: ["from"], parse: parseTrim }],
+])
+
+/** Returns null, consuming nothing, at any other call. REQUIRES: the stream is at a word that is followed by "(". */
+export function parseKeywordCall(stream: TokenStream, operand: Operand): Selectable | null {
+  const form = FORMS.get(stream.text())
+  if (form === undefined || !hasKeyword(stream, form.keywords)) return null
+  stream.next()
+  stream.expectSymbol("(")
+  const call = form.parse(stream, operand)
+  stream.expectSymbol(")")
+  return call
+}
+
+function hasKeyword(stream: TokenStream, keywords: readonly string[]): boolean {
+  for (let at = 2, depth = 0; depth >= 0 && stream.kind(at) !== TOKEN.end; at++) {
+    if (stream.isSymbol("(", at)) depth++
+    else if (stream.isSymbol(")", at)) depth--
+    else if (depth === 0 && keywords.some((word) => stream.isWord(word, at))) return true
+  }
+  return false
+}
+
+function parseExtract(stream: TokenStream, operand: Operand): Selectable {
+  const field: Selectable = stream.isIdentifier()
+    ? { kind: "constant", type: "string", text: stream.identifier() }
+    : operand()
+  stream.expectWord("from")
+  return systemCall("date_part", [field, operand()])
+}
+
+function parsePosition(stream: TokenStream, operand: Operand): Selectable {
+  const part = operand()
+  stream.expectWord("in")
+  return systemCall("strpos", [operand(), part])
+}
+
+function parseSubstring(stream: TokenStream, operand: Operand): Selectable {
+  const text = operand()
+  const start: Selectable = stream.takeWord("from") ? operand() : { kind: "constant", type: "integer", text: "1" }
+  return systemCall("substring", stream.takeWord("for") ? [text, start, operand()] : [text, start])
+}
+
+function parseTrim(stream: TokenStream, operand: Operand): Selectable {
+  const name = stream.takeWord("leading") ? "ltrim" : stream.takeWord("trailing") ? "rtrim" : "trim"
+  if (name === "trim") stream.takeWord("both")
+  const characters = stream.isWord("from") ? [] : [operand()]
+  stream.expectWord("from")
+  return systemCall(name, [operand(), ...characters])
+}
+
+function systemCall(name: string, args: readonly Selectable[]): Selectable {
+  return { kind: "function", name: { keyspace: "system", name }, arguments: args }
+}
