@@ -11,8 +11,8 @@ export interface FunctionName {
   readonly keyspace: string | null
   /** The name as written, in lower case unless it was quoted. */
   readonly name: string
-  /** Set on a call that a query takes over from a view's definition. It is resolved as it was in the definition. */
-  readonly inDefinition?: boolean
+  /** Overrides `FunctionSite.view`, for a call that a query takes over from a view's definition. */
+  readonly view?: FunctionSite["view"]
 }
 
 /** One overload of a scalar function, which computes a value from the values of a single row. */

@@ -112,12 +112,15 @@ export function isNonDeterministic(name: FunctionName): boolean {
 /** Whether a call at this site means a view function, rather than a user-defined or unknown one. */
 export function callsViewFunction(name: FunctionName, argumentCount: number, site: FunctionSite): boolean {
   if (!isViewFunction(name, argumentCount)) return false
-  return isInDefinition(name, site) || (site.view === "query" && (site.userFunctions?.(name) ?? []).length === 0)
+  return (
+    isInDefinition(name, site) ||
+    ((name.view ?? site.view) === "query" && (site.userFunctions?.(name) ?? []).length === 0)
+  )
 }
 
 /** No user-defined function hides a native one in a view's definition, or CREATE FUNCTION would change the view. */
 function isInDefinition(name: FunctionName, site: FunctionSite): boolean {
-  return name.inDefinition === true || site.view === "definition"
+  return (name.view ?? site.view) === "definition"
 }
 
 /**

@@ -45,8 +45,8 @@ export interface BindMarker {
 export interface FunctionName {
   readonly keyspace: string | null
   readonly name: string
-  /** Set not by the parser but on the calls in a stored view definition, which never mean a user-defined function. */
-  readonly inDefinition?: true
+  /** Set not by the parser but on the calls in a stored view definition. It overrides `FunctionSite.view`. */
+  readonly view?: "definition" | "query"
 }
 
 /** `[a, b]`: a list or a vector. */

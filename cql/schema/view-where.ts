@@ -285,6 +285,7 @@ function constantOf(
     table: base,
     variables,
     functions: context,
+    allowsSql: functions.hasViewExtensions === true,
   })
   if (variables.specifications().length > 0) throw bindVariables()
   isComputing = true

@@ -35,7 +35,7 @@ export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler
 /** Whether the call means SQL's coalesce() or nullif(). In a query, a user-defined function of that name comes first. */
 export function isBuiltInSqlCall(node: FunctionNode<Selectable>, context: TermContext): boolean {
   if (context.allowsSql !== true || !isSqlCall(node)) return false
-  if (node.name.keyspace !== null || node.name.inDefinition === true || context.functions.isViewDefinition === true)
+  if (node.name.keyspace !== null || node.name.view === "definition" || context.functions.isViewDefinition === true)
     return true
   const { functions = [], aggregates = [] } = context.schema.keyspaces.get(context.table?.keyspace ?? "") ?? {}
   return ![...functions, ...aggregates].some(({ name }) => name === node.name.name)

@@ -1,6 +1,6 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
-import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
+import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../data/view-shape.ts"
@@ -13,7 +13,7 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
 import { expressionCql, nodesIn } from "./expression-tree.ts"
-import { bareColumns, havingOf } from "./select-having.ts"
+import { bareColumns, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
 export interface Group {
@@ -52,12 +52,13 @@ interface GroupsDefinition {
   readonly nodes: ReadonlySet<Selectable>
 }
 
-const definitions = new WeakMap<ViewGroups, GroupsDefinition>()
+const definitions = new WeakMap<ViewDescriptor, GroupsDefinition>()
 
 /** Returns the parsed definition of a view, which is cached. REQUIRES: the view has groups. */
-export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
-  const groups = view?.groups as ViewGroups
-  let definition = definitions.get(groups)
+export function groupsDefinition(table: TableSchema): GroupsDefinition {
+  const view = table.view as ViewDescriptor
+  const groups = view.groups as ViewGroups
+  let definition = definitions.get(view)
   if (definition === undefined) {
     const having = groups.having === undefined ? "" : ` HAVING ${groups.having}`
     const statement = parseStored(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
@@ -68,13 +69,20 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
     const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
     const conditions = havingOf({ ...statement, selectors })
     const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
-    for (const node of [...nodes, ...conditions.flatMap(({ values }) => values).flatMap(nodesIn)])
-      if (node.kind === "function") Object.assign(node.name, { inDefinition: true })
+    for (const node of [...nodes, ...conditions.flatMap(({ values }) => values).flatMap(nodesIn)]) markCall(node, view)
     const computing = new Set(nodes.filter(({ kind }) => kind !== "column"))
     definition = { statement, selectors: byName, having: conditions, nodes: computing }
-    definitions.set(groups, definition)
+    definitions.set(view, definition)
   }
   return definition
+}
+
+/** Makes a call resolve to the same function in every query, whichever functions users create later. */
+function markCall(node: Selectable, { needsSqlViews }: ViewDescriptor): void {
+  if (node.kind !== "function") return
+  // In a view of an earlier release, floor(x) and round(x, digits) are user-defined overloads.
+  const mayBeOfUser = needsSqlViews !== true && isViewFunctionCall(node)
+  Object.assign(node.name, { view: mayBeOfUser ? "query" : "definition" })
 }
 
 /**

@@ -141,9 +141,9 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
   return { table: context.tokenTable ?? context.table, receiver, userFunctions, view: viewUse(context) }
 }
 
-function viewUse({ functions, table, tokenTable }: TermContext): FunctionSite["view"] {
+function viewUse({ functions, table, tokenTable, allowsSql }: TermContext): FunctionSite["view"] {
   if (functions.isViewDefinition === true) return "definition"
-  const isOnView = ((tokenTable ?? table)?.view ?? null) !== null
+  const isOnView = allowsSql === true || ((tokenTable ?? table)?.view ?? null) !== null
   return isOnView && functions.hasViewExtensions === true ? "query" : undefined
 }
 

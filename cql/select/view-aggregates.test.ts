@@ -1,0 +1,24 @@
+import { expect, test } from "vitest"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
+import { viewAggregates } from "./view-aggregates.ts"
+
+test("only a view of an earlier release calls a user-defined overload of round", () => {
+  const sandbox = new SchemaSandbox()
+  sandbox.functions = {
+    ...sandbox.functions,
+    hasViewExtensions: true,
+    scripts: { compile: () => () => null, begin() {} },
+  }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, x double)")
+  sandbox.run(
+    "CREATE FUNCTION ks.round (x double, n int) CALLED ON NULL INPUT RETURNS double LANGUAGE java AS 'return x;'",
+  )
+  sandbox.run("CREATE MATERIALIZED VIEW ks.v AS SELECT round(avg(x), 2) FROM ks.t")
+  const current = sandbox.schema.table("ks", "v")!
+  const { needsSqlViews: _, ...earlier } = current.view!
+  const called = [current, { ...current, view: earlier }].map(
+    (view) => viewAggregates(view, sandbox.schema).expressions[1]!.name,
+  )
+  expect(called).toEqual(["system.round(system.avg(x), 2)", "ks.round(system.avg(x), 2)"])
+})
