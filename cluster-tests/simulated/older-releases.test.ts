@@ -10,6 +10,7 @@ import type { Identity } from "../../node/support/identity.ts"
 import { readStateFile } from "../../node/support/state-file.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "./view-session.ts"
+import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 
 const NEW_RULES = "CREATE MATERIALIZED VIEW k.g AS SELECT count(*) FROM k.t WHERE b IS NOT NULL GROUP BY a"
 
@@ -82,4 +83,23 @@ test("a backup with such a view has a newer format, and is not restored while an
     "Restoring materialized view k.g requires every node to be upgraded",
   )
   expect(cluster.state.schema.keyspaces).toEqual([])
+})
+
+test("a view with SQL waits for its own feature level, and then shuts out the level below", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const { cluster } = session
+  const { metadata, parts } = cluster.node(1)
+  const create = "CREATE MATERIALIZED VIEW k.s AS SELECT * FROM k.t WHERE a IS NULL"
+  const outdated = vi
+    .spyOn(metadata, "outdatedMember")
+    .mockImplementation((level) => (level >= FEATURE_LEVEL.sqlViews ? cluster.state.nodes[0]! : null))
+  await session.run(NEW_RULES)
+  await expect(session.run(create)).rejects.toThrow("k.s requires every node to be upgraded: 10.0.0.1")
+  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.readShortcuts)).toBeNull()
+  outdated.mockRestore()
+  await session.run(create)
+  await cluster.sleep(1000)
+  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.readShortcuts)).toContain("k.s")
+  expect(formatOf(cluster.state.schema, false)).toBe(4)
+  expect(readStateFile(parts.ports.disk, `${parts.config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 4 })
 })

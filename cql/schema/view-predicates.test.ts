@@ -1,0 +1,85 @@
+// What CREATE MATERIALIZED VIEW stores for definitions in SQL, and that DESCRIBE recreates it.
+import { expect, test } from "vitest"
+import type { TableDescriptor } from "../../data/schema.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
+import { createViewText } from "../describe/create-text-tables.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
+
+function created(definition: string): TableDescriptor {
+  const sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE t (k int, c int, a int, b int, s text, ok boolean, m map<int, int>, PRIMARY KEY (k, c))")
+  sandbox.run(`CREATE MATERIALIZED VIEW v ${definition}`)
+  const describe = (): string =>
+    createViewText(sandbox.schema.table("ks", "t")!, sandbox.schema.table("ks", "v")!, false)
+  const [view, text] = [sandbox.table("v"), describe()]
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  sandbox.run(text)
+  expect(describe()).toBe(text)
+  expect(sandbox.table("v").columns).toEqual(view.columns)
+  expect(sandbox.table("v").view?.filters).toEqual(view.view?.filters)
+  return view
+}
+
+test.each([
+  ["a != 1", "written"],
+  ["ok", "written"],
+  ["a = 1 OR a > 5 OR a = c", "written"],
+  ["k = 1 OR c = 2", "written"],
+  ["NOT (a = 1 OR b = 2)", "written"],
+  ["c BETWEEN a AND b", "written"],
+  ["a > 0 AND b IS NOT NULL AND (a = 1 OR b = 2)", "written"],
+  ["CASE WHEN a > 1 THEN length(s) END = 2", "written"],
+  ["a IS NULL", "read"],
+  ["a = 1 OR k = 2", "read"],
+  ["NOT (a = 1 AND b = 2)", "read"],
+  ["c NOT BETWEEN a AND b", "read"],
+  ["c IN (a, b)", "read"],
+  ["nullif(a, b) = 1", "read"],
+  ["greatest(a, b) = 1", "read"],
+  ["to_json(a) = 'null'", "read"],
+  ["(a, b) > (1, 2)", "read"],
+  ["CASE a WHEN 1 THEN false ELSE true END", "read"],
+  ["m[1] = 2", "read"],
+])("WHERE %s is evaluated when a row is %s", (condition, when) => {
+  for (const from of ["t", "t JOIN t u ON t.k = u.k"]) {
+    const where = condition.replaceAll(/\b([kcabsm]|ok)\b/g, "t.$1")
+    expect(conditionColumn(created(`AS SELECT t.k FROM ${from} WHERE ${where}`)) === null ? "written" : "read").toBe(
+      when,
+    )
+  }
+})
+
+test("IS NOT NULL applies in SQL, even if Cassandra would accept the normalized definition", () => {
+  expect(created("AS SELECT * FROM t WHERE k = 1 AND c > 1 AND a IS NOT NULL").view?.context).toHaveLength(1)
+})
+
+test.each([
+  ["SELECT k, c, lower(s), a + 1 AS n FROM t WHERE n > 1 PRIMARY KEY (k, c)", undefined],
+  ["SELECT a, sum(b * 2) AS n FROM t GROUP BY a HAVING n > 1", undefined],
+  ["SELECT t.a + u.a AS n FROM t JOIN t u ON t.k = u.k AND t.c = u.c PRIMARY KEY ((t.k, t.c))", undefined],
+  ["SELECT * FROM t WHERE a != 1 PRIMARY KEY (k, c)", true],
+  ["SELECT * FROM t WHERE m = {1: 1} PRIMARY KEY (k, c)", true],
+  ["SELECT * FROM t WHERE a = length('x') PRIMARY KEY (k, c)", true],
+  ["SELECT k, c, length(s) FROM t PRIMARY KEY (k, c)", true],
+  ["SELECT k, c, CAST(1 AS text) AS n FROM t PRIMARY KEY (k, c)", true],
+  ["SELECT stddev(a) FROM t", true],
+  ["SELECT a, count(*) FROM t GROUP BY a HAVING variance(b) > 1", true],
+])("%s has needsSqlViews = %s", (query, expected) => {
+  expect(created(`AS ${query}`).view?.needsSqlViews).toBe(expected)
+})
+
+test.each([
+  ["BUILD DEFERRED REFRESH COMPLETE", "build = 'deferred' AND refresh = 'on_demand'"],
+  [
+    "BUILD IMMEDIATE REFRESH FAST ON COMMIT ENABLE QUERY REWRITE",
+    "synchronous_updates = true AND query_rewrite = true",
+  ],
+  ["REFRESH FORCE ON DEMAND DISABLE QUERY REWRITE", "refresh = 'on_demand'"],
+  ["REFRESH FAST", "refresh = 'immediate'"],
+  ["REFRESH START WITH SYSDATE NEXT SYSDATE + 5/24/60", "refresh = {'every': '5m'}"],
+  ["REFRESH NEXT SYSDATE + INTERVAL '2' HOUR", "refresh = {'every': '2h'}"],
+])("%s means %s", (clauses, options) => {
+  expect(created(`${clauses} AS SELECT * FROM t`)).toEqual(created(`AS SELECT * FROM t WITH ${options}`))
+})
