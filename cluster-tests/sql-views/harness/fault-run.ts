@@ -30,7 +30,10 @@ const ATTEMPTS = 5
 export async function runWithFaults(feature: Feature, environment: Environment): Promise<void> {
   const { seed, knobs } = environment
   const plan: Plan = {
-    ...drawPlan(seed, { operations: Number(process.env["SQL_VIEWS_OPERATIONS"] ?? (seed % 3 === 0 ? 2 : 1)) }),
+    ...drawPlan(seed, {
+      nodes: seed % 5 < 3 ? [3, 3] : [4, 5],
+      operations: Number(process.env["SQL_VIEWS_OPERATIONS"] ?? (seed % 3 === 0 ? 2 : 1)),
+    }),
     hasViewExtensions: true,
     storeOptions: { commitlogSync: knobs.sync, ...(knobs.diskReads === "slow" ? SLOW_DISK : {}) },
   }

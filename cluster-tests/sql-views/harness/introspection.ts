@@ -1,5 +1,6 @@
 // The checks of lifecycle.ts on how views describe themselves.
 import { expect } from "vitest"
+import type { TableDescriptor } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { baseTables } from "./feature.ts"
 import { ViewReader } from "./reads.ts"
@@ -68,8 +69,17 @@ export async function checkExplain(session: Session, { views, readers }: ViewSet
       expect(valuesIn(plan, "item"), cql).not.toContain("rejected")
     }
     for (const table of baseTables([view], views)) {
+      // A join may read a table directly. A write to that table then updates nothing.
+      const { id } = session.cluster.table("ks", table.name)
+      const isJoined = views.some(({ cql }) => cql.includes(`JOIN ${table.name}`))
+      if (isJoined && !partsOf(session, view.name).some((part) => part.view?.baseTable === id)) continue
       const plan = await session.rows(`EXPLAIN ${exampleWrites(0, [table])[0]}`)
       expect(valuesIn(plan, "target"), `the plan of a write to ${table.name}`).toContain(`ks.${view.name}`)
     }
   }
+}
+
+function partsOf({ cluster, stored }: Session, name: string): TableDescriptor[] {
+  const { id } = cluster.table("ks", name)
+  return stored.filter((table) => table.id === id || table.view?.partOf === id)
 }

@@ -42,7 +42,7 @@ export async function runLifecycle(feature: Feature): Promise<void> {
   await cluster.wait(
     session.run(["DROP KEYSPACE ks", `CREATE KEYSPACE ks WITH ${replication(3)}`, ...tables.map(createTable)]),
   )
-  for (const step of [backfill, introspection, olderNode, repair, permissions, waitForView, restart, truncate, drop]) {
+  for (const step of [olderNode, backfill, introspection, repair, permissions, waitForView, restart, truncate, drop]) {
     await cluster.wait(step(run)).catch((error: Error) => {
       error.message = `step ${step.name}: ${error.message}`
       throw error
@@ -88,11 +88,17 @@ async function olderNode({ feature, session }: Run): Promise<void> {
   using _ = vi
     .spyOn(session.cluster.node(session.nodes[0]!).metadata, "outdatedMember")
     .mockImplementation((level) => (level > FEATURE_LEVEL.readShortcuts ? old : null))
-  for (const view of feature.examples) {
-    const created = session.run([createStatement({ ...view, name: "twin" }), "DROP MATERIALIZED VIEW twin"])
-    if (feature.olderExamples?.includes(view.name) === true) await created
-    else await expect(created, view.name).rejects.toThrow(`requires every node to be upgraded: ${old.listenAddress}`)
+  const { examples, olderExamples = [] } = feature
+  const refused = examples.filter(({ name }) => !olderExamples.includes(name))
+  for (const view of examples) {
+    if (refused.some(({ name }) => mentions(view, name))) continue
+    const outcome = await session.send(createStatement(view)).then(() => "created", String)
+    expect(outcome, view.name).toMatch(
+      refused.includes(view) ? `requires every node to be upgraded: ${old.listenAddress}` : /^created$/,
+    )
   }
+  const created = examples.filter((view) => !refused.includes(view))
+  await session.run(created.toReversed().map(({ name }) => `DROP MATERIALIZED VIEW ${name}`))
 }
 
 async function repair({ session, set, storage }: Run): Promise<void> {
