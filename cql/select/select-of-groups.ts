@@ -14,6 +14,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
+import { conditionOf } from "../language/conditions.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
@@ -53,16 +54,14 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const where = query.where.filter((relation) => !conditions.includes(relation))
   const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)
-  const isWhole = table.view?.groups?.isWhole === true && where.length === 0 && !query.distinct
+  const isWhole = table.view?.groups?.isWhole === true && !query.distinct
   if (isWhole) {
     const { name } = key[0] as ColumnSchema
     selectors.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
-    where.push({
-      kind: "comparison",
-      column: name,
-      operator: "=",
-      value: parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term,
-    })
+    // The row of an empty table comes from no stored row, so the conditions on the key must also test the result.
+    for (const relation of where) conditions.push({ kind: "predicate", expression: conditionOf(relation) })
+    const value = parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term
+    if (where.length === 0) where.push({ kind: "comparison", column: name, operator: "=", value })
   }
   const computed = (selectable: Selectable): Selectable =>
     replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
