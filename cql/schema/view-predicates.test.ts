@@ -61,7 +61,9 @@ test.each([
   ["SELECT t.a + u.a AS n FROM t JOIN t u ON t.k = u.k AND t.c = u.c PRIMARY KEY ((t.k, t.c))", undefined],
   ["SELECT * FROM t WHERE a != 1 PRIMARY KEY (k, c)", true],
   ["SELECT * FROM t WHERE m = {1: 1} PRIMARY KEY (k, c)", true],
-  ["SELECT * FROM t WHERE a = length('x') PRIMARY KEY (k, c)", true],
+  // The call is evaluated once, and stored as a literal.
+  ["SELECT * FROM t WHERE a = length('x') PRIMARY KEY (k, c)", undefined],
+  ["SELECT * FROM t WHERE a = coalesce(1, 2) PRIMARY KEY (k, c)", true],
   ["SELECT k, c, length(s) FROM t PRIMARY KEY (k, c)", true],
   ["SELECT k, c, CAST(1 AS text) AS n FROM t PRIMARY KEY (k, c)", true],
   ["SELECT stddev(a) FROM t", true],
