@@ -34,8 +34,9 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
  * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
  * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
+ * "rank" is the unselected rank of a top-N view, or its condition on ranked rows.
  */
-export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition"
+export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId
@@ -200,6 +201,25 @@ export interface ViewDescriptor {
    * group.
    */
   readonly groups?: ViewGroups
+  /** Set on a top-N view. It stores every matching row, and readers see the first ones of each partition. */
+  readonly ranking?: ViewRanking
+}
+
+/** Rows are ranked within each partition, in clustering order. In CQL texts, `function` without OVER is the rank. */
+export interface ViewRanking {
+  readonly function: "row_number" | "rank" | "dense_rank"
+  /** The greatest rank that readers see. */
+  readonly limit: number
+  /** The number of clustering columns that come from ORDER BY. Rows that are equal in them are tied. */
+  readonly orderColumns: number
+  /** The rank: a regular bigint column without cells. It can be a source of computed columns. */
+  readonly column: ColumnId
+  /** A computed column that must be true in the rows that readers see. The other rows still take up their ranks. */
+  readonly filter?: ColumnId
+  /** The condition of `filter`, as CQL text over the columns of FROM. */
+  readonly filterText?: string
+  /** Set if there is no PARTITION BY. The partition key is then a constant. */
+  readonly isWhole?: true
 }
 
 /** A rebuild fills a new copy of a view, the successor, and then briefly keeps the old one, the predecessor. */

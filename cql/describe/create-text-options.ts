@@ -21,10 +21,9 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
   const options: string[] = []
   if (table.descriptor.compact === true) options.push("COMPACT STORAGE")
   if (withInternals) options.push(`ID = ${table.descriptor.uuid}`)
-  if (table.clustering.length > 0) {
-    const order = table.clustering.map(
-      (column) => `${quoteIdentifier(column.name)} ${column.reversed ? "DESC" : "ASC"}`,
-    )
+  const clustering = table.clustering.filter(({ hidden }) => hidden !== "source")
+  if (clustering.length > 0) {
+    const order = clustering.map((column) => `${quoteIdentifier(column.name)} ${column.reversed ? "DESC" : "ASC"}`)
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)

@@ -15,6 +15,7 @@ import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../writes/compact.ts"
 import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
+import { rankingText } from "./create-text-ranking.ts"
 
 const INDENT = "    "
 /** Cassandra's warning for COMPACT STORAGE tables. DESCRIBE prints it although CREATE TABLE accepts such tables. */
@@ -90,8 +91,10 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const clientSchema = shownTable(view)
+  const ranking = rankingText(base, view)
   const selectors =
-    written?.selectors.map(selectorText) ?? clientSchema.columns.map((column) => quoteIdentifier(column.name))
+    (ranking ?? written)?.selectors.map(selectorText) ??
+    clientSchema.columns.map((column) => quoteIdentifier(column.name))
   const selection =
     groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
@@ -99,6 +102,7 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
     `${INDENT}SELECT ${selection}`,
     `${INDENT}FROM ${join === undefined ? tableName(base) : `${join.from} ON ${join.on}`}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
+    ...(ranking === null ? [] : [`${INDENT}QUALIFY ${ranking.qualify}`]),
     ...keyClauses(clientSchema, groups).map((clause) => `${INDENT}${clause}`),
     optionsText(clientSchema, false, withInternals),
   ].join("\n")

@@ -2,7 +2,7 @@
 // and triggers.
 import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
 import type { Relation } from "./ast-relations.ts"
-import type { FunctionName, Selectable, Term, TypeNode } from "./ast-terms.ts"
+import type { FunctionName, Selectable, SortKey, Term, TypeNode } from "./ast-terms.ts"
 
 /** One property of a WITH clause. The parser rejects duplicate properties. */
 export interface Property {
@@ -120,8 +120,13 @@ export interface JoinClause {
 export interface ViewQuery {
   /** Null for `SELECT *`. */
   readonly selectors: readonly Selector[] | null
+  /** Set if the select list has `*` in addition to `selectors`. */
+  readonly hasStar?: true
+  readonly distinctOn?: readonly Selectable[]
+  /** The first table in FROM or, if there is a subquery, its `baseTable`. */
   readonly baseTable: TableName
-  /** The alias of `baseTable`. A join has its aliases in `join`. */
+  readonly subquery?: ViewQuery
+  /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
   readonly alias?: string
   readonly join?: JoinClause
   readonly where: readonly Relation[]
@@ -129,6 +134,15 @@ export interface ViewQuery {
   readonly groupBy: readonly Selectable[]
   /** The HAVING conditions, if there are any. */
   readonly having?: readonly GroupCondition[]
+  readonly qualify?: Selectable
+  readonly orderBy?: readonly SortKey[]
+  readonly limit?: RowLimit
+}
+/** LIMIT or FETCH FIRST, with its OFFSET. */
+export interface RowLimit {
+  readonly count: number
+  readonly offset: number
+  readonly withTies: boolean
 }
 export interface CreateViewStatement extends ViewQuery {
   readonly kind: "createView"

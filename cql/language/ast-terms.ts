@@ -87,6 +87,16 @@ export interface FunctionNode<E> {
   readonly arguments: readonly E[]
   /** The condition of `FILTER (WHERE ...)`. It occurs only in Selectables. */
   readonly filter?: E
+  /** The window of a ranking function. It occurs only in the select list and QUALIFY of a view definition. */
+  readonly over?: Window
+}
+export interface Window {
+  readonly partitionBy: readonly Selectable[]
+  readonly orderBy: readonly SortKey[]
+}
+export interface SortKey {
+  readonly expression: Selectable
+  readonly descending: boolean
 }
 /** `(type) a`. */
 export interface TypeHintNode<E> {

@@ -7,7 +7,7 @@ import { TOKEN } from "./tokens.ts"
 
 /** Keywords that may follow a table name. They are read as an alias only after AS. */
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
-const CLAUSE_WORDS = ["group", "having", "union", "intersect", "except"]
+const CLAUSE_WORDS = ["group", "having", "qualify", "offset", "fetch", "union", "intersect", "except"]
 
 /**
  * Parses what follows FROM: either `s [[AS] a]`, or
@@ -16,16 +16,14 @@ const CLAUSE_WORDS = ["group", "having", "union", "intersect", "except"]
 export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
+  const endsSubquery = stream.isSymbol(")")
   const leftAlias = takeAlias(stream)
   const isOuter = stream.takeWord("left")
   stream.takeWord(isOuter ? "outer" : "inner")
   if (!stream.takeWord("join")) {
     stream.reset(start)
-    if (!stream.isSql || leftAlias === null) return { baseTable: parseTableName(stream) }
-    parseQualifiedName(stream, "table")
-    if (CLAUSE_WORDS.some((word) => stream.isWord(word))) return { baseTable }
-    takeAlias(stream)
-    return { baseTable, alias: leftAlias }
+    if (!stream.isSql || (leftAlias === null && !endsSubquery)) return { baseTable: parseTableName(stream) }
+    return { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
   }
   const table = parseQualifiedName(stream, "table")
   const rightAlias = takeAlias(stream)
@@ -37,6 +35,12 @@ export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "a
     on.push([first, parseQualifiedColumn(stream)])
   } while (stream.takeWord("and"))
   return { baseTable, join: { isOuter, leftAlias, table, rightAlias, on } }
+}
+
+/** Parses an optional alias at the end of FROM. */
+export function takeLastAlias(stream: TokenStream): Pick<ViewQuery, "alias"> {
+  const alias = CLAUSE_WORDS.some((word) => stream.isWord(word)) ? null : takeAlias(stream)
+  return alias === null ? {} : { alias }
 }
 
 function takeAlias(stream: TokenStream): string | null {
@@ -54,7 +58,24 @@ export function parseQualifiedColumn(stream: TokenStream): string {
  * Advice for unsupported SQL. Each pattern is matched against the statement's words and symbols, joined by spaces, and
  * the first match wins.
  */
-const ADVICE: readonly (readonly [RegExp, string])[] = [
+type Advice = readonly (readonly [RegExp, string])[]
+
+const SQL_ADVICE: Advice = [
+  [
+    /(?<! from) \( select | from \( select .* \)( \w+){0,4} join /,
+    "A subquery in a materialized view must be all of FROM: make it a view of its own and select from that, or use JOIN",
+  ],
+  [
+    /(?<! (row_number|rank|dense_rank) \( )\) over /,
+    "The only window functions in materialized views are row_number(), rank() and dense_rank(): use GROUP BY",
+  ],
+  [
+    /\) over | per partition limit /,
+    "A ranking is written SELECT *, row_number() OVER (PARTITION BY a ORDER BY b) AS n FROM t QUALIFY n <= 10, without a frame or a named window",
+  ],
+]
+
+const CQL_ADVICE: Advice = [
   [
     /\( select /,
     "Materialized views cannot have subqueries: make the subquery a view of its own and select from that, or use JOIN",
@@ -63,6 +84,9 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
     /\) over /,
     "Materialized views cannot have window functions: use GROUP BY, or a clustering order and PER PARTITION LIMIT when reading",
   ],
+]
+
+const COMMON_ADVICE: Advice = [
   [
     / (union|intersect|except)( all)? select /,
     "Materialized views cannot combine queries: create a view for each query",
@@ -85,6 +109,8 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
   for (stream.reset(start); stream.kind() !== TOKEN.end; stream.next()) {
     tokenText += stream.kind() === TOKEN.word || stream.kind() === TOKEN.symbol ? `${stream.text()} ` : "_ "
   }
-  const advice = ADVICE.find(([pattern]) => pattern.test(tokenText))
+  const advice = [...(stream.isSql ? SQL_ADVICE : CQL_ADVICE), ...COMMON_ADVICE].find(([pattern]) =>
+    pattern.test(tokenText),
+  )
   return advice === undefined ? error : new SyntaxError(`${error.message}. ${advice[1]}`)
 }

@@ -10,13 +10,14 @@ import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-type
 import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, withFilter } from "./parse-sql.ts"
+import { withWindow } from "./parse-windows.ts"
 
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
   return stream.takeSymbol("*") ? null : stream.list(parseSelector)
 }
 
-function parseSelector(stream: TokenStream): Selector {
+export function parseSelector(stream: TokenStream): Selector {
   const from = stream.at
   const selectable = parseSelectable(stream)
   if (selectable.kind === "column" && stream.isIdentifier() && !stream.isWord("as"))
@@ -105,7 +106,8 @@ function parseOperand(stream: TokenStream): Selectable {
   if (leaf !== null) return leaf
   if (stream.kind() !== TOKEN.symbol) {
     if (!stream.isSql) return parseColumnOrCall(stream)
-    return parseCase(stream, parseSelectable) ?? withFilter(stream, parseColumnOrCall(stream), parseSelectable)
+    const operand = parseCase(stream, parseSelectable) ?? withFilter(stream, parseColumnOrCall(stream), parseSelectable)
+    return withWindow(stream, operand, parseSelectable)
   }
   stream.enter()
   const group = parseBracketed(stream)

@@ -1,16 +1,14 @@
 // Parses CREATE and ALTER MATERIALIZED VIEW.
 import { SyntaxError } from "../errors.ts"
 import type { AlterViewStatement, CreateViewStatement, ViewQuery } from "./ast-schema.ts"
-import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
+import { parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties } from "./parse-properties.ts"
 import { parseRefreshClauses } from "./parse-refresh-clauses.ts"
-import { parseWhere } from "./parse-relations.ts"
-import { parseHaving, takeClause } from "./parse-select.ts"
-import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { parseViewQuery } from "./parse-view-query.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -49,30 +47,6 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   stream.expectEnd()
   const grammar = stream.isSql ? { isSql: true as const } : {}
   return { kind: "createView", view, ifNotExists, ...grammar, ...query, primaryKey, ...options, properties }
-}
-
-/** Parses `SELECT ... FROM ... [WHERE ...] [GROUP BY ...] [HAVING ...]`. */
-function parseViewQuery(stream: TokenStream): ViewQuery {
-  stream.expectWord("select")
-  const starred = stream.isSql ? takeQualifiedStar(stream) : null
-  const selectors = starred === null ? parseSelectors(stream) : null
-  stream.expectWord("from")
-  const from = parseFrom(stream)
-  if (starred !== null && (from.join !== undefined || starred !== (from.alias ?? from.baseTable.name)))
-    throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
-  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
-  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
-  const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
-  return { selectors, ...from, where, groupBy, ...parseHaving(stream) }
-}
-
-/** Parses `t.*` and returns `t`. Returns null, having consumed nothing, for anything else. */
-function takeQualifiedStar(stream: TokenStream): string | null {
-  const start = stream.at
-  const table = stream.isIdentifier() ? stream.identifier() : null
-  if (table !== null && stream.takeSymbol(".") && stream.takeSymbol("*")) return table
-  stream.reset(start)
-  return null
 }
 
 /** Without the SQL grammar, only these views may omit their PRIMARY KEY. */

@@ -21,6 +21,8 @@ export class TokenStream {
   readonly isSql: boolean
   /** The alias of a query's table, which may qualify its columns. */
   tableAlias: string | null = null
+  /** Whether a ranking function may have OVER at this point (parse-windows.ts). */
+  allowsWindows = false
   readonly #tokens: Tokens
   #at = 0
   #current: Token

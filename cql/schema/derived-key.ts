@@ -62,7 +62,7 @@ function needsKey({ primaryKey, groupBy, having, selectors }: CreateViewStatemen
 }
 
 /** Returns an unused name for an added column, and adds it to `taken`. */
-function takeName(column: string, table: string, taken: Set<string>): string {
+export function takeName(column: string, table: string, taken: Set<string>): string {
   let name = column
   while (taken.has(name)) name = `${table}_${name}`
   taken.add(name)

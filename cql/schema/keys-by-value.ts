@@ -7,6 +7,7 @@
 import type {
   ColumnDescriptor,
   ColumnId,
+  HiddenRole,
   TableDescriptor,
   ViewDescriptor,
   ViewEqualForms,
@@ -35,8 +36,18 @@ const NO_FORMS: ViewEqualForms = { joined: [], apart: [] }
  */
 export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
-  const { keyColumns, equalForms = NO_FORMS } = view
   const count = (view.groups as ViewGroups).columns.filter(({ kind }) => kind !== "regular").length
+  return withKeyPrefixByValue(table, base, count, null)
+}
+
+/** Like `withGroupsByValue`, for the first `count` key columns of any view. Repeated columns get the role `hidden`. */
+export function withKeyPrefixByValue(
+  table: TableDescriptor,
+  base: TableDescriptor,
+  count: number,
+  hidden: HiddenRole | null,
+): TableDescriptor {
+  const { keyColumns, equalForms = NO_FORMS } = table.view as ViewDescriptor
   const grouping = table.columns.filter(({ id, type }) => id < count && keyFormOf(type) !== null)
   const repeated = grouping.filter(
     ({ id }) =>
@@ -48,7 +59,10 @@ export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor)
     ...equalForms.apart.filter((id) => id >= count),
     ...repeated.map((_, index) => keyColumns.length + index),
   ]
-  const longer = withRepeatedKeyColumns(table, repeated)
+  const longer = withRepeatedKeyColumns(
+    table,
+    repeated.map((column) => ({ ...column, hidden })),
+  )
   return { ...longer, view: { ...(longer.view as ViewDescriptor), equalForms: { joined: partition, apart } } }
 }
 

@@ -17,6 +17,7 @@ import {
 } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 import { findKeyspace, isReplicatedSystem } from "./edit.ts"
+import { tablesIn } from "../language/parse-view-query.ts"
 
 interface NeedsContext {
   readonly schema: Schema
@@ -59,7 +60,7 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
     case "createIndex":
       return table("ALTER", statement.table.name)
     case "createView": {
-      const from = statement.join === undefined ? [statement.baseTable] : [statement.baseTable, statement.join.table]
+      const from = tablesIn(statement)
       return from
         .flatMap(({ name }) => baseTables(context.schema, keyspace, name) ?? name)
         .flatMap((name) => table("ALTER", name))

@@ -53,7 +53,7 @@ export class ViewColumns {
   finish(statement: CreateViewStatement, where: ViewWhere): ViewDescriptor {
     const source = this.#source
     const { base } = source
-    const { columns, written } = this.#selection
+    const { columns, written, inputs } = this.#selection
     const keyColumns = this.#key.map(({ id }) => id)
     const filtered = new Set(where.filters.map(({ column }) => column))
     const newKeyColumns = source.contextColumnsOf(keyColumns)
@@ -73,15 +73,18 @@ export class ViewColumns {
         pair.view,
       ]),
     )
+    const store = (column: ColumnSchema): void => {
+      if (viewIdByBaseId.has(column.id)) return
+      const pair = this.#addStoredColumn(column, "source")
+      selected.push(pair)
+      viewIdByBaseId.set(pair.base, pair.view)
+    }
+    for (const column of inputs) store(column)
     const condition = where.readCondition === null ? [] : [{ ...where.readCondition, ...CONDITION_COLUMN }]
     for (const { id, name, type, hidden } of [...values, ...condition]) {
       const computation = source.computation(id)
       if (computation === null) continue
-      for (const column of source.sourcesOf(id).filter((each) => !viewIdByBaseId.has(each.id))) {
-        const pair = this.#addStoredColumn(column, "source")
-        selected.push(pair)
-        viewIdByBaseId.set(pair.base, pair.view)
-      }
+      for (const column of source.sourcesOf(id)) store(column)
       const sources = computation.sources.map((each) => viewIdByBaseId.get(each) as ColumnId)
       this.#add({ name, type, hidden, computed: { text: computation.text, sources } })
     }

@@ -20,12 +20,22 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
   const view = table.view as ViewDescriptor
   const ofBase = masksIn(base)
   const computedById = new Map(view.computed?.map((each) => [each.id, each]))
-  const columns = masked(table.columns, (id) => {
+  const maskOf: MaskOf = (id) => {
+    if (id === view.ranking?.column) {
+      const { orderColumns } = view.ranking
+      const rankedBy = table.columns.filter(
+        ({ kind, position }) => kind === "partition_key" || (kind === "clustering" && position < orderColumns),
+      )
+      return maskOfComputed(
+        rankedBy.map((column) => column.id),
+        maskOf,
+      )
+    }
     const held = baseColumnOf(view, id) as ColumnId
     const computed = computedById.get(held)
     return computed === undefined ? ofBase(held) : maskOfComputed(computed.sources, ofBase)
-  })
-  return { ...table, columns }
+  }
+  return { ...table, columns: masked(table.columns, maskOf) }
 }
 
 /**

@@ -30,7 +30,7 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
       column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column,
     )
     if (view === null) return { ...table, columns }
-    const { written, groups } = view
+    const { written, groups, ranking } = view
     if (written !== undefined && !idsWithTableNames.includes(written.from)) return table
     if (groups !== undefined) checkGroups(groups, rename)
     const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean =>
@@ -47,6 +47,9 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
         ...view,
         whereClause: renamedWhere(view, rename),
         ...(written === undefined ? {} : { written: { ...written, selectors } }),
+        ...(ranking?.filterText === undefined
+          ? {}
+          : { ranking: { ...ranking, filterText: renamedIn(ranking.filterText, rename) } }),
         ...(groups === undefined || !renamesOwnColumn ? {} : { groups: renamedGroups(groups, rename) }),
       },
     }

@@ -15,13 +15,20 @@ export interface ViewSelection {
    * The select list as written, or null if the view only selects table columns under their own names, as in Cassandra.
    */
   readonly written: WrittenView | null
+  /** The base columns that the view must store even if it does not select them. */
+  readonly inputs: readonly ColumnSchema[]
 }
 
 /**
  * Resolves the select list. Aliases and expressions require `isExtended`, which is the setting
- * `materialized_view_extensions_enabled`. Throws InvalidRequestError.
+ * `materialized_view_extensions_enabled`. `rankInputs` is null except for a top-N view. Throws InvalidRequestError.
  */
-export function viewSelection(statement: CreateViewStatement, source: ViewSource, isExtended: boolean): ViewSelection {
+export function viewSelection(
+  statement: CreateViewStatement,
+  source: ViewSource,
+  isExtended: boolean,
+  rankInputs: readonly string[] | null,
+): ViewSelection {
   const { from } = source
   const view = statement.view.name
   const selectors = statement.selectors ?? from.columns.map(({ name }) => selectorOf(columnNode(name), name))
@@ -34,7 +41,8 @@ export function viewSelection(statement: CreateViewStatement, source: ViewSource
     if ((columns.get(name) ?? column).id !== column.id) throw twoColumns(view, name)
     columns.set(name, column)
   }
-  const sources = new Set([...columns.values()].flatMap(({ id }) => source.sourcesOf(id)))
+  const inputs = (rankInputs ?? []).flatMap((name) => source.sourcesOf(source.resolve(columnNode(name), name).id))
+  const sources = new Set([...columns.values(), ...inputs].flatMap(({ id }) => source.sourcesOf(id)))
   const used = source.base.statics.find((column) => sources.has(column))
   if (used !== undefined)
     throw new InvalidRequestError(`Cannot include static column '${used.name}' in materialized view '${view}'`)
@@ -51,7 +59,7 @@ export function viewSelection(statement: CreateViewStatement, source: ViewSource
     if (stored.has(column.id)) columns.set(name, source.copyOf(column))
     stored.add(column.id)
   }
-  return { columns, written: writtenView(from, selectors) }
+  return { columns, written: writtenView(from, selectors, rankInputs !== null), inputs }
 }
 
 export function twoColumns(view: string, name: string): InvalidRequestError {
@@ -66,10 +74,10 @@ function checkPlain({ selectable, alias, text }: Selector): void {
   }
 }
 
-function writtenView(from: TableSchema, selectors: readonly Selector[]): WrittenView | null {
+function writtenView(from: TableSchema, selectors: readonly Selector[], isRanked: boolean): WrittenView | null {
   const isPlain = (selector: Selector): boolean =>
     selector.selectable.kind === "column" && selector.selectable.name === selectorName(selector)
-  if (from.view === null && selectors.every(isPlain)) return null
+  if (!isRanked && from.view === null && selectors.every(isPlain)) return null
   return {
     from: from.id,
     selectors: selectors.map((each) => ({ name: selectorName(each), text: expressionCql(each.selectable) })),

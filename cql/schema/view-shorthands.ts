@@ -56,7 +56,8 @@ function unqualified(statement: CreateViewStatement, table: string): CreateViewS
   }
 }
 
-function withPlainKey(statement: CreateViewStatement, table: string): CreateViewStatement {
+/** Removes the qualifier `table` from PRIMARY KEY and CLUSTERING ORDER BY. */
+export function withPlainKey(statement: CreateViewStatement, table: string): CreateViewStatement {
   const plain = (name: string): string => {
     const [qualifier, column] = name.split(QUALIFIER_MARK)
     if (column === undefined) return name

@@ -12,18 +12,18 @@ import { SelectableCompiler, isTerm } from "../select/selectable.ts"
 import { groupsDefinition } from "../select/view-aggregates.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import { DETERMINISTIC_CONTEXT } from "../select/computation.ts"
-import { columnsIn, expressionCql, nodesIn, parseExpression } from "../select/expression-tree.ts"
+import { columnsIn, expressionCql, nodesIn, parseExpression, selectorName } from "../select/expression-tree.ts"
 import { JoinScope } from "./join-scope.ts"
 import { rejectsNull } from "./null-inputs.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 
-/** A new view with aggregates. */
+/** A new view with aggregates or a ranking. */
 interface GroupedView {
   readonly statement: CreateViewStatement
   /** The table or view in the FROM clause. */
   readonly from: TableSchema
-  /** The GROUP BY expressions, keyed by their column names in the view. */
+  /** The expressions that it groups or ranks by, keyed by their column names in the view. */
   readonly keys: ReadonlyMap<string, Selectable>
   readonly view: TableSchema
   readonly schema: Schema
@@ -44,10 +44,18 @@ export function viewWarnings(
     const right = schema.tableById(view.view?.join?.rightTable as number) as TableSchema
     return joinWarnings(statement, join, new JoinScope(from, right.descriptor, join))
   }
+  if (view.view?.ranking !== undefined)
+    return rankingWarnings(statement, resolveTable(from), resolveTable(view), schema)
   if (!isGrouped(statement)) return []
   const source = resolveTable(from)
   const grouped = { statement, from: source, keys: groupKeysOf(statement, source), view: resolveTable(view), schema }
-  return [...new Set([...nullGroupWarnings(grouped), ...floorWarnings(grouped), ...sumWarnings(grouped)])]
+  return [
+    ...new Set([
+      ...nullKeyWarnings(grouped, ": null forms no group"),
+      ...floorWarnings(grouped),
+      ...sumWarnings(grouped),
+    ]),
+  ]
 }
 
 /**
@@ -64,13 +72,25 @@ function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, sc
   return nullable.map(({ fullName }) => nullWarning(view.name, fullName, despite))
 }
 
-function nullGroupWarnings({ statement, from, keys }: GroupedView): string[] {
+function rankingWarnings(
+  statement: CreateViewStatement,
+  from: TableSchema,
+  view: TableSchema,
+  schema: Schema,
+): string[] {
+  const selected = (statement.selectors ?? []).map((each) => [selectorName(each), each.selectable] as const)
+  const keys = new Map(selected.filter(([name]) => view.columnByName.get(name)?.kind !== "regular"))
+  const ranked = { statement, from, keys, view, schema }
+  return [...new Set([...nullKeyWarnings(ranked, ": they have no rank"), ...floorWarnings(ranked)])]
+}
+
+function nullKeyWarnings({ statement, from, keys }: GroupedView, detail: string): string[] {
   const restricted = new Set(statement.where.flatMap(nonNullColumns))
   const unrestricted = [...keys].filter(([name]) => !restricted.has(name) || from.columnByName.has(name))
   return unrestricted
     .flatMap(([, expression]) => columnsIn(expression))
     .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
-    .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), ": null forms no group"))
+    .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), detail))
 }
 
 function nonNullColumns(relation: CreateViewStatement["where"][number]): string[] {

@@ -45,6 +45,10 @@ import { JoinScope } from "./join-scope.ts"
 import { withSqlNotNull } from "./not-null-conditions.ts"
 import { withFeatureLevel } from "./sql-features.ts"
 import { withoutShorthands } from "./view-shorthands.ts"
+import { tablesIn } from "../language/parse-view-query.ts"
+import { needsFlattening } from "./flat-query-checks.ts"
+import { type RankDefinition, rankInputs, withRanking } from "./rank-columns.ts"
+import { flatView } from "./ranked-view.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -70,9 +74,7 @@ export function createView(
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   const name = statement.view.name
-  if (
-    [statement.baseTable, statement.join?.table].some((table) => (table?.keyspace ?? keyspaceName) !== keyspaceName)
-  ) {
+  if (tablesIn(statement).some((table) => (table.keyspace ?? keyspaceName) !== keyspaceName)) {
     throw new InvalidRequestError("Cannot create a materialized view on a table in a different keyspace")
   }
   return (schema, descriptor, nowMicros, newUuid) => {
@@ -94,9 +96,12 @@ export function createView(
       )
     }
     const scope = { schema, nowMicros, functions }
-    const definition = normalized(statement, base, keyspace, functions)
+    const { definition, rank } = needsFlattening(statement)
+      ? flatView(statement, resolveTable(base))
+      : { definition: normalized(statement, base, keyspace, functions), rank: null }
     const input = {
       statement: withoutMaintenance(definition, functions),
+      rank,
       base,
       scope,
       id: descriptor.nextTableId,
@@ -121,7 +126,7 @@ export function createView(
 
 /**
  * Looks up the table or view to select from. A view qualifies only if each of its rows corresponds to one base row,
- * that is, it has no aggregates or join.
+ * that is, it has no aggregates, join or ranking.
  */
 function selectedFrom(
   keyspace: KeyspaceDescriptor,
@@ -132,6 +137,10 @@ function selectedFrom(
   if (from === null || isHiddenView(from) || (from.view !== null && hasViewExtensions !== true)) {
     throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
   }
+  if (from.view?.ranking !== undefined)
+    throw new InvalidRequestError(
+      `Cannot create a materialized view on '${name}', which has a ranking: write its query as a subquery in FROM, or aggregate it when reading`,
+    )
   if (from.view?.groups === undefined && from.view?.join === undefined) return from
   const what = from.view.join === undefined ? "aggregates" : "a join"
   throw new InvalidRequestError(
@@ -156,6 +165,7 @@ function normalized(
 
 interface ViewInput {
   readonly statement: CreateViewStatement
+  readonly rank: RankDefinition | null
   /** The table or view in the FROM clause. */
   readonly base: TableDescriptor
   readonly scope: WhereScope
@@ -164,7 +174,8 @@ interface ViewInput {
 }
 
 function buildWithoutJoin(input: ViewInput): TableDescriptor {
-  const { statement, base, scope } = input
+  const { statement, rank, base, scope } = input
+  if (rank !== null) return withRanking(buildView(input), rank, resolveTable(base), scope.schema)
   const isExtended = scope.functions.hasViewExtensions === true
   if (!isGrouped(statement)) return isExtended ? buildOrSuggestCorrection(input) : buildView(input)
   if (!isExtended)
@@ -213,12 +224,12 @@ function tryBuildView(input: ViewInput): ViewDescriptor | null {
   }
 }
 
-function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDescriptor {
+function buildView({ statement, rank, base, scope, id, newUuid }: ViewInput): TableDescriptor {
   const name = statement.view.name
   const isExtended = scope.functions.hasViewExtensions === true
   const source = new ViewSource(resolveTable(base), scope.schema)
   checkBase(source.base.descriptor, name)
-  const selection = viewSelection(statement, source, isExtended)
+  const selection = viewSelection(statement, source, isExtended, rank === null ? null : rankInputs(rank))
   const key = checkedPrimaryKey(statement, selection)
   const descending = viewDirections(statement)
   checkCoverage(name, key, source, isExtended ? MAX_NEW_KEY_COLUMNS : 1)

@@ -46,12 +46,15 @@ export const DETERMINISTIC_CONTEXT: TermContext["functions"] = {
 export function computationOf(node: Selectable, table: TableSchema): Computation {
   const names = columnsIn(node)
   const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${names.indexOf(name)}`)))
-  if (text.length > MAX_TEXT_LENGTH) {
-    throw new InvalidRequestError(
-      `An expression of a materialized view cannot be longer than ${MAX_TEXT_LENGTH} characters`,
-    )
-  }
+  checkExpressionLength(text.length)
   return { text, sources: names.map((name) => (table.columnByName.get(name) as ColumnSchema).id) }
+}
+
+export function checkExpressionLength(length: number): void {
+  if (length <= MAX_TEXT_LENGTH) return
+  throw new InvalidRequestError(
+    `An expression of a materialized view cannot be longer than ${MAX_TEXT_LENGTH} characters`,
+  )
 }
 
 /**

@@ -1,7 +1,7 @@
 // Utilities for the syntax trees of expressions in view definitions: parsing, traversal, substitution and printing.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
-import type { Selectable } from "../language/ast-terms.ts"
+import type { Selectable, Window } from "../language/ast-terms.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { WORDS_AFTER_OPERANDS } from "../language/reserved-words.ts"
@@ -160,7 +160,7 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "udt":
       return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${text(value)}`).join(", ")}}`
     case "function":
-      return `${functionNameCql(node.name)}(${list(node.arguments)})${filterText(node.filter)}`
+      return `${functionNameCql(node.name)}(${list(node.arguments)})${filterText(node.filter)}${windowText(node.over)}`
     case "typeHint":
       return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":
@@ -174,6 +174,17 @@ function printed(node: Selectable, isInSql: boolean): string {
 
 function filterText(filter: Selectable | undefined): string {
   return filter === undefined ? "" : ` FILTER (WHERE ${printed(filter, true)})`
+}
+
+function windowText(window: Window | undefined): string {
+  if (window === undefined) return ""
+  const partition = window.partitionBy.map((node) => printed(node, true))
+  const order = window.orderBy.map(
+    ({ expression, descending }) => printed(expression, true) + (descending ? " DESC" : ""),
+  )
+  const clause = (name: string, terms: string[]): string[] =>
+    terms.length === 0 ? [] : [`${name} ${terms.join(", ")}`]
+  return ` OVER (${[...clause("PARTITION BY", partition), ...clause("ORDER BY", order)].join(" ")})`
 }
 
 function isSqlKeyword(name: string): boolean {

@@ -1,0 +1,79 @@
+// Parses the query of a view definition.
+import { SyntaxError } from "../errors.ts"
+import type { Selector, TableName } from "./ast-dml.ts"
+import type { ViewQuery } from "./ast-schema.ts"
+import { parseFrom, parseQualifiedColumn, takeLastAlias } from "./parse-joins.ts"
+import { parseWhere } from "./parse-relations.ts"
+import { parseHaving, takeClause } from "./parse-select.ts"
+import { parseSelectable, parseSelector, parseSelectors } from "./parse-selectables.ts"
+import { parseColumn } from "./parse-tables.ts"
+import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
+import type { TokenStream } from "./token-stream.ts"
+
+interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
+  /** The `t` of `t.*`. */
+  readonly starred: string | null
+}
+
+export function parseViewQuery(stream: TokenStream): ViewQuery {
+  stream.expectWord("select")
+  const distinct = parseDistinctOn(stream)
+  const { starred, ...selection } = parseSelectList(stream)
+  stream.expectWord("from")
+  const from = stream.isSql && stream.isSymbol("(") ? parseSubquery(stream) : parseFrom(stream)
+  if (starred !== null && (from.join !== undefined || starred !== (from.alias ?? from.baseTable.name)))
+    throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
+  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
+  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
+  const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
+  const having = parseHaving(stream)
+  const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
+  return { ...distinct, ...selection, ...from, where, groupBy, ...having, ...ranking }
+}
+
+/** Returns the tables and views that a query and its subqueries select from. */
+export function tablesIn({ subquery, baseTable, join }: ViewQuery): TableName[] {
+  return [...(subquery === undefined ? [baseTable] : tablesIn(subquery)), ...(join === undefined ? [] : [join.table])]
+}
+
+function parseDistinctOn(stream: TokenStream): Pick<ViewQuery, "distinctOn"> {
+  if (!stream.isSql || !stream.takeWords("distinct", "on")) return {}
+  stream.expectSymbol("(")
+  const distinctOn = stream.list(parseSelectable)
+  stream.expectSymbol(")")
+  return { distinctOn }
+}
+
+function parseSelectList(stream: TokenStream): SelectList {
+  if (!stream.isSql) return { selectors: parseSelectors(stream), starred: null }
+  const selectors: Selector[] = []
+  let starred: string | null = null
+  let hasStar = false
+  do {
+    if (!hasStar && stream.isSymbol(".", 1) && stream.isSymbol("*", 2)) {
+      starred = stream.identifier()
+      stream.next()
+    }
+    if (!hasStar && stream.takeSymbol("*")) hasStar = true
+    else selectors.push(parseSqlSelector(stream))
+  } while (stream.takeSymbol(","))
+  if (selectors.length === 0) return { selectors: null, starred }
+  return hasStar ? { selectors, hasStar, starred } : { selectors, starred }
+}
+
+/** A ranking function needs no AS before its alias. Without an alias, its column is named after the function. */
+function parseSqlSelector(stream: TokenStream): Selector {
+  const selector = allowingWindows(stream, parseSelector)
+  const { selectable, alias } = selector
+  if (alias !== null || !isRankingCall(selectable)) return selector
+  return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : selectable.name.name }
+}
+
+function parseSubquery(stream: TokenStream): Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join"> {
+  stream.expectSymbol("(")
+  stream.enter()
+  const subquery = parseViewQuery(stream)
+  stream.leave()
+  stream.expectSymbol(")")
+  return { baseTable: subquery.baseTable, subquery, ...takeLastAlias(stream) }
+}
