@@ -36,6 +36,9 @@ export const DEFAULT_SIZES = {
   /** Rows of one side of a join that are read with one command. */
   joinCommandRows: 1000,
   joinCommandBytes: 4 << 20,
+  /** Rows that a scan of a top-N view reads with one command, and the bytes that any read of one buffers. */
+  rankScanRows: 2000,
+  rankCommandBytes: 4 << 20,
   /**
    * Rows of an aggregate view that a SELECT reads one by one before it asks the replicas for partial aggregates (cached
    * results over parts of the group).

@@ -76,10 +76,17 @@ class Merger {
       if (frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) > 0) break
       const isLast = frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) === 0
       const end = this.#lower(isLast ? (frontier as ReadPosition).bound : null, this.#partitionFrontier(versions))
-      partitions.push(this.#mergePartition(answers, versions, first, end, repairs))
+      const merged = this.#mergePartition(answers, versions, first, end, repairs)
+      partitions.push(merged)
+      // A scan needs no further round for a partition that has reached its own limit.
+      if (end !== null && !isLast && this.#command.target.kind === "range" && this.#isAtLimit(merged)) continue
       if (end !== null) return { partitions, repairs, isCut: true, cutAt: end, isFull }
     }
     return { partitions, repairs, isCut: frontier !== null, cutAt: null, isFull }
+  }
+
+  #isAtLimit({ rows }: MergedPartition): boolean {
+    return rows.filter(({ row, live }) => live && !row.isStatic).length >= this.#command.perPartitionLimit
   }
 
   /** The lowest end position among the responses that reached a limit, or null if all are complete. */

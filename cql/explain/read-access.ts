@@ -1,7 +1,7 @@
 // Describes how a SELECT finds its rows. It starts the real state machine (select-run.ts), and looks at its targets and
 // its first read command, which is never sent.
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { IndexSchema } from "../../data/schema.ts"
+import type { IndexSchema, ViewRanking } from "../../data/schema.ts"
 import { formatToken, MAX_TOKEN, MIN_TOKEN, equalTokens } from "../../data/token.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { ExplainRow, ReadPlan } from "../plan.ts"
@@ -46,6 +46,7 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
         "Tests the view's WHERE in every row that is read: the view also stores rows that fail it",
       ),
     )
+  if (table.view?.ranking !== undefined) rows.push(explainRow("step", table, rankingStep(table.view.ranking, command)))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
   for (const step of stepsOf(definition)) rows.push(explainRow("step", table, step))
@@ -71,6 +72,14 @@ function extentOf({ where, reversed }: SelectDefinition, { target }: ReadCommand
   const clustering = where.clustering.flatMap(({ columns }) => columns)
   if (clustering.length > 0) parts.push(`rows by ${columnList(clustering)}`)
   if (reversed) parts.push("in reverse order")
+  return parts.join("; ")
+}
+
+function rankingStep({ function: name, limit, filter }: ViewRanking, { reversed }: ReadCommand): string {
+  const extent = name === "row_number" ? `row ${limit}` : `${name}() ${limit}, with all ties`
+  const parts = [`Ranks each partition from its first row up to ${extent}, before the query's conditions apply`]
+  if (filter !== undefined) parts.push("tests the view's outer WHERE in those rows")
+  if (reversed) parts.push("starts again for each page")
   return parts.join("; ")
 }
 

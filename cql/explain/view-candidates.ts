@@ -29,6 +29,7 @@ export function viewObstacle({ query, definition: { table, where, selection, ann
   const restrictions = restrictionsOf(where)
   if (table.view?.groups !== undefined || table.view?.join !== undefined)
     return "a view cannot select from aggregates or a join"
+  if (table.view?.ranking !== undefined) return "a view cannot select from a top-N view"
   if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"
   if (ann !== null || restrictions.some((each) => each.kind === "like" || analyzingIndex(table, each) !== null))
     return "it depends on how an index compares values"

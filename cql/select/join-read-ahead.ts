@@ -6,7 +6,8 @@
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { MIN_TOKEN, compareTokens, equalTokens, tokenBefore } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
-import type { Partition, SidePage, SideRow } from "./join-sides.ts"
+import type { SidePage, SideRow } from "./join-sides.ts"
+import type { Partition } from "./source-pages.ts"
 
 /**
  * Reading about this many rows costs as much as one command to other replicas. If the right side has more for each left

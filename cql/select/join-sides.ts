@@ -1,12 +1,6 @@
 // The rows that a read returns from one side of a view that joins two tables.
 import type { Row } from "../../data/row.ts"
-import type { Token } from "../../data/topology.ts"
-import type { Buffer } from "../../runtime/pure.ts"
-
-export interface Partition {
-  readonly token: Token
-  readonly key: Buffer
-}
+import type { Partition } from "./source-pages.ts"
 
 export interface SideRow {
   readonly partition: Partition

@@ -4,7 +4,7 @@
 // The condition is applied to merged rows, like a query's own filter, and is not part of an entry's visibility. Two
 // versions that fail it can merge into one that passes, and a row can start to pass when a cell expires. Digests,
 // fingerprints and skipped ranges rely on neither happening to visibility (law L8 of docs/internals/views.md).
-import type { TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { RowReader } from "./select-row-reader.ts"
@@ -17,11 +17,12 @@ export class ReadCondition {
   /** Returns null if there is no read condition. For a join, `table` is the schema of the joined rows. */
   static of(table: TableSchema): ReadCondition | null {
     const column = conditionColumn(table.descriptor)
-    return column === null ? null : new ReadCondition(new RowReader(table, [column], false))
+    return column === null ? null : new ReadCondition(table, column)
   }
 
-  private constructor(reader: RowReader) {
-    this.#reader = reader
+  /** `column` is a computed boolean column. */
+  constructor(table: TableSchema, column: ColumnSchema) {
+    this.#reader = new RowReader(table, [column], false)
   }
 
   /** Tests the row at `bytes[from, ...)` of the partition `key`. */

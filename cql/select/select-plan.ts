@@ -9,7 +9,8 @@ import { orderValues } from "../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
 import { SelectRun } from "./select-run.ts"
-import { JoinedSelect } from "./join-read.ts"
+import { type RowSource, SourcedSelect } from "./row-source.ts"
+import { sourceOf } from "./select-source.ts"
 
 /** The maximum number of idle runs kept for reuse. The number of runs in flight may be higher. */
 const POOL_SIZE = 256
@@ -26,6 +27,7 @@ export class SelectPlan implements ReadPlan {
   readonly warnings: readonly string[]
   checkedAgainst: TableSchema | undefined = undefined
   readonly #variables: BindVariables
+  readonly #source: (() => RowSource) | null
   readonly #pool: SelectRun[] = []
   #pooledBytes = 0
 
@@ -34,7 +36,8 @@ export class SelectPlan implements ReadPlan {
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata
-    this.direct = definition.join === null ? DirectRun.of(definition, variables) : null
+    this.#source = sourceOf(definition)
+    this.direct = this.#source === null ? DirectRun.of(definition, variables) : null
     this.warnings = definition.warnings
     this.#variables = variables
   }
@@ -45,8 +48,8 @@ export class SelectPlan implements ReadPlan {
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds)
-    const { join, sizes, selection, filterColumns } = this.definition
-    if (join !== null) return new JoinedSelect(join, run, sizes)
+    const { selection, filterColumns } = this.definition
+    if (this.#source !== null) return new SourcedSelect(this.table.id, run, this.#source(), options.pagingState)
     return options.observer?.selecting(run, [...selection.fetched, ...filterColumns], nowSeconds) ?? run
   }
 

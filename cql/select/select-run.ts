@@ -113,7 +113,8 @@ export class SelectRun implements Select, AggregatesSink {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
-    this.#condition = ReadCondition.of(definition.table)
+    // A top-N view applies its condition before it ranks the rows.
+    this.#condition = definition.table.view?.ranking === undefined ? ReadCondition.of(definition.table) : null
     this.#batchSize = definition.slowRows === null ? null : new AdaptiveBatchSize(definition.slowRows)
   }
 

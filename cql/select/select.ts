@@ -27,6 +27,7 @@ import { aggregateIndexes } from "./view-aggregates.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { joinTables } from "./joined-row.ts"
+import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
 
 /** The validated clauses from which the plan is built. */
@@ -115,7 +116,7 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const join = joinTables(stored, context.schema)
   const table = join === null ? stored : shownTable(stored)
   const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
-  const statement = groups?.statement ?? written
+  const statement = groups?.statement ?? selectOfRanked(written, table)
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
   const allowsSql = context.allowsSql === true || groups !== null
   const termContext: TermContext = { ...context, table, allowsSql, viewNodes: groups?.viewNodes }

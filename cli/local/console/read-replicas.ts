@@ -61,6 +61,8 @@ export async function readReplicas(context: RouteContext): Promise<ReplicasRespo
   const masked = newest.base.table.columns.filter(({ id }) => newest.masked.includes(id)).map(({ name }) => name)
   const notes: string[] = []
   if (masked.length > 0) notes.push(`Views and masked columns (${masked.join(", ")}) need the UNMASK permission.`)
+  if (newest.views.some((each) => each?.table.view?.ranking !== undefined))
+    notes.push("A top-N view stores every row. Queries return only the rows within its limit.")
   if (isCut || lines.length > MAX_LINES || distinct.length > MAX_VIEW_ROWS)
     notes.push("Only the start of this partition is compared. Enter clustering values to see other rows.")
   const nodes = cluster.nodes

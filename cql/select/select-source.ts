@@ -1,0 +1,17 @@
+// Stacks the row sources (row-source.ts) that derive a view's rows from stored tables.
+import { JoinedRows } from "./join-read.ts"
+import { RankedRows } from "./ranked-rows.ts"
+import { rankingPlan } from "./ranking-plan.ts"
+import { type RowSource, STORED_ROWS } from "./row-source.ts"
+import type { SelectDefinition } from "./select-definition.ts"
+
+/** Returns a function that creates the source for one page, or null if the SELECT reads stored rows. */
+export function sourceOf(definition: SelectDefinition): (() => RowSource) | null {
+  const { join, sizes } = definition
+  const ranking = rankingPlan(definition)
+  if (join === null && ranking === null) return null
+  return () => {
+    const rows = join === null ? STORED_ROWS : new JoinedRows(join, STORED_ROWS, STORED_ROWS, sizes)
+    return ranking === null ? rows : new RankedRows(ranking, rows)
+  }
+}
