@@ -1,5 +1,6 @@
 // Utilities for the syntax trees of expressions in view definitions: parsing, traversal, substitution and printing.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { toleratesNull } from "../functions/view-function-names.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { Selectable, Window } from "../language/ast-terms.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
@@ -101,11 +102,18 @@ export function usesSql(node: Selectable): boolean {
   return node.kind === "constant" || nodesIn(node).some(isSql)
 }
 
-/** Returns the operands of all SQL operators in the expression. In a view definition they are null if they fail. */
+/**
+ * Returns the operands of all SQL operators in the expression, and the arguments of functions that skip nulls. In a
+ * view definition they are null if they fail.
+ */
 export function sqlOperandsIn(node: Selectable): Set<Selectable> {
   return new Set(
     nodesIn(node).flatMap((each) =>
-      each.kind === "sql" ? each.operands : each.kind === "function" && isSqlCall(each) ? each.arguments : [],
+      each.kind === "sql"
+        ? each.operands
+        : each.kind === "function" && (isSqlCall(each) || toleratesNull(each.name))
+          ? each.arguments
+          : [],
     ),
   )
 }

@@ -95,12 +95,12 @@ export class SelectableCompiler {
   }
 
   /**
-   * Compiles a selector. A node from a view's definition yields null if its evaluation fails. Throws
-   * InvalidRequestError.
+   * Compiles a selector. A node from a view's definition yields null if its evaluation fails. `original` is the node
+   * that `node` is a copy of. Throws InvalidRequestError.
    */
-  compile(node: Selectable): Expression {
+  compile(node: Selectable, original: Selectable = node): Expression {
     const expression = this.#compile(node)
-    return this.#context.viewNodes?.has(node) === true ? nullOnFailure(expression) : expression
+    return this.#context.viewNodes?.has(original) === true ? nullOnFailure(expression) : expression
   }
 
   /** Like `compile`, for an expression that must be a boolean. */
@@ -379,7 +379,7 @@ export class SelectableCompiler {
   #function(node: FunctionNode<Selectable>): Expression {
     const before = this.aggregates.length
     const argumentNodes = node.arguments.map((argument) => mapsAsUdtLiterals(argument))
-    const compiled = argumentNodes.map((argument) => (isTerm(argument) ? null : this.compile(argument)))
+    const compiled = argumentNodes.map((each, at) => (isTerm(each) ? null : this.compile(each, node.arguments[at])))
     const args = argumentNodes.map((argument, index) => this.#describe(argument, compiled[index] ?? null))
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))
     const written = node.name.keyspace === null ? node.name.name : `${node.name.keyspace}.${node.name.name}`

@@ -54,7 +54,9 @@ async function cutLinks({ world, healthy, traffic }: Operator, random: Random): 
 function crash({ world, healthy }: Operator, random: Random): void {
   if (healthy.length === 0) return
   const machine = pick(random, healthy)
-  const how = pick(random, ["kill", "powerLoss"] as const)
+  // The operator does not sync the files that it restores, so a power loss would damage them.
+  const hasRestored = world.operations.some((line) => line.includes(" restore "))
+  const how = oneIn(random, 2) || hasRestored ? "kill" : "powerLoss"
   world.note(`${machine.name} ${how === "kill" ? "crashes" : "loses power"}`)
   if (how === "powerLoss" && world.plan.storeOptions?.commitlogSync === "periodic") {
     const recent = world.model.rows.filter(({ lastWrittenMs }) => lastWrittenMs > world.nowMs - UNSYNCED_MS)
