@@ -62,7 +62,7 @@ type Advice = readonly (readonly [RegExp, string])[]
 
 const SQL_ADVICE: Advice = [
   [
-    /(?<! from) \( select | from \( select .* \)( \w+){0,4} join /,
+    /(?<! from) \( select | \)( \w+){0,4} join /,
     "A subquery in a materialized view must be all of FROM: make it a view of its own and select from that, or use JOIN",
   ],
   [

@@ -1,0 +1,120 @@
+import { beforeEach, expect, test } from "vitest"
+import { createViewText } from "../describe/create-text-tables.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
+
+const RANK = "rank() OVER (PARTITION BY a ORDER BY b DESC)"
+const RANKED = `SELECT *, ${RANK} AS n FROM t`
+const TOP = `${RANKED} QUALIFY n <= 10`
+const LIMITED = "SELECT * FROM t ORDER BY b LIMIT 3"
+const GROUPED = "SELECT a, count(*) AS n FROM t GROUP BY a"
+const JOINED = "SELECT x.k, y.b FROM t x JOIN t y ON x.a = y.a"
+
+let sandbox: SchemaSandbox
+beforeEach(() => {
+  sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE t (k decimal, c int, a int, b int, d text, s set<int>, PRIMARY KEY (k, c))")
+})
+
+const create = (query: string, name = "v"): unknown => sandbox.run(`CREATE MATERIALIZED VIEW ${name} AS ${query}`)
+
+/** The view's stored form, without the texts and hidden names that a rename may leave in another spelling. */
+function layout(name: string): unknown {
+  const { columns, view } = sandbox.table(name)
+  return [columns.map((each) => (each.hidden === null ? each : { ...each, name: "" })), { ...view, whereClause: "" }]
+}
+
+test.each([
+  TOP,
+  `${LIMITED} OFFSET 2`,
+  "SELECT DISTINCT ON (k, c) d FROM t",
+  "SELECT DISTINCT ON (1) lower(x.d), a AS c FROM t x WHERE x.b IS NULL ORDER BY 1, c DESC",
+  "SELECT d AS scope FROM t ORDER BY k DESC, (a + c) * 2 FETCH FIRST ROW WITH TIES",
+  "SELECT row_number() OVER () FROM t QUALIFY row_number < 3",
+  `SELECT r.n AS a, n AS again, 10 / n + c AS points FROM (${RANKED}) AS r WHERE r.n IN (1, 3) AND (c > n OR s CONTAINS 1)`,
+  `SELECT d FROM (SELECT * FROM (${RANKED} WHERE c > 0 OR a = 1) WHERE d LIKE 'a%') WHERE n = 2`,
+  `SELECT ${RANK} n, q.* FROM (SELECT a + c AS a, -b AS b FROM t) q WHERE a * 2 > 1 QUALIFY (n) <= 3`,
+  "SELECT *, e * 2 AS f FROM (SELECT a + c AS e FROM t WHERE d IS NOT NULL) WHERE e > 1",
+])("DESCRIBE recreates the view, also after the table changes: %s", (query) => {
+  create(query)
+  for (const change of ["WITH comment = ''", "RENAME c TO n", 'RENAME n TO "end"']) {
+    sandbox.run(`ALTER TABLE t ${change}`)
+    const { schema } = sandbox
+    const text = createViewText(schema.table("ks", "t")!, schema.table("ks", "v")!, false)
+    sandbox.run(text.replace("ks.v", "ks.twin"))
+    const twin = sandbox.table("twin").view!
+    expect(layout("twin"), text).toEqual(layout("v"))
+    expect(twin.needsSqlViews).toBe(true)
+    sandbox.run("DROP MATERIALIZED VIEW twin")
+  }
+})
+
+test.each([
+  [RANKED, "add QUALIFY n <= 10", TOP],
+  [`${RANKED} QUALIFY n > 3`, "needs an integer limit", `${TOP} AND n > 3`],
+  [`${TOP} OR a = 1`, "needs an integer limit", TOP],
+  [`${RANKED} QUALIFY n < 1`, "between 1 and 2147483647", TOP],
+  [`${LIMITED}000000000000000000000`, "between 1 and 2147483647", LIMITED],
+  [`${TOP} AND d`, "must be of type boolean", TOP],
+  [`${TOP} AND a = ?`, "Bind variables", TOP],
+  [`${TOP} AND now() IS NULL`, "non-deterministic", TOP],
+  [`${TOP} AND count(*) > 1`, "Aggregate functions", TOP],
+  [`${RANKED} WHERE n <= 10`, "rank in QUALIFY", TOP],
+  [`SELECT * FROM t WHERE ${RANK} < 3`, "A ranking is written", TOP],
+  [`${RANKED} QUALIFY rank() < 3`, "needs a window", TOP],
+  ["SELECT * FROM t PER PARTITION LIMIT 3", "A ranking is written", TOP],
+  ["SELECT sum(b) OVER (PARTITION BY a) FROM t", "use GROUP BY", GROUPED],
+  ["SELECT * FROM t QUALIFY a = 1", "in WHERE", "SELECT * FROM t WHERE a = 1"],
+  ["SELECT * FROM t LIMIT 3", "add ORDER BY", LIMITED],
+  ["SELECT * FROM t ORDER BY b NULLS LAST LIMIT 3", "remove the clause", LIMITED],
+  ["SELECT * FROM t ORDER BY 1 LIMIT 3", "name the column", LIMITED],
+  [
+    "SELECT * FROM t ORDER BY b OFFSET 1 ROW FETCH NEXT 2 ROWS WITH TIES",
+    "write QUALIFY",
+    "SELECT * FROM t QUALIFY rank() OVER (ORDER BY b) BETWEEN 11 AND 20",
+  ],
+  [`${TOP} ORDER BY n`, "remove it", TOP],
+  [`${TOP} AND rank() OVER (ORDER BY c) < 3`, "only once", TOP],
+  [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "only once", LIMITED],
+  ["SELECT DISTINCT ON (a) * FROM t ORDER BY a LIMIT 3", "only once", LIMITED],
+  [`${TOP} PRIMARY KEY (k, c)`, "implies PRIMARY KEY ((a), b, k, c)", `${TOP} PRIMARY KEY ((a), b, k, c)`],
+  [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
+  [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
+  [`${GROUPED} ORDER BY n LIMIT 3`, "ranking with aggregates", GROUPED],
+  [`${JOINED} ORDER BY y.b LIMIT 3`, "ranking with a join", JOINED],
+  [`SELECT * FROM (${GROUPED}) WHERE n > 1`, "write one SELECT", `${GROUPED} HAVING n > 1`],
+  ["SELECT *, count(*) FROM t GROUP BY a", "list the columns", GROUPED],
+  ["SELECT * FROM (SELECT * FROM t) x JOIN t y ON x.a = y.a", "must be all of FROM", JOINED],
+  ["SELECT b FROM (SELECT a FROM t)", "the subquery does not select it", "SELECT b FROM (SELECT b FROM t)"],
+  ["SELECT * FROM (SELECT * FROM other.t)", "different keyspace", TOP],
+  ["SELECT d FROM top", "as a subquery in FROM", `SELECT d FROM (${TOP})`],
+])("refused, with an alternative that works: %s", (query, message, alternative) => {
+  create(TOP, "top")
+  expect(() => create(query)).toThrow(message)
+  create(alternative)
+})
+
+test("nested subqueries are bounded in depth and in the size of their expressions", () => {
+  const nested = (depth: number): string =>
+    `${"SELECT a + a AS a FROM (".repeat(depth)}SELECT a FROM t${")".repeat(depth)}`
+  expect(() => create(nested(60))).toThrow("cannot be longer")
+  expect(() => create(nested(5000))).toThrow("nested too deeply")
+})
+
+test("a condition on ranked rows keeps its columns and fields from being dropped or renamed", () => {
+  sandbox.run("CREATE TYPE place (city text)")
+  sandbox.run("ALTER TABLE t ADD home place")
+  create(`SELECT a FROM (${TOP}) WHERE home.city = d`)
+  expect(() => sandbox.run("ALTER TABLE t DROP d")).toThrow("materialized view")
+  expect(() => sandbox.run("ALTER TYPE place RENAME city TO town")).toThrow("materialized view")
+})
+
+test("the rank is masked if a column that it depends on is", () => {
+  const masked = (name: string): string[] =>
+    sandbox.table(name).columns.flatMap((each) => (each.mask === undefined ? [] : each.name))
+  sandbox.run("ALTER TABLE t ADD secret int MASKED WITH DEFAULT")
+  create("SELECT rank() OVER (ORDER BY secret) AS n, n + 1 AS next FROM t QUALIFY n < 3")
+  create(`SELECT n, n + secret AS total FROM (${TOP})`, "w")
+  expect([masked("v"), masked("w")]).toEqual([["secret", "n", "next"], ["total"]])
+})
