@@ -91,7 +91,7 @@ export class ViewReader {
   /** Draws a read by a prefix of the key, possibly with a slice, IN, reversed order and a limit. */
   drawRead(random: Random): BoundRead {
     const count = `SELECT count(*) AS n FROM ${this.name}`
-    const samples = [...this.#samples.values()].filter(({ row }) => this.#key.every(({ name }) => row[name] !== null))
+    const samples = [...this.#samples.values()].filter(({ row }) => this.#hasReadableKey(row))
     if (samples.length === 0 || !this.#isOrdered || oneIn(random, 12)) return { cql: count, sql: count }
     const sample = pick(random, samples)
     const values: (Buffer | null)[] = []
@@ -123,6 +123,12 @@ export class ViewReader {
     const tail = (isReversed ? this.#orderBy(true) : "") + limit
     const sql = literal + this.#orderBy(isReversed) + limit
     return { sql, isOrdered, ...(oneIn(random, 2) ? { cql: marked + tail, values } : { cql: literal + tail }) }
+  }
+
+  /** As in Cassandra, WHERE rejects an empty partition key, so only scans return such a row. */
+  #hasReadableKey(row: Row): boolean {
+    const isEmpty = this.partitionKey.length === 1 && row[this.partitionKey[0]!.name] === ""
+    return !isEmpty && this.#key.every(({ name }) => row[name] !== null)
   }
 
   get #key(): SchemaColumn[] {
