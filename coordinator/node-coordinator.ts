@@ -44,6 +44,7 @@ import { RequestTable } from "./requests/request-table.ts"
 import type { CurrentTrace } from "./requests/trace.ts"
 import { TraceParts } from "./requests/trace-parts.ts"
 import { WriteTimestamps } from "./requests/write-timestamps.ts"
+import { Watches } from "./subscriptions/watches.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 
@@ -69,6 +70,8 @@ export class NodeCoordinator implements Coordinator {
   readonly timestamps: WriteTimestamps
   /** Caches aggregate function states over parts of groups, for the aggregate views that this node is a replica of. */
   readonly aggregateCache: AggregateCache
+  /** Tells live queries when the data that they have read changes. */
+  readonly watches: Watches
   readonly #groupReads: GroupReadParts
   readonly #clock: Clock
   readonly #reportBug: ReportBug
@@ -136,6 +139,7 @@ export class NodeCoordinator implements Coordinator {
     this.timestamps = new WriteTimestamps(deps.clock)
     const acceptor = new PaxosReplica(deps, this.timestamps)
     this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, acceptor, this.timestamps)
+    this.watches = new Watches(deps)
   }
 
   get clusterView(): ClusterView {
@@ -324,6 +328,7 @@ export class NodeCoordinator implements Coordinator {
   /** Stops all timers. Requests in flight never complete. */
   stop(): void {
     this.#batches.stop()
+    this.watches.stop()
     this.#requests.stop()
     this.#speculations.stop()
   }

@@ -54,6 +54,10 @@ export const DEFAULT_SIZES = {
   readRepairBatch: 1024,
   readRepairBatchBytes: 1 << 20,
 
+  /** The partitions that one live query, and all those of a coordinator, watch. Beyond that, they watch whole tables. */
+  watchedPartitionsPerQuery: 1000,
+  watchedPartitionsPerNode: 20_000,
+
   /** Index entries that are read with one command. */
   indexCommandEntries: 2000,
   /** Index entries that a read may sort in memory. Above this limit, it reads all rows and filters them. */

@@ -13,6 +13,7 @@ import type { ReadCommand, ReadOmissions } from "./read-command.ts"
 import type { Bound } from "./range-tombstones.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
+import type { TableListener } from "./table-changes.ts"
 import type { Token, TokenRange } from "./topology.ts"
 import type { NearestCandidate, Nearest } from "./vector-similarity.ts"
 import type { EntryStore } from "./view-groups.ts"
@@ -378,6 +379,8 @@ export interface LocalStore {
    * dropped tables is removed.
    */
   setTables(tables: readonly TableSchema[]): void
+  /** Reports the table's changes until the returned function is called. The table need not exist yet. */
+  readonly listen?: ((table: TableId, listener: TableListener) => () => void) | undefined
   /** Absent if the store does not support view scrubs. */
   readonly scrub?: ScrubStore | undefined
   /** Absent if the store does not support the cache of partial aggregates for aggregate views. */

@@ -32,6 +32,7 @@ import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import { keepUpdates, tablesOf } from "../data/mutation-updates.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../data/read-command.ts"
 import type { TableId, TableSchema } from "../data/schema.ts"
+import type { TableListener } from "../data/table-changes.ts"
 import { FULL_RANGE } from "../data/token.ts"
 import type { TokenRange } from "../data/topology.ts"
 import type { Nearest } from "../data/vector-similarity.ts"
@@ -58,6 +59,7 @@ import { TermReader, isTermSearch } from "./read/term-reader.ts"
 import { StoreOperations } from "./store-operations.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
+import { TableListeners } from "./tables/table-listeners.ts"
 import { TableStore } from "./tables/table-store.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
 
@@ -82,6 +84,8 @@ export class Store implements LocalStore {
   /** Holds on replayed commit log segments whose obligations the outbox has not taken over yet. */
   readonly #replayHolds: SegmentHold[]
   readonly #failures: ReadFailures
+  /** Includes the listeners of tables that this node has not created yet. */
+  readonly #listeners = new Map<TableId, TableListeners>()
   #isClosed = false
   #areFilesClosed = false
   readonly operations: StoreOperations
@@ -305,9 +309,10 @@ export class Store implements LocalStore {
     for (const schema of tables) {
       if (schema.kind === "virtual") continue
       const table = this.#tables.get(schema.id)
-      if (table === undefined)
+      if (table === undefined) {
         this.#tables.set(schema.id, new TableStore(schema, this.#space, this.#state.tombstoneSpace))
-      else if (table.schema !== schema) {
+        this.#attachListeners(schema.id)
+      } else if (table.schema !== schema) {
         this.#nearestReader.altered(table, schema)
         table.setSchema(schema)
         this.#files.altered(table)
@@ -320,6 +325,22 @@ export class Store implements LocalStore {
       this.#nearestReader.forget(table)
       this.#files.drop(table)
     }
+  }
+
+  readonly listen = (id: TableId, listener: TableListener): (() => void) => {
+    const listeners = this.#listeners.get(id) ?? new TableListeners()
+    listeners.all.add(listener)
+    this.#listeners.set(id, listeners)
+    this.#attachListeners(id)
+    return () => {
+      if (!listeners.all.delete(listener) || listeners.all.size > 0) return
+      this.#listeners.delete(id)
+      this.#attachListeners(id)
+    }
+  }
+  #attachListeners(id: TableId): void {
+    const table = this.#tables.get(id)
+    if (table !== undefined) table.listeners = this.#listeners.get(id) ?? null
   }
 
   async truncate(table: TableId): Promise<void> {

@@ -62,6 +62,8 @@ export const VERB = {
   repairDigest: 26,
   repairDigestAnswer: 27,
   repaired: 28,
+  watch: 29,
+  watchNotice: 30,
   view: 32,
   viewAck: 33,
   buildDigest: 34,

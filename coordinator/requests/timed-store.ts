@@ -264,6 +264,9 @@ export class TimedStore implements LocalStore {
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     return this.#store.obligationsIn(segment, visit)
   }
+  get listen(): LocalStore["listen"] {
+    return this.#store.listen
+  }
   get entries(): LocalStore["entries"] {
     return this.#store.entries
   }

@@ -116,6 +116,7 @@ function applyUpdate(
   part: Part,
 ): void {
   if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
+  if (table.listeners !== null) table.listeners.written(bytes, mutation, update)
   const isDeferred = defersDeletions && table.schema.views.length > 0 && hasDeletions(bytes, update)
   if (isDeferred) table.deferred.add(table.schema, bytes, mutation, update, position)
   if (!isDeferred) putInMemtable(table, bytes, mutation, update, position, part)

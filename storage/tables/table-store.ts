@@ -21,6 +21,7 @@ import { SSTableCursor, SSTableSource } from "../sstable/sstable-source.ts"
 import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "../vectors/vector-cache.ts"
 import { RowWatches } from "./row-watches.ts"
+import type { TableListeners } from "./table-listeners.ts"
 import type { TermFilters } from "./term-filters.ts"
 import { isWholeRow } from "./whole-row.ts"
 import { DeferredDeletions } from "./deferred-deletions.ts"
@@ -79,6 +80,8 @@ export class TableStore {
   observed: Observation | null = null
   /** Set for a view in which reads have met long runs of hidden entries. The same rule applies. */
   hiddenRanges: HiddenRanges | null = null
+  /** Set while anything listens for changes of the table. The same rule applies. */
+  listeners: TableListeners | null = null
   /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
   changes = 0
   /** Tracks where on the ring the table was written. Null until one of its views is refreshed. */
@@ -112,8 +115,9 @@ export class TableStore {
     this.deferred.memtable?.setTable(schema)
   }
 
-  /** Forgets what is cached about a view's entries, after they have changed other than by a write. */
+  /** Forgets what is cached about the rows and tells the listeners, after a change other than a write. */
   invalidateCaches(): void {
+    this.listeners?.anythingChanged()
     this.observed?.lost()
     this.#forgetHiddenRanges()
   }

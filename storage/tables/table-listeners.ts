@@ -1,0 +1,51 @@
+// The listeners of one table (data/table-changes.ts). This object is also the PartitionWrite that they receive, so that
+// a write allocates and decodes only what a listener asks for.
+import { Buffer } from "../../runtime/pure.ts"
+import { readInt32, readUint32 } from "../../data/bytes.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
+import type { PartitionWrite, TableListener } from "../../data/table-changes.ts"
+import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
+
+const NO_BYTES = Buffer.alloc(0)
+
+export class TableListeners implements PartitionWrite {
+  readonly all = new Set<TableListener>()
+  #bytes: Buffer = NO_BYTES
+  #mutation = 0
+  #update = 0
+
+  /** Reports one update of a mutation. REQUIRES: checkMutation has passed. */
+  written(bytes: Buffer, mutation: number, update: number): void {
+    this.#bytes = bytes
+    this.#mutation = mutation
+    this.#update = update
+    for (const listener of this.all) listener.written(this)
+    this.#bytes = NO_BYTES
+  }
+
+  anythingChanged(): void {
+    for (const listener of this.all) listener.anythingChanged()
+  }
+
+  get tokenHigh(): number {
+    return readInt32(this.#bytes, this.#mutation + MUTATION_TOKEN_AT)
+  }
+  get tokenLow(): number {
+    return readUint32(this.#bytes, this.#mutation + MUTATION_TOKEN_AT + 4)
+  }
+  key(): Buffer {
+    return this.#bytes.subarray(this.#mutation + MUTATION_KEY_AT, keyEnd(this.#bytes, this.#mutation))
+  }
+
+  clusterings(): Buffer[] | null {
+    const bytes = this.#bytes
+    if (hasPartitionDeletion(bytes, this.#update)) return null
+    const items = itemsAt(bytes, this.#update)
+    const clusterings: Buffer[] = []
+    for (let left = readUint32(bytes, items), item = items + 4; left > 0; left--, item += itemSize(bytes, item)) {
+      if ((itemFlags(bytes, item) & (FLAG.range | FLAG.static)) !== 0) return null
+      clusterings.push(bytes.subarray(clusteringStart(item), clusteringEnd(bytes, item)))
+    }
+    return clusterings
+  }
+}
