@@ -32,8 +32,11 @@ export const workload: ReadsWorkload = {
     const ids = (from: string): Promise<unknown> => bench.execute(`SELECT id FROM bench.${from}`)
     for (const [what, [ranked, plain]] of Object.entries(pairs)) {
       deepStrictEqual(await ids(ranked), await ids(plain))
-      await bench.repeated(`${what} at QUORUM: top-N view`, () => bench.execute(`SELECT * FROM bench.${ranked}`))
-      await bench.repeated(`${what} at QUORUM: plain view`, () => bench.execute(`SELECT * FROM bench.${plain}`))
+      for (const [kind, from] of Object.entries({ "top-N view": ranked, "plain view": plain })) {
+        const [name, select] = [`${what} at QUORUM: ${kind}`, `SELECT * FROM bench.${from}`]
+        if (what === "top 10") await bench.concurrent(name, { query: select, values: "" })
+        else await bench.repeated(name, () => bench.execute(select))
+      }
     }
   },
 }
