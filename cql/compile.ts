@@ -19,6 +19,7 @@ import { compileSchemaStatement } from "./schema/schema-statement.ts"
 import { compileWithRewrites } from "./rewrite/query-rewrite.ts"
 import { compileSelect } from "./select/select.ts"
 import { SelectPlan } from "./select/select-plan.ts"
+import { compileSubscribe } from "./subscribe/compile-subscribe.ts"
 import type { CompileContext } from "./terms/term.ts"
 import { compileViewJob } from "./schema/view-job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
@@ -56,13 +57,18 @@ export function compileStatement(
     bindVariables: context.variables.specifications(),
     partitionKeyIndexes: keyIndexes(plan, context.variables),
     resultMetadata:
-      plan instanceof SelectPlan ? plan.resultMetadata : plan.kind === "explain" ? EXPLAIN_METADATA : null,
+      plan instanceof SelectPlan
+        ? (plan.subscription?.metadata ?? plan.resultMetadata)
+        : plan.kind === "explain"
+          ? EXPLAIN_METADATA
+          : null,
   }
 }
 
 function compilePlan(statement: Statement, context: CompileContext): Plan {
   switch (statement.kind) {
     case "select":
+      if (statement.subscription !== undefined) return compileSubscribe(statement, context)
       return statement.isChecked === true ? compileChecked(statement, context) : compileWithRewrites(statement, context)
     case "insert":
     case "insertJson":

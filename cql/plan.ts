@@ -153,12 +153,32 @@ export interface ReadPlan {
   readonly rewriting?: Rewriting | undefined
   /** For SELECT ... WITH CHECK, the base table that the view's rows are compared with. */
   readonly checkedAgainst?: TableSchema | undefined
+  /** Set for SUBSCRIBE. The rest of the plan is that of its query. */
+  readonly subscription?: Subscription | undefined
   /** The fast path for simple single-partition reads, or null if the statement does not qualify for it. */
   readonly direct: DirectSelect | null
   /** Warnings to send with an error response. A successful Select includes them in its result. */
   readonly warnings: readonly string[]
   /** Starts the execution of one page. Keeps no reference to the options or values. Throws InvalidRequestError. */
   bind(options: QueryOptions, nowSeconds: number): Select
+}
+
+export interface Subscription {
+  /** The columns of the pages that the client receives. */
+  readonly metadata: ResultMetadata
+  /** The columns of the query, before any conversion to JSON. */
+  readonly selected: ResultMetadata
+  /** The indexes of the selected columns that identify a row. */
+  readonly key: readonly number[]
+  /** False if part of the key is masked or hidden, so that rows may agree in all of `key`. */
+  readonly isKeyUnique: boolean
+  readonly isJson: boolean
+  /** How long a page waits for a change. */
+  readonly heartbeatMs: number
+  /** True if the query calls a function such as now(). */
+  readonly isVolatile: boolean
+  /** True if the query calls ttl() or writetime(). */
+  readonly readsCellTimes: boolean
 }
 
 export interface Rewriting {

@@ -86,6 +86,10 @@ export interface ClientState {
   definitions?: Map<string, KnownDefinition>
   /** True while cqlsh sends the pieces of an explained batch. See coordinator/explain/split-batch.ts. */
   isInSplitExplain?: boolean
+  /** False once requests should end promptly, because the connection is closed, draining or paused for a backup. */
+  readonly mayWait?: boolean
+  /** Set by a handler whose requests wait for changes. It is called when `mayWait` becomes false. */
+  stopWaiting?: (() => void) | null
   /** Closes the connection at once, for fault injection. Requests in flight must still be answered. */
   disconnect?(): void
 }

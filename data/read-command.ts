@@ -85,6 +85,8 @@ export interface ReadCommand {
    * see coordinator/views/aggregates/spans.ts.
    */
   readonly aggregateLevel?: number | undefined
+  /** Asks for the time until which each partial aggregate holds. It needs FEATURE_LEVEL.sqlViews. */
+  readonly wantsExpiry?: boolean | undefined
   /**
    * If set, only one page is read: each replica stops after examining about this many bytes, and `RowSink.cut` receives
    * the position. If unset, the coordinator reads page after page and joins them.

@@ -134,7 +134,7 @@ export class RequestGuardrails {
    * Wraps a read plan so that it counts tombstones. Reads of system tables are not counted, nor are single-row reads
    * that can use the local fast path (`ReadPlan.direct`).
    */
-  read(plan: ReadPlan, reply: Reply): ReadPlan {
+  read(plan: ReadPlan, reply: Pick<Reply, "statement">): ReadPlan {
     const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
     const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
     const isOneRow =

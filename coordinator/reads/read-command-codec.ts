@@ -15,7 +15,7 @@
 //   [slices]      u32 count, then for each slice: u8 bounds, u16 size, start, u16 size, end
 //                 bounds: 1: start inclusive, 2: end inclusive, 4: sizes are u32 (a bound may be longer than
 //                 any clustering)
-//   [aggregates]  u8 level; only with slices
+//   [aggregates]  u8 level, plus 64 to ask for expiry times (FEATURE_LEVEL.sqlViews); only with slices
 //   [omissions]   if bytes remain: u8 1 (hidden entries), or u8 2 (collections), u16 count, u16 column × count.
 //                 Sent only once every member has FEATURE_LEVEL.readShortcuts
 //
@@ -46,6 +46,7 @@ export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 const MAX_SHORT = 0xffff
 const OMITTED = { hiddenEntries: 1, collections: 2 } as const
 const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, aggregates: 32, nearest: 128 } as const
+const WANTS_EXPIRY = 64
 const FLAGS_AT = 20
 const BATCH_FLAGS = FLAG.aggregates | FLAG.nearest
 
@@ -84,7 +85,8 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   }
   if (slices !== null) {
     encodeSlices(slices, out)
-    if (command.aggregateLevel !== undefined) out.uint8(command.aggregateLevel)
+    if (command.aggregateLevel !== undefined)
+      out.uint8(command.aggregateLevel | (command.wantsExpiry === true ? WANTS_EXPIRY : 0))
   }
   if (command.omissions !== undefined) encodeOmissions(command.omissions, out)
 }
@@ -131,7 +133,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
           clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader),
         }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
-  const aggregateLevel = (flags & FLAG.aggregates) === 0 ? undefined : reader.uint8("aggregate level")
+  const level = (flags & FLAG.aggregates) === 0 ? undefined : reader.uint8("aggregate level")
   const omissions = reader.remaining === 0 ? undefined : decodeOmissions(table, reader)
   if (reader.remaining !== 0) reader.fail("the end of a read command")
   return {
@@ -144,7 +146,8 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     perPartitionLimit,
     after,
     nearestKeys,
-    aggregateLevel,
+    aggregateLevel: level === undefined ? undefined : level & ~WANTS_EXPIRY,
+    wantsExpiry: ((level ?? 0) & WANTS_EXPIRY) === 0 ? undefined : true,
     omissions,
   }
 }

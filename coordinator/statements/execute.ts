@@ -31,6 +31,7 @@ import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
 import { executeRoleStatement } from "./role-execution.ts"
 import { executeSchema, executeTruncate } from "./schema-execution.ts"
 import { ReadRun } from "./statement-runs.ts"
+import { SubscribeExecution } from "./subscribe-execution.ts"
 import { type TraceSession, Tracing } from "./tracing.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import { ReadPlans } from "./read-plans.ts"
@@ -55,6 +56,9 @@ export interface StatementStats {
    */
   readonly preparedExecuted: number
   readonly regularExecuted: number
+  /** The SUBSCRIBE requests that are pending, and the memory that their cache uses. */
+  readonly subscriptions: number
+  readonly subscriptionCacheBytes: number
 }
 
 const MAX_QUERIES = 1_000
@@ -86,6 +90,8 @@ export class StatementExecutor implements Executor {
   readonly #batchExecution: BatchExecution
   readonly #readRuns: ReadRun[] = []
   readonly latencies: RequestLatencies
+  /** Created by the first SUBSCRIBE. */
+  #subscriptions: SubscribeExecution | null = null
   #preparedExecuted = 0
   #regularExecuted = 0
 
@@ -154,7 +160,13 @@ export class StatementExecutor implements Executor {
       preparedEvicted: evicted,
       preparedExecuted: this.#preparedExecuted,
       regularExecuted: this.#regularExecuted,
+      subscriptions: this.#subscriptions?.queries.pending ?? 0,
+      subscriptionCacheBytes: this.#subscriptions?.queries.bytes ?? 0,
     }
+  }
+
+  stop(): void {
+    this.#subscriptions?.queries.stop()
   }
 
   /** The probability, from 0 to 1, of tracing a request whose client did not ask for a trace. */
@@ -313,6 +325,10 @@ export class StatementExecutor implements Executor {
         this.#writes.write(plan, options, reply, session)
         return
       case "read": {
+        if (plan.subscription !== undefined) {
+          this.#subscribe(statement, options, reply, resultMetadataId)
+          break
+        }
         if (!this.#maskedPaging.appliesTo(prepared.needs, options)) {
           return this.#select(statement, plan, options, reply, resultMetadataId, session)
         }
@@ -477,6 +493,22 @@ export class StatementExecutor implements Executor {
     reply.endRows(pagingState, select.count)
     this.latencies.done(select.table.id, OPERATION.read, begunMs, reply.statement)
     return true
+  }
+
+  #subscribe(
+    { prepared, resultMetadataId }: CachedStatement,
+    options: QueryOptions,
+    reply: Reply,
+    knownId: string | null,
+  ): void {
+    this.#subscriptions ??= new SubscribeExecution({
+      deps: this.#deps,
+      guardrails: this.#guardrails,
+      latencies: this.latencies,
+      readPlans: this.#readPlans,
+      viewReads: this.#viewReads,
+    })
+    this.#subscriptions.page(prepared, options, reply, knownId !== null && knownId !== resultMetadataId)
   }
 
   #conditional(plan: CasPlan, options: QueryOptions, reply: Reply): Promise<void> {

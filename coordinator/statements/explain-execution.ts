@@ -29,6 +29,7 @@ import type { Access } from "./access.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { validateForPriorReads } from "./prior-reads.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
+import { validateForSubscribe } from "./subscribe-execution.ts"
 import type { ViewReads } from "./view-reads.ts"
 import type { WriteExecution } from "./write-execution.ts"
 
@@ -61,6 +62,7 @@ export function executeExplain(parts: ExplainParts, prepared: Prepared, given: Q
   const request = { ...parts, plan, options, out }
   if (explained.kind === "read") explainRead(request, explained)
   else explainWrite(request, explained)
+  if (explained.kind === "read") explainSubscription(request, explained)
   out.check(null, (checked) => parts.guardrails?.statement({ ...prepared, plan: explained }, options, checked))
   const { metadata, count, rows } = encodedRows(EXPLAIN_METADATA, out.rows)
   reply.rows(metadata, options.skipMetadata, false, null, count, rows)
@@ -97,6 +99,16 @@ function explainRead(request: Request, explained: ReadPlan): void {
   if (rejection !== null) out.add("rejected", table, rejection)
   else if (filtering !== null) out.add("warning", table, "Filtering may read far more rows than it returns")
   if (filtering !== null) out.addAll(filtering.remedies(snapshot.schemaDescriptor, options))
+}
+
+function explainSubscription({ options, out }: Request, { table, subscription }: ReadPlan): void {
+  if (subscription === undefined) return
+  validateForSubscribe(options)
+  const { key, isKeyUnique, selected, isVolatile, heartbeatMs } = subscription
+  const names = key.map((index) => selected.columns[index]?.name).join(", ")
+  const rows = !isKeyUnique ? "rows by position" : key.length === 0 ? "its one row" : `rows by (${names})`
+  out.add("step", table, `Runs again after each change${isVolatile ? " and every second" : ""}, and compares ${rows}`)
+  out.add("step", table, `Waits up to ${heartbeatMs} ms for a different result`)
 }
 
 function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPlan): void {

@@ -2,7 +2,7 @@
 // completes synchronously creates no garbage.
 import { type Consistency, InvalidRequestError, type RequestError } from "../../cql/errors.ts"
 import type { Select, WritePlan } from "../../cql/plan.ts"
-import type { Reply } from "../../cql/request.ts"
+import type { ClientState, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -71,9 +71,14 @@ export class WriteRun implements Completion {
   }
 }
 
+/** The part of a Reply that a read uses. */
+export interface ReadReply extends Pick<Reply, "warnings" | "statement" | "rows" | "error"> {
+  readonly client: Pick<ClientState, "acceptsResponses">
+}
+
 /** Runs the read commands of a Select in sequence, and responds with the resulting page. */
 export class ReadRun implements Completion {
-  reply: Reply | null = null
+  reply: ReadReply | null = null
   select: Select | null = null
   /** The plan's warnings, to be sent with an error. A successful result carries its own. */
   warnings: readonly string[] = []
@@ -190,7 +195,7 @@ export class ReadRun implements Completion {
   }
 
   #respond(select: Select): void {
-    const reply = this.reply as Reply
+    const reply = this.reply as ReadReply
     const { skipMetadata, metadataChanged, session } = this
     // This can still throw, because the final functions of aggregates run here.
     const { metadata, count, rows, pagingState, warnings } = select.result()
@@ -205,7 +210,7 @@ export class ReadRun implements Completion {
   }
 
   #fail(error: RequestError): void {
-    const reply = this.reply as Reply
+    const reply = this.reply as ReadReply
     this.session?.finish(error)
     this.#release()
     if (this.warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...this.warnings]
@@ -217,7 +222,7 @@ export class ReadRun implements Completion {
       this.table,
       this.#isScan ? OPERATION.scan : OPERATION.read,
       this.#begunMs,
-      (this.reply as Reply).statement,
+      (this.reply as ReadReply).statement,
     )
     this.#isScan = false
     this.holdsPart = false

@@ -44,6 +44,8 @@ export interface SelectStatement {
   readonly allowFiltering: boolean
   /** True for WITH CHECK, which compares the rows of a view with its base table. */
   readonly isChecked?: true
+  /** Set if the query is that of a SUBSCRIBE. `heartbeat` is a duration as written. */
+  readonly subscription?: { readonly heartbeat: string | null }
 }
 
 /**

@@ -24,6 +24,7 @@ import {
   parseList,
 } from "./parse-roles.ts"
 import { parseSelect } from "./parse-select.ts"
+import { parseSubscribe } from "./parse-subscribe.ts"
 import { parseAlterKeyspace, parseAlterTable, parseCreateKeyspace, parseCreateTable } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import {
@@ -94,6 +95,7 @@ function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] 
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)
   if (stream.takeWord("begin")) return parseBatch(stream)
+  if (stream.takeWord("subscribe")) return parseSubscribe(stream)
   return null
 }
 

@@ -40,10 +40,12 @@ function attempt<T>(parse: () => T): T | SyntaxError {
   }
 }
 
-/** Finds the table of a SELECT without parsing the statement. Returns null for other statements. */
+/** Finds the table of a SELECT or SUBSCRIBE without parsing the statement. Returns null for other statements. */
 function queriedTable(stream: TokenStream): TableName | null {
-  if (!stream.isWord("select", stream.isWord("explain") ? 1 : 0)) return null
-  for (let at = 0, depth = 0; stream.kind(at) !== TOKEN.end; at++) {
+  const verb = stream.isWord("explain") ? 1 : 0
+  const start = stream.isWord("subscribe", verb) ? verb + 3 : verb
+  if (!stream.isWord("select", start)) return null
+  for (let at = start, depth = 0; stream.kind(at) !== TOKEN.end; at++) {
     if (stream.isSymbol("(", at)) depth++
     if (stream.isSymbol(")", at)) depth--
     if (depth > 0 || !stream.isWord("from", at)) continue

@@ -15,6 +15,8 @@ export class ClientSession implements ClientState {
   driverName = ""
   driverVersion = ""
   acceptsResponses = true
+  mayWait = true
+  stopWaiting: (() => void) | null = null
   /** The options that the client sent in STARTUP. */
   options: ReadonlyMap<string, string> = new Map()
   /** True once STARTUP has been answered and, if authentication is required, the client has logged in. */

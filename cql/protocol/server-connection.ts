@@ -159,7 +159,13 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#forgetUnsent()
     this.#input.close()
     this.#countGathered()
+    this.#updateMayWait()
     this.#context.closed(this)
+  }
+
+  #updateMayWait(): void {
+    this.session.mayWait = !(this.#closed || this.#draining || this.#isHeld)
+    if (!this.session.mayWait) this.session.stopWaiting?.()
   }
 
   // Enforces the server-wide limit on partially received requests. Without it, many clients that each send most of a
@@ -188,6 +194,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   /** Pauses or resumes reading requests regardless of back pressure, for ProtocolServer.hold. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
+    this.#updateMayWait()
     if (isHeld) this.#stop()
     else if (this.stopped) this.#maybeResume()
   }
@@ -195,6 +202,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   /** Stops reading requests, and closes the connection once the in-flight ones have completed. */
   startDrain(): void {
     this.#draining = true
+    this.#updateMayWait()
     this.#stop()
     this.#endWhenDrained()
   }

@@ -409,6 +409,7 @@ export class SelectableCompiler {
 
   #call(found: ScalarFunction, operands: readonly Expression[], name: string): Expression {
     const { functions } = this.#context
+    if (!found.deterministic) this.#context.variables.isVolatile = true
     // Only native functions, which have no `keyspace`, are folded.
     const isPure = found.deterministic && found.keyspace === undefined
     const folded = isPure

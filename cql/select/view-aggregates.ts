@@ -30,6 +30,8 @@ export interface GroupAggregates {
   readonly rows: number
   /** One state for each aggregate of `viewAggregates`. */
   readonly states: readonly AggregateResult[]
+  /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
+  readonly untilSeconds?: number
 }
 
 /** Receives the responses to commands that request aggregates. It may keep the arguments. */

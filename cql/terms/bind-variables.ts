@@ -16,6 +16,8 @@ export class BindVariables {
   readonly #targets: ColumnSpecification[] = []
   /** True if a constant in the statement is the time of compilation: the timestamp literal 'now'. */
   usesCompileTime = false
+  /** True if the statement calls a non-deterministic function, such as now(). */
+  isVolatile = false
   readonly userFunctions: { readonly keyspace: string; readonly name: string }[] = []
 
   /** Records the receiver of a marker, and returns the marker's index in the bound values. */

@@ -134,6 +134,7 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
     })
     return found.execute(args, context.functions) as Buffer | null
   }
+  if (!found.deterministic) context.variables.isVolatile = true
   const value = found.deterministic
     ? call
     : (values: BoundValues): TermValue => evaluateOnce(values, call, () => call(values))

@@ -252,7 +252,8 @@ function requestFamilies(
 }
 
 function statementFamilies({ statements }: NodeActivity): Family[] {
-  const { preparedCount, preparedEvicted, preparedExecuted, regularExecuted } = statements()
+  const { preparedCount, preparedEvicted, preparedExecuted, regularExecuted, subscriptions, subscriptionCacheBytes } =
+    statements()
   return [
     {
       name: "cassandra_cql_statements_executed_total",
@@ -271,6 +272,18 @@ function statementFamilies({ statements }: NodeActivity): Family[] {
       type: "counter",
       help: "Prepared statements evicted from the cache.",
       samples: one(preparedEvicted),
+    },
+    {
+      name: "belvedere_subscriptions",
+      type: "gauge",
+      help: "SUBSCRIBE requests that are waiting for their next page.",
+      samples: one(subscriptions),
+    },
+    {
+      name: "belvedere_subscription_cache_bytes",
+      type: "gauge",
+      help: "Memory used by live queries and their recent results.",
+      samples: one(subscriptionCacheBytes),
     },
   ]
 }

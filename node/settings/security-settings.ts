@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander"
 import type { NetworkRules } from "../../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
+import { DEFAULT_LIVE_QUERY_LIMITS } from "../../coordinator/subscriptions/live-queries.ts"
 import { type EncryptionSettings, encryptionSettings, readSecret } from "./encryption-settings.ts"
 
 export interface SecuritySettings extends NetworkRules {
@@ -31,6 +32,8 @@ export interface SecuritySettings extends NetworkRules {
   /** The limit on client connections in total; the next field is the limit per address. Infinity means no limit. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
+  /** The limit on the pending SUBSCRIBE requests of one connection. */
+  readonly maxSubscriptionsPerClient: number
   /** The rate limit for all clients together. Infinity means no limit. */
   readonly maxRequestsPerSecond: number
   readonly maxBytesInFlight: number
@@ -57,6 +60,7 @@ export const OPEN: SecuritySettings = {
   adminToken: null,
   maxConnections: Infinity,
   maxConnectionsPerAddress: Infinity,
+  maxSubscriptionsPerClient: DEFAULT_LIVE_QUERY_LIMITS.maxPerClient,
   auditCategories: [],
   maxRequestsPerSecond: Infinity,
   maxBytesInFlight: 128 * MEBIBYTE,
@@ -81,6 +85,7 @@ export interface SecurityOptions {
   readonly auditLog?: readonly AuditCategory[]
   readonly nativeTransportMaxConcurrentConnections?: number
   readonly nativeTransportMaxConcurrentConnectionsPerIp?: number
+  readonly maxSubscriptionsPerClient?: number
   readonly nativeTransportMaxRequestsPerSecond?: number
   readonly nativeTransportMaxRequestDataInFlight?: number
   readonly nativeTransportMaxFrameSize?: number
@@ -167,6 +172,11 @@ function addClientLimitOptions(command: Command): void {
       count,
     )
     .option(
+      "--max-subscriptions-per-client <count>",
+      `maximum number of live queries per client connection (default: ${OPEN.maxSubscriptionsPerClient})`,
+      count,
+    )
+    .option(
       "--native-transport-max-requests-per-second <count>",
       "rate limit for all clients together; further requests are rejected as overloaded",
       count,
@@ -227,6 +237,7 @@ export function securitySettings(
     cidrMode: options.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (options.cidrAuthorizerMode ?? "ENFORCE"),
     maxConnections: options.nativeTransportMaxConcurrentConnections ?? Infinity,
     maxConnectionsPerAddress: options.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
+    maxSubscriptionsPerClient: options.maxSubscriptionsPerClient ?? OPEN.maxSubscriptionsPerClient,
     adminToken: options.adminTokenFile === undefined ? null : readSecret(options.adminTokenFile),
   }
 }

@@ -287,6 +287,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.isStopped = true
   await parts.protocol.drain()
   await ports.listener.stop()
+  parts.executor.stop()
   parts.ticker.stop()
   parts.staleDataWatch?.stop()
   parts.mover.stop()

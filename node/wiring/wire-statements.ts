@@ -63,6 +63,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     viewJobs: viewParts.viewJobs,
     viewPressure: viewParts.viewPressure,
     tightDisks: heartbeats.tightDisks,
+    maxSubscriptionsPerClient: security.maxSubscriptionsPerClient,
     self,
     coordinator,
     metadata,

@@ -84,7 +84,7 @@ export class AggregateCache {
     const view = this.#viewOf(command.table)
     if (level === SCAN_LEVEL) return this.#readPage(entries, view, command, sink)
     const { spans, counted } = this.#walkSpans(entries, view, entryRangeOf(command), level, command.nowSeconds)
-    sendSpans(spans, sink)
+    sendSpans(spans, sink, command.wantsExpiry)
     this.entriesCounted += counted
     router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${counted} entries`)
   }

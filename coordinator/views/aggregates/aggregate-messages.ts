@@ -16,6 +16,7 @@
 //   16   fingerprint
 //   u64  rows, u64 failures
 //        one accumulator state for each aggregate of the view (cql/functions/accumulators.ts)
+//   [u32 untilSeconds]  the next expiry in the span, if there is one and the command has `wantsExpiry`
 //
 // Versions: negotiated by the transport's handshake. A release without partial aggregates rejects the command, and the
 // coordinator then reads the group's rows.
@@ -83,7 +84,7 @@ export function sliceOf({ prefix, start, end }: EntryRange): ClusteringSlice {
 }
 
 /** Encodes the spans as the rows of a read response. */
-export function sendSpans(spans: readonly Span[], sink: RowSink): void {
+export function sendSpans(spans: readonly Span[], sink: RowSink, wantsExpiry = false): void {
   const out = new ByteWriter()
   for (const { end, aggregate } of spans) {
     out.reset()
@@ -91,6 +92,7 @@ export function sendSpans(spans: readonly Span[], sink: RowSink): void {
     writeClusteringSize(out, end?.length ?? 0)
     if (end !== null) out.bytes(end)
     aggregate.write(out)
+    if (wantsExpiry && aggregate.untilSeconds !== Infinity) out.uint32(aggregate.untilSeconds)
     out.patchUint32(0, out.length)
     if (!sink.row(out.buffer, 0, out.length, true)) return
   }

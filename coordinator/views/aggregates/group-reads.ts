@@ -179,6 +179,7 @@ export class GroupRead {
       limit: this.#parts.deps.sizes.groupCommandEntries,
       perPartitionLimit: NO_LIMIT,
       aggregateLevel: level === ENTRIES ? undefined : level,
+      wantsExpiry: level !== ENTRIES && this.#command.wantsExpiry,
     }
   }
 }

@@ -100,7 +100,7 @@ export function readRecords(bytes: Buffer): GroupRecord[] {
 }
 
 /** Decodes a record's results, or returns null if it is unresolved. Throws CorruptionError. */
-export function resultsOf({ bytes, resultsAt, to }: GroupRecord): GroupAggregates | null {
+export function resultsOf({ bytes, resultsAt, to, untilSeconds }: GroupRecord): GroupAggregates | null {
   if (resultsAt === to) return null
   const reader = new ByteReader(bytes, resultsAt, to)
   reader.skip(FINGERPRINT_BYTES, "fingerprint")
@@ -112,7 +112,7 @@ export function resultsOf({ bytes, resultsAt, to }: GroupRecord): GroupAggregate
     reader.skip(Math.max(size, 0), "result")
     states.push({ compute: () => (size < 0 ? null : bytes.subarray(at, at + size)) })
   }
-  return { rows, states }
+  return { rows, states, untilSeconds: untilSeconds === FOREVER ? Infinity : untilSeconds }
 }
 
 /** Compares the results, which include the fingerprints. */

@@ -165,7 +165,8 @@ export class GroupScan {
   }
 
   async #resolve(compared: ComparedGroup): Promise<void> {
-    const command = aggregateCommand(this.#rest.table, compared.group, this.#rest.nowSeconds)
+    const { table, nowSeconds, wantsExpiry } = this.#rest
+    const command = { ...aggregateCommand(table, compared.group, nowSeconds), wantsExpiry }
     const read = new GroupRead(this.#parts, command, this.#consistency, this.#trace)
     // Narrowing down a difference takes a round trip for each of the four levels of spans.
     compared.results = await (compared.rows < 4 * ROUND_TRIP_ROWS ? read.mergeEntries() : read.read())

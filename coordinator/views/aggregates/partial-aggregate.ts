@@ -51,7 +51,7 @@ export class PartialAggregate implements GroupAggregates {
   readonly fingerprint = [0, 0, 0, 0]
   /**
    * The aggregate is valid for reads at times in [fromSeconds, untilSeconds), because no cell expires within that
-   * interval. These two fields are not sent to other nodes.
+   * interval. Only `untilSeconds` is sent to other nodes, on request (aggregate-messages.ts).
    */
   fromSeconds = 0
   untilSeconds = Infinity
@@ -177,6 +177,7 @@ export class EntryAggregator {
     aggregate.rows = readCount(reader)
     aggregate.failures = readCount(reader)
     for (const state of aggregate.states) state.read(reader)
+    if (reader.remaining === 4) aggregate.untilSeconds = reader.uint32("expiry")
     if (reader.remaining > 0) reader.fail("the end of the partial aggregate")
     return aggregate
   }

@@ -1,0 +1,79 @@
+// Finds the columns of a query's result that identify a row.
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
+import type { Subscription } from "../plan.ts"
+import { columnNode, columnsIn, expressionCql } from "../select/expression-tree.ts"
+import type { SelectDefinition } from "../select/select-definition.ts"
+
+interface Candidate {
+  readonly parts: readonly Selectable[]
+  /** False if the key also has columns that a query cannot name. */
+  readonly isComplete: boolean
+}
+
+/** Throws InvalidRequestError if the query selects no key. */
+export function resultKey(
+  query: SelectStatement,
+  definition: SelectDefinition,
+  hidesMasked: boolean,
+): Pick<Subscription, "key" | "isKeyUnique"> {
+  const table = shownTable(definition.table)
+  const fixed = fixedColumns(query, definition, table)
+  const selected =
+    query.selectors?.map(({ selectable }) => selectable) ?? table.columns.map(({ name }) => columnNode(name))
+  const isMasked = (name: string): boolean => hidesMasked && table.columnByName.get(name)?.mask !== undefined
+  let missing: Selectable[] | undefined
+  for (const { parts, isComplete } of candidateKeys(query, definition, table)) {
+    const needed = parts.filter((part) => !columnsIn(part).every((name) => fixed.has(name)))
+    const key = needed.map((part) => selected.findIndex((node) => isSame(node, part)))
+    if (!key.includes(-1)) return { key, isKeyUnique: isComplete && !needed.flatMap(columnsIn).some(isMasked) }
+    missing ??= needed.filter((_, index) => key[index] === -1)
+  }
+  throw new InvalidRequestError(
+    `SUBSCRIBE needs the columns that identify a row: add ${missing?.map(expressionCql).join(", ")} to the SELECT clause`,
+  )
+}
+
+/** Returns the possible keys, the preferred one first. */
+function candidateKeys(
+  query: SelectStatement,
+  { selection, across }: SelectDefinition,
+  table: TableSchema,
+): Candidate[] {
+  const { partitionKey, clustering, view } = table
+  const aggregates = (view?.groups === undefined ? selection : across?.selection)?.aggregates ?? []
+  if (isOne(query.limit) || (aggregates.length > 0 && query.groupBy.length === 0)) return [candidateOf([])]
+  if (query.groupBy.length > 0) return [{ parts: query.groupBy, isComplete: true }]
+  const numbering = view?.ranking?.function === "row_number" ? view.ranking : undefined
+  if (query.distinct || isOne(query.perPartitionLimit) || numbering?.limit === 1) return [candidateOf(partitionKey)]
+  const primary = candidateOf([...partitionKey, ...clustering])
+  const rank = table.columns.find(({ id }) => id === numbering?.column)
+  return rank === undefined ? [primary] : [primary, candidateOf([...partitionKey, rank])]
+}
+
+function candidateOf(columns: readonly ColumnSchema[]): Candidate {
+  const parts = columns.filter(({ hidden }) => hidden === null).map(({ name }) => columnNode(name))
+  return { parts, isComplete: parts.length === columns.length }
+}
+
+/** Returns the names of the columns that have one value in the whole result. */
+function fixedColumns(query: SelectStatement, { where }: SelectDefinition, table: TableSchema): Set<string> {
+  const isWhole = table.view?.groups?.isWhole === true || table.view?.ranking?.isWhole === true
+  return new Set([
+    ...[...where.fixed, ...(isWhole ? table.partitionKey : [])].map(({ name }) => name),
+    ...query.where.flatMap((each) => (each.kind === "comparison" && each.operator === "=" ? [each.column] : [])),
+  ])
+}
+
+function isOne(limit: Term | null): boolean {
+  return limit?.kind === "constant" && limit.text === "1"
+}
+
+function isSame(node: Selectable, part: Selectable): boolean {
+  if (node.kind === "column" && part.kind === "column") return node.name === part.name
+  if (node.kind !== "function" || part.kind !== "function") return false
+  return node.name.name === part.name.name && expressionCql(node) === expressionCql(part)
+}
