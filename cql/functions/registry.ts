@@ -137,7 +137,7 @@ export function resolveFunction(
     checkArguments(found, args)
     return found
   }
-  const userDefined = isInDefinition(name, site) && ADDITIONS.has(name.name) ? [] : (site.userFunctions?.(name) ?? [])
+  const userDefined = isInDefinition(name, site) && !FUNCTIONS.has(name.name) ? [] : (site.userFunctions?.(name) ?? [])
   const added =
     userDefined.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
   const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added

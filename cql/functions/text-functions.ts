@@ -5,15 +5,16 @@ import { LOWER_CASE_RUNS, UPPER_CASE_RUNS } from "./case-mappings.ts"
 import { type Overload, type ScalarFunction, native } from "./function.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
+export const lowerCase = caseMapper(LOWER_CASE_RUNS)
+
 export function textFunctions(): [string, readonly Overload[]][] {
   return [
-    ["lower", [caseFunction("lower", LOWER_CASE_RUNS)]],
-    ["upper", [caseFunction("upper", UPPER_CASE_RUNS)]],
+    ["lower", [caseFunction("lower", lowerCase)]],
+    ["upper", [caseFunction("upper", caseMapper(UPPER_CASE_RUNS))]],
   ]
 }
 
-function caseFunction(name: string, runs: string): ScalarFunction {
-  let mapping: ReadonlyMap<string, string> | null = null
+function caseFunction(name: string, map: (text: string) => string): ScalarFunction {
   return {
     kind: "scalar",
     name,
@@ -22,11 +23,18 @@ function caseFunction(name: string, runs: string): ScalarFunction {
     deterministic: true,
     execute: ([value]) => {
       if (value === null || value === undefined) return null
-      mapping ??= expand(runs)
-      let mapped = ""
-      for (const character of asBuffer(value).toString()) mapped += mapping.get(character) ?? character
-      return Buffer.from(mapped)
+      return Buffer.from(map(asBuffer(value).toString()))
     },
+  }
+}
+
+function caseMapper(runs: string): (text: string) => string {
+  let mapping: ReadonlyMap<string, string> | null = null
+  return (text) => {
+    mapping ??= expand(runs)
+    let mapped = ""
+    for (const character of text) mapped += mapping.get(character) ?? character
+    return mapped
   }
 }
 

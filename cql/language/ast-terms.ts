@@ -177,7 +177,7 @@ export interface SqlNode {
   readonly kind: "sql"
   readonly operator: SqlOperator
   readonly operands: readonly Selectable[]
-  /** True for IS NOT NULL, NOT BETWEEN, NOT IN, NOT LIKE and NOT CONTAINS. */
+  /** True for IS NOT, NOT BETWEEN, NOT IN, NOT LIKE, NOT ILIKE and NOT CONTAINS. */
   readonly isNegated?: true
 }
 
@@ -193,8 +193,12 @@ export type SqlOperator =
   | ">"
   | ">="
   | "isNull"
+  | "isTrue"
+  | "isFalse"
+  | "isDistinct"
   | "between"
   | "like"
+  | "ilike"
   | "contains"
   | "containsKey"
   | "in"

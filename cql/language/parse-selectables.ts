@@ -9,7 +9,7 @@ import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativ
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
-import { parseCase, parseConcatenation, parseSqlExpression, withFilter } from "./parse-sql.ts"
+import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
 import { withWindow } from "./parse-windows.ts"
 
 /** Parses the list of selectors. Returns null for `*`. */
@@ -20,9 +20,17 @@ export function parseSelectors(stream: TokenStream): Selector[] | null {
 export function parseSelector(stream: TokenStream): Selector {
   const from = stream.at
   const selectable = parseSelectable(stream)
+  const text = stream.sourceSince(from)
+  // SQL allows an alias without AS.
+  if (
+    stream.isSql &&
+    stream.isIdentifier() &&
+    !stream.isWord("as") &&
+    (stream.isSymbol(",", 1) || stream.isWord("from", 1))
+  )
+    return { selectable, alias: stream.identifier(), text }
   if (selectable.kind === "column" && stream.isIdentifier() && !stream.isWord("as"))
     throw stream.noAlternative(stream.at - 1)
-  const text = stream.sourceSince(from)
   return { selectable, alias: stream.takeWord("as") ? stream.identifier() : null, text }
 }
 
@@ -71,7 +79,7 @@ function parseFactor(stream: TokenStream): Selectable {
 
 /** Parses an operand followed by any number of `.field`, `[key]` and `[from..to]` suffixes. */
 function parseSuffixed(stream: TokenStream): Selectable {
-  return parseSuffixes(stream, parseOperand(stream))
+  return (stream.isSql ? parseTypedLiteral(stream) : null) ?? parseSuffixes(stream, parseOperand(stream))
 }
 
 function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {

@@ -2,15 +2,17 @@
 //
 //   expression = conjunct { OR conjunct }
 //   conjunct   = negation { AND negation }
-//   negation   = NOT negation | test [ IS [NOT] NULL ]
-//   test       = text [ comparison text | [NOT] ( BETWEEN text AND text | IN list | LIKE text [ESCAPE text] |
+//   negation   = NOT negation | test [ IS [NOT] ( NULL | TRUE | FALSE | DISTINCT FROM test ) ]
+//   test       = text [ comparison text | [NOT] ( BETWEEN text AND text | IN list | [I]LIKE text [ESCAPE text] |
 //                CONTAINS [KEY] text ) ]
 //   text       = sum { "||" sum }
 //
 // A chain of OR, AND or || is one node, so that its length does not add to the depth of the tree.
+import { SyntaxError } from "../errors.ts"
 import type { Selectable, SqlNode, SqlOperator } from "./ast-terms.ts"
 import { isComparison, isCqlTerm, sqlNode } from "./conditions.ts"
-import { parseMarker, startsSimpleTerm } from "./parse-terms.ts"
+import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
+import { parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
@@ -37,6 +39,15 @@ export function parseCase(stream: TokenStream, parse: Parse): SqlNode | null {
   if (stream.takeWord("else")) operands.push(parse(stream))
   stream.expectWord("end")
   return operation(hasSubject ? "caseOf" : "case", operands)
+}
+
+/** Parses a literal such as `DATE '2024-01-01'` as a type hint. Returns null, consuming nothing, at any other token. */
+export function parseTypedLiteral(stream: TokenStream): Selectable | null {
+  if (stream.kind(1) !== TOKEN.string) return null
+  if (stream.isWord("interval"))
+    throw new SyntaxError("INTERVAL is not supported in expressions: write a duration such as 1d or 2h30m")
+  if (!["date", "time", "timestamp"].some((word) => stream.isWord(word))) return null
+  return { kind: "typeHint", type: parseNativeType(stream), operand: parseLeaf(stream) as Selectable }
 }
 
 /** Parses an optional FILTER (WHERE ...) after a call. */
@@ -71,8 +82,15 @@ function parseNegation(stream: TokenStream, parseSum: Parse): Selectable {
   const test = parseTest(stream, parseSum)
   if (!stream.takeWord("is")) return test
   const isNegated = stream.takeWord("not")
-  stream.expectWord("null")
-  return operation("isNull", [test], isNegated)
+  if (stream.takeWord("null")) return operation("isNull", [test], isNegated)
+  if (stream.takeWords("distinct", "from"))
+    return operation("isDistinct", [test, parseTest(stream, parseSum)], isNegated)
+  const backtrack = stream.checkpoint()
+  const truth = parseLeaf(stream)
+  if (truth?.kind === "constant" && truth.type === "boolean")
+    return operation(truth.text.toLowerCase() === "true" ? "isTrue" : "isFalse", [test], isNegated)
+  backtrack()
+  throw stream.mismatch("NULL, TRUE, FALSE or DISTINCT FROM")
 }
 
 function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
@@ -90,8 +108,9 @@ function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
     stream.expectWord("and")
     return operation("between", [left, lower, operand()], isNegated)
   }
-  if (stream.takeWord("like"))
-    return operation("like", [left, operand(), ...(stream.takeWord("escape") ? [operand()] : [])], isNegated)
+  const like = (["like", "ilike"] as const).find((word) => stream.takeWord(word))
+  if (like !== undefined)
+    return operation(like, [left, operand(), ...(stream.takeWord("escape") ? [operand()] : [])], isNegated)
   if (stream.takeWord("contains")) {
     const isKey = startsOperand(stream, 1) && stream.takeWord("key")
     return operation(isKey ? "containsKey" : "contains", [left, operand()], isNegated)

@@ -31,5 +31,5 @@ export const RESERVED_TYPE_NAMES: ReadonlySet<string> = new Set([
 
 /** The unreserved words that may follow an operand in a SQL expression. */
 export const WORDS_AFTER_OPERANDS: ReadonlySet<string> = new Set(
-  "between contains else end escape fetch having like offset qualify then union when".split(" "),
+  "between contains else end escape fetch having ilike like offset qualify then union when".split(" "),
 )

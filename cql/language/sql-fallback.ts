@@ -49,6 +49,7 @@ function queriedTable(stream: TokenStream): TableName | null {
     if (stream.isSymbol("(", at)) depth++
     if (stream.isSymbol(")", at)) depth--
     if (depth > 0 || !stream.isWord("from", at)) continue
+    if (stream.isWord("distinct", at - 1) && ["is", "not"].some((word) => stream.isWord(word, at - 2))) continue
     const first = stream.text(at + 1)
     return stream.isSymbol(".", at + 2)
       ? { keyspace: first, name: stream.text(at + 3) }

@@ -53,6 +53,9 @@ function ofOperator(operator: SqlNode["operator"], operands: readonly Results[])
   if (operator === "or") return not(and(operands.map(not)))
   if (operator === "not") return not(first)
   if (operator === "isNull") return first === ONLY_NULL ? TRUE : ANY
+  if (operator === "isTrue") return (first & TRUE) === 0 ? FALSE : ANY
+  if (operator === "isFalse") return (first & FALSE) === 0 ? FALSE : ANY
+  if (operator === "isDistinct") return ANY
   if (operator === "between") return and(rest.map((bound) => strict([first, bound])))
   if (operator === "in") return strict([first])
   if (operator === "case") return ofCase(operands, (when) => when)

@@ -36,9 +36,8 @@ export function isSqlExpression(node: Selectable): boolean {
 
 /** Returns true for a condition that has to be compiled as an expression, because no ViewFilter can state it. */
 export function isPredicate(relation: Relation): boolean {
-  if (relation.kind === "comparison") return relation.operator === "!=" || hasSqlCall(relation.value)
-  if (relation.kind === "in") return relation.values.kind === "values" && relation.values.values.some(hasSqlCall)
-  return relation.kind !== "isNotNull" && relation.kind !== "token" && relation.kind !== "customIndex"
+  if (relation.kind === "comparison") return relation.operator === "!="
+  return !["in", "isNotNull", "token", "customIndex"].includes(relation.kind)
 }
 
 function needsSqlViews({ isSql, selectors, where, groupBy, having = [] }: CreateViewStatement): boolean {
@@ -65,11 +64,6 @@ function hasCqlTypes(part: TableDescriptor, schema: Schema): boolean {
     rows.columns.every(({ computed }) => computed === undefined || compiles(computed, rows)) &&
     ofGroups.every((node) => compilesAsCql(node, stored))
   )
-}
-
-/** A view function in a filter's value does not count: it is evaluated once, like a user-defined one of that name. */
-function hasSqlCall(term: Selectable): boolean {
-  return nodesIn(term).some((node) => node.kind === "function" && usesSql(node))
 }
 
 /** A term takes its type from what it is compared with, so only its function calls can go beyond CQL. */

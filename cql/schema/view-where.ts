@@ -19,14 +19,17 @@ import { cqlLiteral } from "../terms/cql-literal.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import type { ViewRelation } from "./where-text.ts"
 import { referencesDuration } from "../values/types.ts"
-import { UNSET, columnReceiver } from "../terms/term.ts"
+import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 import { termCql } from "../terms/term-text.ts"
 import { columnNode, expressionCql, replaceColumns, selectorName } from "../select/expression-tree.ts"
 import type { ViewSelection } from "./view-selection.ts"
 import { type ViewSource, asOperand, notNull } from "./view-source.ts"
+import { hasSqlTypedValue, nullTestFor } from "../select/where-predicates.ts"
 import { conditionOf } from "../language/conditions.ts"
 import { isPredicate, isSqlExpression } from "./sql-features.ts"
 import { type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./view-predicates.ts"
+
+const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
 export interface ViewWhere extends ViewConditions {
   readonly text: string
@@ -53,7 +56,10 @@ export function viewWhere(
   const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
   const withEquality = new Set<string>()
-  const general = new Set(isExtended ? statement.where.filter((each) => needsPredicate(each, source, selection)) : [])
+  if (isExtended) statement.where.forEach(refuseWithAdvice)
+  const general = new Set(
+    isExtended ? statement.where.filter((each) => needsPredicate(each, source, selection, scope)) : [],
+  )
   const relations = statement.where.filter((each) => !general.has(each)).map((each) => checkedRelation(statement, each))
   const predicates = [...general].map((relation) => asConjunct(conditionOf(relation)))
   const filters: ViewFilter[] = []
@@ -105,6 +111,17 @@ export function viewWhere(
   return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
 }
 
+function refuseWithAdvice(relation: Relation): void {
+  if (relation.kind === "token") {
+    const call = `token(${relation.columns.map(quoteIdentifier).join(", ")})`
+    throw new InvalidRequestError(`${NO_TOKEN}: select ${call} AS row_token, and compare row_token instead`)
+  }
+  if (relation.kind !== "comparison") return
+  const test = nullTestFor(relation)
+  if (test !== null)
+    throw new InvalidRequestError(`Invalid null value in condition for column ${relation.column}: write ${test}`)
+}
+
 function checkCassandraRules(unrestricted: readonly string[], illegal: readonly string[]): void {
   if (unrestricted.length > 0) {
     const names = unrestricted.join(", ")
@@ -122,13 +139,14 @@ function columnNamed(name: string, source: ViewSource, { columns }: ViewSelectio
 }
 
 /** A filter needs one live cell for each input, so even `x = 1` is a predicate if x stands for `coalesce(a, 1)`. */
-function needsPredicate(relation: Relation, source: ViewSource, selection: ViewSelection): boolean {
+function needsPredicate(relation: Relation, source: ViewSource, selection: ViewSelection, scope: WhereScope): boolean {
   if (isPredicate(relation)) return true
   if (!("column" in relation)) return false
-  const { id } = columnNamed(relation.column, source, selection)
+  const { id, type } = columnNamed(relation.column, source, selection)
+  if (hasSqlTypedValue(relation, type, constantContext(source.from, scope))) return true
   const node = source.definitionOf(id)
   if (node.kind === "column" && relation.kind === "isNotNull") return false
-  return isSqlExpression(node) || source.sourcesOf(id).some(({ type }) => isMultiCell(type))
+  return isSqlExpression(node) || source.sourcesOf(id).some((column) => isMultiCell(column.type))
 }
 
 /** Validates a predicate, and returns the id of the column that computes it. */
@@ -216,7 +234,7 @@ export function checkedRelation(
     case "in":
       return relation
     case "token":
-      throw new InvalidRequestError("Cannot use token relation when defining a materialized view")
+      throw new InvalidRequestError(NO_TOKEN)
     case "customIndex":
       throw new InvalidRequestError(
         `WHERE clause for materialized view '${statement.view.name}' cannot contain custom index expressions`,
@@ -274,18 +292,16 @@ function constantOf(
   value: Term,
   base: TableSchema,
   column: ColumnSchema,
-  { schema, nowMicros, functions }: WhereScope,
+  scope: WhereScope,
 ): { readonly bytes: Buffer; readonly text: string } {
+  const { nowMicros, functions } = scope
   const variables = new BindVariables()
   let isComputing = false
   const context = { ...functions, nowMicros: () => (isComputing ? notConstant() : nowMicros), randomBytes: notConstant }
   const term = compileTerm(value, columnReceiver(base, column), {
-    schema,
-    keyspace: base.keyspace,
-    table: base,
+    ...constantContext(base, scope),
     variables,
     functions: context,
-    allowsSql: functions.hasViewExtensions === true,
   })
   if (variables.specifications().length > 0) throw bindVariables()
   isComputing = true
@@ -293,6 +309,11 @@ function constantOf(
   if (bytes === null || bytes === UNSET)
     throw new InvalidRequestError(`Invalid null value in condition for column ${column.name}`)
   return { bytes, text: COMPUTED.has(value.kind) ? cqlLiteral(column.type, bytes) : termCql(value) }
+}
+
+function constantContext(table: TableSchema, { schema, functions }: WhereScope): TermContext {
+  const allowsSql = functions.hasViewExtensions === true
+  return { schema, keyspace: table.keyspace, table, variables: new BindVariables(), functions, allowsSql }
 }
 
 const COMPUTED: ReadonlySet<Term["kind"]> = new Set<Term["kind"]>(["arithmetic", "cast", "function", "negation"])

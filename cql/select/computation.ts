@@ -19,6 +19,7 @@ import {
   columnNode,
   columnsIn,
   expressionCql,
+  isSqlCall,
   nodesIn,
   parseExpression,
   replaceColumns,
@@ -85,6 +86,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
 
 /** Returns false if the expression needs SQL's rules, as the untyped constant in `CAST(1 AS text)` does. */
 export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
+  if (nodesIn(node).some(({ kind }) => kind === "sql")) return false
   try {
     compile(node, table, false)
     return true
@@ -104,7 +106,7 @@ export function rejectionOf(node: Selectable, got: string, userFunctions: readon
   if (node.kind === "constant" && NAMED_ZONE.test(node.text)) {
     return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
   }
-  if (node.kind !== "function") return null
+  if (node.kind !== "function" || isSqlCall(node)) return null
   if (isNonDeterministic(node.name))
     return `Materialized views cannot call non-deterministic functions ${got}: ${store}`
   const { keyspace, name } = node.name

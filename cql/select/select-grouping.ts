@@ -9,6 +9,7 @@ import { type CqlFunction, type FunctionArgument, type ScalarFunction, qualified
 import { resolveFunction } from "../functions/registry.ts"
 import type { FunctionNode, Selectable, Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../terms/compile-term.ts"
+import { expressionCql } from "./expression-tree.ts"
 import type { Grouping } from "./select-definition.ts"
 import { columnNamed } from "./select-restriction.ts"
 import type { WhereClause } from "./select-where.ts"
@@ -52,6 +53,11 @@ export function compileGrouping(
   for (const selectable of groupBy) {
     if (last !== null)
       throw new InvalidRequestError("Functions are only supported on the last element of the GROUP BY clause")
+    if (selectable.kind === "sql") {
+      throw new InvalidRequestError(
+        `A query cannot group by ${expressionCql(selectable)}: create a materialized view with this GROUP BY, and select from that`,
+      )
+    }
     const column = groupedColumn(table, selectable)
     if (!inKey.has(column))
       throw new InvalidRequestError(

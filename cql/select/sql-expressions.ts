@@ -11,7 +11,15 @@ import { expressionCql, isSqlCall } from "./expression-tree.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { BOOLEAN, type Test, combine, isTrue, truthOf, truthValue } from "./sql-logic.ts"
 import { type OperandCompiler, described, operandBeside, operandOfType, peerOperands } from "./sql-operands.ts"
-import { comparisonTest, compileComparisons, containsTest, inListTest, inTest, likeTest } from "./sql-predicates.ts"
+import {
+  comparisonTest,
+  compileComparisons,
+  containsTest,
+  distinctTest,
+  inListTest,
+  inTest,
+  likeTest,
+} from "./sql-predicates.ts"
 import { caseParts } from "./sql-text.ts"
 import { TEXT, commonType, isText, widening } from "./sql-types.ts"
 import type { TermContext } from "../terms/term.ts"
@@ -86,6 +94,13 @@ function testOf(
       const [operand] = peerOperands(nodes, compiler) as [Expression]
       return (scope) => operand.evaluate(scope) === null
     }
+    case "isTrue":
+    case "isFalse": {
+      const condition = conditionExpression(nodes[0] as Selectable, compiler)
+      return (scope) => truthOf(condition.evaluate(scope)) === (operator === "isTrue")
+    }
+    case "isDistinct":
+      return distinctTest(nodes, compiler)
     case "between":
       return comparisonTest(nodes, [">=", "<="], compiler)
     case "in":
@@ -93,7 +108,8 @@ function testOf(
     case "inList":
       return inListTest(nodes, compiler)
     case "like":
-      return likeTest(nodes, compiler)
+    case "ilike":
+      return likeTest(nodes, operator === "ilike", compiler)
     case "contains":
     case "containsKey":
       return containsTest(nodes, operator === "containsKey", compiler)

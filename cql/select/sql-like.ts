@@ -3,20 +3,24 @@
 // The pattern is split at each `%`. Every segment has a fixed length, so its leftmost match is the best, and no match
 // is ever undone. The time is at most the length of the text times that of the longest segment.
 import { InvalidRequestError } from "../errors.ts"
+import { lowerCase } from "../functions/text-functions.ts"
 
 const MAX_PATTERN_LENGTH = 1000
 
 export type LikeMatcher = (text: string) => boolean
 
 /** `escape` is "" if there is no escape character. Throws InvalidRequestError. */
-export function likeMatcher(pattern: string, escape: string): LikeMatcher {
+export function likeMatcher(pattern: string, escape: string, ignoresCase = false): LikeMatcher {
   if (pattern.length > MAX_PATTERN_LENGTH)
     throw new InvalidRequestError(`A LIKE pattern cannot be longer than ${MAX_PATTERN_LENGTH} characters`)
   if (!/^.?$/su.test(escape)) throw new InvalidRequestError("The ESCAPE of LIKE must be one character")
-  const segments = segmentsOf(pattern, escape).flatMap((source) =>
+  // The flag `i` would depend on the Unicode version of Node.js, and all replicas must store the same rows.
+  const fold = (text: string): string => (ignoresCase ? lowerCase(text) : text)
+  const segments = segmentsOf(pattern, escape, fold).flatMap((source) =>
     source === "^" || source === "$" ? [] : [new RegExp(source, "gsu")],
   )
-  return (text) => {
+  return (given) => {
+    const text = fold(given)
     let at = 0
     for (const segment of segments) {
       segment.lastIndex = at
@@ -28,7 +32,7 @@ export function likeMatcher(pattern: string, escape: string): LikeMatcher {
 }
 
 /** Returns the segments as regular expressions, none of which has a quantifier. */
-function segmentsOf(pattern: string, escape: string): string[] {
+function segmentsOf(pattern: string, escape: string, fold: (text: string) => string): string[] {
   const segments: string[] = []
   let segment = "^"
   let isEscaped = false
@@ -40,7 +44,7 @@ function segmentsOf(pattern: string, escape: string): string[] {
     if (!isEscaped && character === "%") {
       segments.push(segment)
       segment = ""
-    } else segment += !isEscaped && character === "_" ? "." : `\\u{${character.codePointAt(0)?.toString(16)}}`
+    } else segment += !isEscaped && character === "_" ? "." : `\\u{${fold(character).codePointAt(0)?.toString(16)}}`
     isEscaped = false
   }
   if (isEscaped) throw new InvalidRequestError("A LIKE pattern cannot end with its escape character")

@@ -60,6 +60,17 @@ export function comparisonTest(
   return combined(false, compileComparisons(nodes, operators, compiler))
 }
 
+/** Compiles IS DISTINCT FROM, for which a null equals only another null, also within a row. */
+export function distinctTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+  const [left, right] = comparedOperands(nodes, compiler) as [Expression, Expression]
+  const differs = comparison("!=", left, right, compiler)
+  return (scope) => {
+    const a = left.evaluate(scope)
+    const b = right.evaluate(scope)
+    return differs(a, b) ?? a !== b
+  }
+}
+
 export function inTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
   const comparisons = compileComparisons(nodes, [], compiler)
   const { subject, others } = comparisons
@@ -84,12 +95,20 @@ export function inListTest(nodes: readonly Selectable[], compiler: OperandCompil
   }
 }
 
-export function likeTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, compiler: OperandCompiler): Test {
   const operands = nodes.map((node) => operandOfType(node, TEXT, "An operand of LIKE", compiler))
   const [subject, ...pattern] = operands as [Expression, ...Expression[]]
   // An invalid constant pattern fails the statement, even if there are no rows.
-  matcherOf(pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null))
-  const matcher = oncePerRequest(pattern, (scope) => matcherOf(pattern.map((part) => part.evaluate(scope))))
+  matcherOf(
+    pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null),
+    ignoresCase,
+  )
+  const matcher = oncePerRequest(pattern, (scope) =>
+    matcherOf(
+      pattern.map((part) => part.evaluate(scope)),
+      ignoresCase,
+    ),
+  )
   return (scope) => {
     const value = subject.evaluate(scope)
     return value === null ? null : (matcher(scope)?.(asBuffer(value).toString()) ?? null)
@@ -185,8 +204,8 @@ function incomparable(left: Typed, right: Typed): InvalidRequestError {
   return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}`)
 }
 
-function matcherOf(parts: readonly Value[]): LikeMatcher | null {
+function matcherOf(parts: readonly Value[], ignoresCase: boolean): LikeMatcher | null {
   if (!parts.every((part) => part !== null)) return null
   const [pattern = "", escape = ""] = parts.map((part) => asBuffer(part).toString())
-  return likeMatcher(pattern, escape)
+  return likeMatcher(pattern, escape, ignoresCase)
 }

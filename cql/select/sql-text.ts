@@ -9,6 +9,9 @@ const PRECEDENCE: Readonly<Partial<Record<SqlOperator, number>>> = {
   and: 2,
   not: 3,
   isNull: 4,
+  isTrue: 4,
+  isFalse: 4,
+  isDistinct: 4,
   "||": 6,
   case: OPERAND_PRECEDENCE,
   caseOf: OPERAND_PRECEDENCE,
@@ -47,6 +50,12 @@ export function sqlText(node: SqlNode, print: (operand: Selectable) => string): 
       return `NOT ${first}`
     case "isNull":
       return `${first} IS ${not}NULL`
+    case "isTrue":
+      return `${first} IS ${not}TRUE`
+    case "isFalse":
+      return `${first} IS ${not}FALSE`
+    case "isDistinct":
+      return `${first} IS ${not}DISTINCT FROM ${second}`
     case "between":
       return `${first} ${not}BETWEEN ${second} AND ${third}`
     case "in":
@@ -54,7 +63,8 @@ export function sqlText(node: SqlNode, print: (operand: Selectable) => string): 
     case "inList":
       return `${first} ${not}IN ${second}`
     case "like":
-      return `${first} ${not}LIKE ${second}${third === undefined ? "" : ` ESCAPE ${third}`}`
+    case "ilike":
+      return `${first} ${not}${operator.toUpperCase()} ${second}${third === undefined ? "" : ` ESCAPE ${third}`}`
     case "contains":
     case "containsKey":
       return `${first} ${not}CONTAINS ${operator === "containsKey" ? "KEY " : ""}${second}`

@@ -1,9 +1,11 @@
 // The SQL conditions in the WHERE clause of a query on a view. They never select keys or slices: like CQL's filters,
 // they test each merged row.
+import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import type { Selectable, Term } from "../language/ast-terms.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 import { allOf, conditionOf } from "../language/conditions.ts"
 import type { TermContext } from "../terms/term.ts"
 import type { FilterSource } from "./row-filter.ts"
@@ -22,6 +24,12 @@ export interface WherePredicate {
 
 /** Turns the relations that CQL can parse but not execute, such as `a != 1`, into predicates. */
 export function withPredicates(table: TableSchema, relations: readonly Relation[], context: TermContext): Relation[] {
+  for (const relation of relations) {
+    if (relation.kind !== "comparison" || table.columnByName.get(relation.column)?.kind !== "regular") continue
+    const test = nullTestFor(relation)
+    if (test !== null)
+      throw new InvalidRequestError(`Unsupported null value for column ${relation.column}: write ${test}`)
+  }
   // CQL allows one lower and one upper bound for each column. An equality counts as both.
   const lower = new Set<string>()
   const upper = new Set<string>()
@@ -68,10 +76,21 @@ export function compilePredicate(
   }
 }
 
+/** Returns the test that `a = null` or `a != null` was meant to be, and null for other comparisons. */
+export function nullTestFor({ column, operator, value }: Extract<Relation, { kind: "comparison" }>): string | null {
+  if (value.kind !== "null" || (operator !== "=" && operator !== "!=")) return null
+  return `${quoteIdentifier(column)} IS ${operator === "=" ? "" : "NOT "}NULL`
+}
+
+/** Whether the relation compares a column of this type with a value that only SQL allows, such as 1.5 for an int. */
+export function hasSqlTypedValue(relation: Relation, type: CqlType, context: TermContext): boolean {
+  if (relation.kind === "comparison") return needsSqlTyping(relation.value, type, context)
+  if (relation.kind !== "in" || relation.values.kind !== "values") return false
+  return relation.values.values.some((value) => needsSqlTyping(value, type, context))
+}
+
 function needsSql(table: TableSchema, relation: Relation, context: TermContext): boolean {
   if ("operator" in relation && relation.operator === "!=") return true
-  const isMistyped = (name: string, value: Term): boolean =>
-    needsSqlTyping(value, columnNamed(table, name).type, context)
   switch (relation.kind) {
     case "like":
     case "isNotNull":
@@ -79,11 +98,8 @@ function needsSql(table: TableSchema, relation: Relation, context: TermContext):
     case "element":
       return relation.operator !== "="
     case "comparison":
-      return isMistyped(relation.column, relation.value)
     case "in":
-      return (
-        relation.values.kind === "values" && relation.values.values.some((value) => isMistyped(relation.column, value))
-      )
+      return hasSqlTypedValue(relation, columnNamed(table, relation.column).type, context)
     case "tupleComparison":
     case "tupleIn":
       return relation.columns.some((name) => columnNamed(table, name).kind !== "clustering")
