@@ -266,6 +266,8 @@ export interface ViewGroups {
   readonly having?: string
   /** Set if the view has no GROUP BY. Its partition key is then a constant, and all rows form one group. */
   readonly isWhole?: true
+  /** Set if lower() and upper() are native. In views of earlier releases, user-defined ones come first. */
+  readonly callsNative?: true
 }
 
 /**

@@ -78,6 +78,11 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
  */
 const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
 
+/** Whether this is lower or upper without a keyspace. */
+export function isAddition({ keyspace, name }: FunctionName): boolean {
+  return keyspace === null && ADDITIONS.has(name)
+}
+
 export function isNative(name: string): boolean {
   return FUNCTIONS.has(name) || ADDITIONS.has(name) || VIEW_FUNCTIONS.has(name)
 }

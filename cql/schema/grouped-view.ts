@@ -9,6 +9,7 @@ import type { ColumnDescriptor, TableDescriptor, TableSchema, ViewDescriptor, Vi
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { isAddition } from "../functions/registry.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -91,10 +92,11 @@ export function withGroups(
   const { keys, computed } = groupedOf(statement, from)
   const having = havingOf({ ...statement, selectors: named(computed) })
   const userFunctions = userFunctionNames(schema, table.keyspace)
-  for (const node of [
+  const expressions = [
     ...computed.map(({ selectable }) => selectable),
     ...having.flatMap(({ operand, values }) => [operand, ...values]),
-  ]) {
+  ]
+  for (const node of expressions) {
     checkDeterministic(node, userFunctions)
     const bare = bareColumns(node).find((name) => !keys.has(name))
     if (bare !== undefined) throw notAggregated(bare, table)
@@ -135,13 +137,19 @@ export function withGroups(
   // Evaluate the constants once, so that an error in them fails this statement instead of every read.
   for (const filter of compileHaving(table, having, operands, context)) filter(NO_VALUES)
   for (const term of compiler.terms) term.value(NO_VALUES)
+  const additions = expressions
+    .flatMap(nodesIn)
+    .flatMap((node) => (node.kind === "function" && isAddition(node.name) ? [node.name.name] : []))
+  // Earlier releases would call the user-defined function.
+  const needsSqlViews = isSqlTyped || additions.some((name) => userFunctions.includes(name))
   const groups: ViewGroups = {
     columns,
     selectors: [...key.map(({ name }) => quoteIdentifier(name)), ...computed.map(({ text }) => text)],
     ...(having.length === 0 ? {} : { having: having.map(({ text }) => text).join(" AND ") }),
     ...(statement.groupBy.length === 0 ? { isWhole: true } : {}),
+    ...(additions.length === 0 ? {} : { callsNative: true }),
   }
-  return { ...rows, view: { ...(rows.view as ViewDescriptor), groups, ...(isSqlTyped ? { needsSqlViews: true } : {}) } }
+  return { ...rows, view: { ...(rows.view as ViewDescriptor), groups, ...(needsSqlViews ? { needsSqlViews } : {}) } }
 }
 
 /** Returns the GROUP BY expressions, keyed by their column names in the view. Throws InvalidRequestError. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
 import { viewAggregates } from "./view-aggregates.ts"
 
-test("only a view of an earlier release calls a user-defined overload of round", () => {
+function newSandbox(): SchemaSandbox {
   const sandbox = new SchemaSandbox()
   sandbox.functions = {
     ...sandbox.functions,
@@ -10,7 +10,12 @@ test("only a view of an earlier release calls a user-defined overload of round",
     scripts: { compile: () => () => null, begin() {} },
   }
   sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-  sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, x double)")
+  sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, x double, s text)")
+  return sandbox
+}
+
+test("only a view of an earlier release calls a user-defined overload of round", () => {
+  const sandbox = newSandbox()
   sandbox.run(
     "CREATE FUNCTION ks.round (x double, n int) CALLED ON NULL INPUT RETURNS double LANGUAGE java AS 'return x;'",
   )
@@ -21,4 +26,19 @@ test("only a view of an earlier release calls a user-defined overload of round",
     (view) => viewAggregates(view, sandbox.schema).expressions[1]!.name,
   )
   expect(called).toEqual(["system.round(system.avg(x), 2)", "ks.round(system.avg(x), 2)"])
+})
+
+test("only a view of an earlier release calls a user-defined lower", () => {
+  const sandbox = newSandbox()
+  sandbox.run("CREATE MATERIALIZED VIEW ks.before AS SELECT max(lower(s)) FROM ks.t")
+  sandbox.run("CREATE FUNCTION ks.lower (s text) CALLED ON NULL INPUT RETURNS text LANGUAGE java AS 'return s;'")
+  sandbox.run("CREATE MATERIALIZED VIEW ks.after AS SELECT max(lower(s)) FROM ks.t")
+  const before = sandbox.schema.table("ks", "before")!
+  const after = sandbox.schema.table("ks", "after")!
+  const { callsNative: _, ...groups } = before.view!.groups!
+  const called = [before, after, { ...before, view: { ...before.view!, groups } }].map(
+    (view) => viewAggregates(view, sandbox.schema).expressions[1]!.name,
+  )
+  expect(called).toEqual(["system.max(system.lower(s))", "system.max(system.lower(s))", "system.max(ks.lower(s))"])
+  expect([before.view?.needsSqlViews, after.view?.needsSqlViews]).toEqual([undefined, true])
 })

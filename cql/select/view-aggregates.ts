@@ -6,6 +6,7 @@ import { groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { AggregateState } from "../functions/function.ts"
+import { isAddition } from "../functions/registry.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { parseStored } from "../language/parse.ts"
@@ -80,10 +81,11 @@ export function groupsDefinition(table: TableSchema): GroupsDefinition {
 }
 
 /** Makes a call resolve to the same function in every query, whichever functions users create later. */
-function markCall(node: Selectable, { needsSqlViews }: ViewDescriptor): void {
+function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): void {
   if (node.kind !== "function") return
-  // In a view of an earlier release, floor(x) and round(x, digits) are user-defined overloads.
-  const mayBeOfUser = needsSqlViews !== true && isViewFunctionCall(node)
+  // In a view of an earlier release, floor(x) and round(x, digits) are user-defined overloads, and lower(s) may be one.
+  const mayBeOfUser =
+    needsSqlViews !== true && (isViewFunctionCall(node) || (isAddition(node.name) && groups?.callsNative !== true))
   Object.assign(node.name, { view: mayBeOfUser ? "query" : "definition" })
 }
 
