@@ -110,7 +110,7 @@ const FORMS: Readonly<Record<Kind, readonly Form[]>> = {
     "{int} {<;=;>=} {double}",
     "({int} NOT IN ({int?}, null)) IS NULL",
     "{text} {LIKE;NOT LIKE} {'a%';'%b%';'_';'%_a';'___a';'A_';''}",
-    "{boolean} {IS;IS NOT} {TRUE;FALSE}",
+    "({boolean}) {IS;IS NOT} {TRUE;FALSE}",
     "{text} LIKE {text}",
     "{text} LIKE {'%!%!_';'a%'} ESCAPE '!'",
     ["starts_with({text}, {text?})", "instr($1, $2) = 1"],
