@@ -24,6 +24,17 @@ export const ERROR_CODE = {
 } as const
 export type ErrorCode = (typeof ERROR_CODE)[keyof typeof ERROR_CODE]
 
+/** The errors after which the same request may succeed later. */
+export const TRANSIENT_CODES: ReadonlySet<number> = new Set([
+  ERROR_CODE.unavailable,
+  ERROR_CODE.overloaded,
+  ERROR_CODE.isBootstrapping,
+  ERROR_CODE.writeTimeout,
+  ERROR_CODE.readTimeout,
+  ERROR_CODE.writeFailure,
+  ERROR_CODE.readFailure,
+])
+
 export type WriteType = "SIMPLE" | "BATCH" | "UNLOGGED_BATCH" | "COUNTER" | "BATCH_LOG" | "CAS" | "VIEW" | "CDC"
 
 /** The protocol's [consistency] values. */

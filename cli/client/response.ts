@@ -1,5 +1,5 @@
 // Decodes the native protocol's RESULT and ERROR responses. Values stay serialized.
-import { ERROR_CODE } from "../../cql/errors.ts"
+import { TRANSIENT_CODES } from "../../cql/errors.ts"
 import { type ResponseFrame, readString } from "../../cql/protocol/client-side.ts"
 import { FRAME_FLAG } from "../../cql/protocol/frame.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
@@ -71,16 +71,6 @@ export class ServerError extends Error {
     return TRANSIENT_CODES.has(this.code)
   }
 }
-
-const TRANSIENT_CODES: ReadonlySet<number> = new Set([
-  ERROR_CODE.unavailable,
-  ERROR_CODE.overloaded,
-  ERROR_CODE.isBootstrapping,
-  ERROR_CODE.writeTimeout,
-  ERROR_CODE.readTimeout,
-  ERROR_CODE.writeFailure,
-  ERROR_CODE.readFailure,
-])
 
 export interface OpenedResponse {
   /** Positioned at the message itself. */

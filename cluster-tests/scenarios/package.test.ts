@@ -92,6 +92,22 @@ test("startCluster works under the machine's own Node.js, and leaves nothing run
   expect(output).toMatch(/Undefined column name nothing.*\n2 true\nthe cluster is stopped\n$/)
 })
 
+test("subscribe works under the machine's own Node.js", async () => {
+  const script = `import { startCluster, subscribe } from "belvedere"
+    import { Client } from "cassandra-driver"
+    const cluster = await startCluster()
+    await cluster.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    await cluster.execute("CREATE TABLE ks.t (k int PRIMARY KEY)")
+    const client = new Client(cluster.clientOptions)
+    for await (const { rows } of subscribe(client, "SELECT k FROM ks.t")) {
+      console.log(JSON.stringify(rows))
+      if (rows.length > 0) break
+      await cluster.execute("INSERT INTO ks.t (k) VALUES (1)")
+    }
+    await client.shutdown().then(cluster.stop)`
+  expect(await runOnMachine(folder, "node", "--input-type=module", "-e", script)).toBe('[]\n[{"k":1}]\n')
+})
+
 test("the examples run from a user's folder, and pass a type check against the declarations", async () => {
   cpSync(join(folder, "node_modules/belvedere/examples"), folder, { recursive: true })
   symlinkSync(join(ROOT, "node_modules/vitest"), join(folder, "node_modules/vitest"))

@@ -6,7 +6,11 @@ import { parseSync } from "rolldown/utils"
 
 const ROOT = dirname(dirname(import.meta.dirname))
 /** Files whose exported types reach users through an entry point. */
-const TYPE_FILES = { belvedere: "simulation/public-types.ts", "belvedere/cdc": "node/cdc/change.ts" }
+const TYPE_FILES = [
+  ["belvedere", "simulation/public-types.ts"],
+  ["belvedere", "simulation/embedded/subscribe.ts"],
+  ["belvedere/cdc", "node/cdc/change.ts"],
+] as const
 
 interface SyntaxNode {
   readonly type?: string
@@ -29,7 +33,7 @@ export async function packageLines(): Promise<string[]> {
     const values = Object.keys((await import(join(ROOT, source))) as object)
     lines.push(...values.map((name) => `export ${module} ${name}`), ...typeLines(module, source))
   }
-  return [...lines, ...Object.entries(TYPE_FILES).flatMap(([module, file]) => typeLines(module, file))]
+  return [...lines, ...TYPE_FILES.flatMap(([module, file]) => typeLines(module, file))]
 }
 
 function typeLines(module: string, file: string): string[] {

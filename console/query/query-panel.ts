@@ -1,5 +1,6 @@
 // The panel that runs CQL. A script runs statement by statement, and stops at the first error.
 import { StatementSplitter } from "../../cql/language/split-statements.ts"
+import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
 import type { Names } from "./completion.ts"
@@ -24,7 +25,7 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     { capture: true },
   )
   const toolbar = makeToolbar(context, runButton)
-  const result = new ResultView(context)
+  const result = new ResultView(context, toolbar.settings)
   const names = (): Names => ({ keyspaces: schema.keyspaces, current: toolbar.settings().keyspace ?? "" })
   const editor = makeEditor(context.styleNonce, names, () => void run())
   const tree = makeSchemaTree({
@@ -43,6 +44,8 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     if (runButton.ariaDisabled === "true") return
     const script = statementsOf(editor.script())
     if (script === null) return result.refuse("Nothing was run: a string, name, comment or batch is not closed.")
+    if (script.slice(0, -1).some(isSubscription))
+      return result.refuse("Nothing was run: SUBSCRIBE never ends, so it must be the last statement.")
     let settings = toolbar.settings()
     let hasChangedSchema = false
     runButton.ariaDisabled = "true"

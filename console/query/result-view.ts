@@ -1,7 +1,9 @@
 // Runs statements, and shows the latest one's rows, warnings, error and trace.
 import type { StatementResponse, TraceResponse } from "../../cli/local/console/query-responses.ts"
+import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
+import { LiveResult } from "./live-result.ts"
 import { makeGrid } from "./result-grid.ts"
 import { makeTimeline } from "./trace-timeline.ts"
 
@@ -42,14 +44,18 @@ export class ResultView {
   readonly #previousButton = button("Previous", () => this.#turnTo(this.#previous))
   readonly #nextButton = button("Next", () => this.#turnTo(this.#next))
   readonly #pager = make("div", {}, this.#previousButton, this.#nextButton)
+  readonly #stopButton = button("Stop", () => this.#live?.stop())
+  readonly #settings: () => Omit<StatementRequest, "statement">
+  #live: LiveResult | null = null
   #previous: Page | null = null
   #next: Page | null = null
   /** Increases with each request, so that a late response to an earlier one is ignored. */
   #requests = 0
 
-  constructor(context: PanelContext) {
+  constructor(context: PanelContext, settings: () => Omit<StatementRequest, "statement">) {
+    this.#settings = settings
     this.#context = context
-    const heading = make("div", { class: "heading" }, this.#status, this.#pager, this.#switch)
+    const heading = make("div", { class: "heading" }, this.#status, this.#stopButton, this.#pager, this.#switch)
     this.element = make(
       "section",
       { id: "result", "aria-label": "Result" },
@@ -63,9 +69,10 @@ export class ResultView {
 
   clear(): void {
     this.#requests++
+    this.#live?.stop()
     this.#status.textContent = "Ctrl+Enter runs the selection, or all statements. Ctrl+Space completes."
     for (const part of [this.#messages, this.#rows, this.#trace]) part.replaceChildren()
-    this.#pager.hidden = this.#switch.hidden = true
+    this.#stopButton.hidden = this.#pager.hidden = this.#switch.hidden = true
     this.#showTrace(false)
   }
 
@@ -76,6 +83,7 @@ export class ResultView {
 
   /** Runs the statement at `index` of a script. Resolves with null if it failed, or if the view was cleared meanwhile. */
   run(request: StatementRequest, index: number, count: number): Promise<StatementResponse | null> {
+    this.#live?.stop()
     if (index === 0) this.#messages.replaceChildren()
     this.#rows.replaceChildren()
     this.#pager.hidden = true
@@ -108,12 +116,21 @@ export class ResultView {
     const outcome = rows.length === 0 ? OUTCOMES[kind] : rowsText(page, response)
     const details = ` · ${coordinator} · ${page.request.consistency} · ${elapsedMs.toFixed(1)} ms`
     this.#status.replaceChildren(make("b", {}, prefix + outcome), details)
-    for (const warning of warnings) this.#messages.append(make("p", {}, `${prefix}Warning: ${warning}`))
+    const isLive = kind === "rows" && isSubscription(page.request.statement)
+    if (!isLive) for (const warning of warnings) this.#messages.append(make("p", {}, `${prefix}Warning: ${warning}`))
     // After an error the pager keeps its pages, so that the user can try again.
     if (error !== null) this.#messages.prepend(make("p", { class: "error" }, error))
+    else if (isLive) this.#follow(page.request, response)
     else if (kind === "rows") this.#showRows(page, response)
     if (traceId !== null && (isLast || error !== null)) void this.#loadTrace(number, response)
     return error === null ? response : null
+  }
+
+  /** A live query follows the toolbar's coordinator and consistency level, so the user can compare them in a fault. */
+  #follow(request: StatementRequest, first: StatementResponse): void {
+    const elements = { status: this.#status, messages: this.#messages, rows: this.#rows, stopButton: this.#stopButton }
+    this.#live = new LiveResult(this.#context, elements)
+    void this.#live.follow(first, request, () => ({ ...request, ...this.#settings(), keyspace: request.keyspace }))
   }
 
   #showRows(page: Page, response: StatementResponse): void {

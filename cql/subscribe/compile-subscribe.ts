@@ -4,6 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
+import { DEFAULT_HEARTBEAT_MS, MAX_HEARTBEAT_MS } from "../language/subscription-text.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import { compileWithRewrites } from "../rewrite/query-rewrite.ts"
 import type { SelectPlan } from "../select/select-plan.ts"
@@ -12,10 +13,7 @@ import { type CompileContext, columnReceiver } from "../terms/term.ts"
 import { durationMs } from "../values/duration-text.ts"
 import { resultKey } from "./result-key.ts"
 
-/** Below the Java driver's default request timeout of 2 s. */
-const DEFAULT_HEARTBEAT_MS = 1500
 const MIN_HEARTBEAT_MS = 100
-const MAX_HEARTBEAT_MS = 60_000
 
 export function compileSubscribe(statement: SelectStatement, context: CompileContext): SelectPlan {
   // Rows become JSON only after they have been matched by key.

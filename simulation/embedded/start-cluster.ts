@@ -1,5 +1,5 @@
 // The package's main entry point (`import { startCluster } from "belvedere"`): an in-memory cluster for an
-// application's tests.
+// application's tests. It also exports `subscribe`, the client of live queries.
 //
 // The cluster runs in a worker thread, or in a child process if the caller's Node.js is older than 24. Either way, it
 // is not affected by the test's fake timers or by code that blocks the test's thread.
@@ -17,6 +17,8 @@ export type {
   WorkloadStep,
 } from "../public-types.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+
+export { type LiveChange, type LiveUpdate, type SubscribeOptions, subscribe } from "./subscribe.ts"
 
 /** The options of `startCluster`. */
 export interface ClusterOptions {

@@ -5,6 +5,8 @@ export interface StatementResponse {
   readonly elapsedMs: number
   readonly kind: "void" | "rows" | "keyspace" | "schema" | "error"
   readonly error: string | null
+  /** Set with `error`. True if the same request may succeed later. */
+  readonly isTransient?: boolean
   readonly warnings: readonly string[]
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   readonly rows: readonly (readonly (string | null)[])[]

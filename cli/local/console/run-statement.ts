@@ -1,6 +1,7 @@
 // Runs one statement of the Query panel, and formats one page of its result. The statement's own failure is an ordinary
 // response, because it has a coordinator, a duration and perhaps a trace.
 import { CONSISTENCY, ERROR_CODE, consistencyName } from "../../../cql/errors.ts"
+import { isSubscription, maxPageWaitMs } from "../../../cql/language/subscription-text.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import type { RequestOptions } from "../../client/connection.ts"
 import { ClientTimeoutError, ConnectionError } from "../../client/frame-socket.ts"
@@ -29,8 +30,9 @@ export function runStatement(context: RouteContext): Promise<StatementResponse> 
   const options = optionsOf(context.body)
   const { name } = runningNode(context.cluster, optionalTextField(context.body, "node"))
   return withUserConnection(context, name, async (connection) => {
+    const timeoutMs = connection.options.requestTimeoutMs + (isSubscription(statement) ? maxPageWaitMs(statement) : 0)
     const startMs = performance.now()
-    const result = await connection.query(statement, options).catch((error: Error) => error)
+    const result = await connection.query(statement, { ...options, timeoutMs }).catch((error: Error) => error)
     const elapsedMs = performance.now() - startMs
     return {
       coordinator: name,
@@ -80,10 +82,16 @@ function outcomeOf(
 function failureOf(error: Error): Outcome {
   const empty = { kind: "error", columns: [], rows: [], pagingState: null, keyspace: null } as const
   if (error instanceof ConnectionError || error instanceof ClientTimeoutError)
-    return { ...empty, warnings: [], traceId: null, error: `The statement may or may not have run: ${error.message}` }
+    return {
+      ...empty,
+      warnings: [],
+      traceId: null,
+      isTransient: true,
+      error: `The statement may or may not have run: ${error.message}`,
+    }
   if (!(error instanceof ServerError)) throw error
   const [key = "error"] = Object.entries(ERROR_CODE).find(([, code]) => code === error.code) ?? []
   const name = ERROR_NAMES[key] ?? key.charAt(0).toUpperCase() + key.slice(1)
-  const { message, warnings, traceId } = error
-  return { ...empty, warnings, traceId: traceId?.toString("hex") ?? null, error: `${name}: ${message}` }
+  const { message, warnings, traceId, isTransient } = error
+  return { ...empty, warnings, isTransient, traceId: traceId?.toString("hex") ?? null, error: `${name}: ${message}` }
 }

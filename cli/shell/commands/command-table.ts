@@ -7,6 +7,7 @@ import { DESCRIBE } from "./describe.ts"
 import { CAPTURE, SOURCE } from "./files.ts"
 import { runQuery } from "./query.ts"
 import { SHOW } from "./show.ts"
+import { SUBSCRIBE } from "./subscribe.ts"
 import { CONSISTENCY_COMMAND, ELAPSED, EXPAND, PAGING, SERIAL, TRACING } from "./switches.ts"
 
 const LOGIN: Command = {
@@ -95,6 +96,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["serial", SERIAL],
   ["show", SHOW],
   ["source", SOURCE],
+  ["subscribe", SUBSCRIBE],
   ["tracing", TRACING],
 ])
 const ALIASES: ReadonlyMap<string, string> = new Map([

@@ -19,6 +19,8 @@ export interface TableLayout {
   readonly withBlankLine?: boolean
   /** The `kind` in system_schema.columns for each column name, which decides its colour in the header. */
   readonly columnKinds?: ReadonlyMap<string, string>
+  /** The least width of each column, to line a page up with earlier ones. */
+  readonly minWidths?: readonly number[]
 }
 
 export interface Cell {
@@ -59,7 +61,7 @@ export function gridText(header: readonly Cell[], rows: readonly (readonly Cell[
   const widths = header.map(({ width }, index) =>
     widest(
       rows.map((row) => row[index] as Cell),
-      width,
+      Math.max(width, layout.minWidths?.[index] ?? 0),
     ),
   )
   const padding = (cell: Cell, index: number): string => " ".repeat((widths[index] as number) - cell.width)
@@ -72,7 +74,11 @@ export function gridText(header: readonly Cell[], rows: readonly (readonly Cell[
   return layout.withBlankLine === true || rows.length === 0 ? text + "\n" : text
 }
 
-function expandedText(header: readonly Cell[], rows: readonly (readonly Cell[])[], firstRowNumber: number): string {
+export function expandedText(
+  header: readonly Cell[],
+  rows: readonly (readonly Cell[])[],
+  firstRowNumber: number,
+): string {
   const nameWidth = widest(header, 0)
   const names = header.map(({ text, width }) => text + " ".repeat(nameWidth - width))
   const line = rule([nameWidth, widest(rows.flat(), 0)])
@@ -83,7 +89,7 @@ function expandedText(header: readonly Cell[], rows: readonly (readonly Cell[])[
   return blocks.join("")
 }
 
-function valueCell(type: CqlType, bytes: Buffer | null, display: DisplayOptions): Cell {
+export function valueCell(type: CqlType, bytes: Buffer | null, display: DisplayOptions): Cell {
   const printer = new ValuePrinter(type, display)
   const { text, width } = cellOf(printer.print(bytes))
   // cqlsh does not count the brackets of an empty collection. Matching it keeps recorded output valid.

@@ -9,6 +9,11 @@ test.each([
   ["EXPLAIN ", ["BEGIN", "DELETE", "INSERT", "SELECT", "UPDATE"]],
   ["EXPLAIN BEGIN u", ["UNLOGGED "]],
   ["EXPLAIN SELECT * ", ["FROM "]],
+  ["subs", ["SUBSCRIBE "]],
+  ["SUBSCRIBE ", ["TO "]],
+  ["SUBSCRIBE TO ", ["(SELECT "]],
+  ["SUBSCRIBE TO (s", ["SELECT "]],
+  ["SUBSCRIBE TO (SELECT * ", ["FROM "]],
 ])("completes %j", async (before, expected) => {
   expect((await complete(NO_SCHEMA, before, ""))[0]).toEqual(expected)
 })

@@ -10,7 +10,7 @@ type Schema = Pick<Session, "keyspace" | "query">
 const OBJECTS = "AGGREGATE FUNCTION INDEX KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"
 const COMMANDS = `ALTER BEGIN CAPTURE CLEAR CONSISTENCY COPY CREATE DELETE DESCRIBE DROP ELAPSED EXIT EXPAND EXPLAIN
   GRANT HELP HISTORY INSERT LIST LOGIN PAGING PRUNE QUIT REFRESH REPAIR
-  REVOKE SELECT SERIAL SHOW SOURCE TRACING TRUNCATE UPDATE USE WAIT`
+  REVOKE SELECT SERIAL SHOW SOURCE SUBSCRIBE TRACING TRUNCATE UPDATE USE WAIT`
 const DESCRIBED = `AGGREGATE AGGREGATES CLUSTER FULL FUNCTION FUNCTIONS INDEX KEYSPACE KEYSPACES MATERIALIZED SCHEMA TABLE
   TABLES TYPE TYPES`
 const KEYWORDS = `ADD ALLOW AND APPLY AS ASC BATCH BY CLUSTERING CONTAINS COUNT DELETE DESC DISTINCT DROP EXISTS FILTERING
@@ -33,6 +33,9 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/^serial $/, "CONSISTENCY"],
   [/^serial consistency $/, "LOCAL_SERIAL SERIAL"],
   [/^consistency $/, Object.values(CONSISTENCY).map(consistencyName).join(" ")],
+  [/^subscribe $/, "TO"],
+  [/^subscribe to $/, "(SELECT"],
+  [/^subscribe to ?\( ?$/, "SELECT"],
   [/^wait $/, "FOR"],
   [/^(prune|refresh|repair) $/, "MATERIALIZED"],
   [/(\bmaterialized|^wait for) $/, "VIEW"],
@@ -41,7 +44,7 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/\bprimary $/, "KEY"],
   [/\ballow $/, "FILTERING"],
   [/\b(apply|unlogged) $/, "BATCH"],
-  [/^(explain )?select \* $/, "FROM"],
+  [/^(explain |subscribe to ?\( ?)?select \* $/, "FROM"],
 ]
 const BEFORE_KEYSPACE = /(^use|\bkeyspace( if exists)?) $/
 const BEFORE_TABLE = /(^(?!copy).*\bfrom|\b(into|update|on|(table|view)( if exists)?)|^(truncate|copy|desc|describe)) $/
