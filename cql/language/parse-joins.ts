@@ -61,6 +61,7 @@ export function parseQualifiedColumn(stream: TokenStream): string {
 type Advice = readonly (readonly [RegExp, string])[]
 
 const SQL_ADVICE: Advice = [
+  [/ with \w+ as \( select /, "Materialized views cannot name a query with WITH: write FROM (SELECT ...) AS name"],
   [
     /(?<! from) \( select | \)( \w+){0,4} join /,
     "A subquery in a materialized view must be all of FROM: make it a view of its own and select from that, or use JOIN",

@@ -11,7 +11,7 @@ import type { Selectable, Window } from "../language/ast-terms.ts"
 import { conditionOf, conjunctsOf, withoutParentheses } from "../language/conditions.ts"
 import { type RankingFunction, isRankingCall } from "../language/parse-windows.ts"
 import { checkTreeDepth } from "../language/tree-depth.ts"
-import { checkExpressionLength } from "../select/computation.ts"
+import { checkExpressionLength, checkedType } from "../select/computation.ts"
 import {
   columnNode,
   expressionCql,
@@ -59,6 +59,7 @@ class QueryLevel {
   readonly #input: FlatQuery
   readonly #from: TableSchema
   readonly #columns = new Map<string, Selectable>()
+  readonly #usedNames = new Set<string>()
   #ranking: Ranking | null = null
 
   constructor(query: ViewQuery, input: FlatQuery, from: TableSchema) {
@@ -83,10 +84,19 @@ class QueryLevel {
     if (query.qualify !== undefined && this.#ranking === null)
       throw new InvalidRequestError("QUALIFY needs a ranking function in the same SELECT: write the condition in WHERE")
     pushAll(qualify, this.#limits())
+    this.#checkUnusedColumns()
     if (input.ranking !== null) return { ...input, columns, qualify: [...input.qualify, ...where] }
     if (where.some(usesRank))
       throw new InvalidRequestError("WHERE applies before rows are ranked: write the condition on the rank in QUALIFY")
     return { columns, where: [...input.where, ...where], ranking: this.#ranking, qualify }
+  }
+
+  /** The view omits the subquery's unused columns, so no later step would report their mistakes. */
+  #checkUnusedColumns(): void {
+    for (const [name, node] of this.#input.columns) {
+      const isUsed = this.#usedNames.has(name) || this.#columns.get(name) === node
+      if (!isUsed && node.kind !== "column" && !usesRank(node)) checkedType(node, this.#from, [])
+    }
   }
 
   /** Turns DISTINCT ON or LIMIT into a ranking, and returns the conditions on its rank. */
@@ -134,6 +144,7 @@ class QueryLevel {
     const expanded = replaceColumns(plain, (name) => {
       const node = this.#input.columns.get(name) ?? this.#columns.get(name)
       if (node === undefined) throw this.#undefined(name)
+      this.#usedNames.add(name)
       if (node.kind !== "column") checkExpressionLength((length += expressionCql(node).length))
       return plain.kind === "column" ? node : asOperand(node)
     })

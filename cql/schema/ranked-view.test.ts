@@ -87,6 +87,8 @@ test.each([
   ["SELECT *, count(*) FROM t GROUP BY a", "list the columns", GROUPED],
   ["SELECT * FROM (SELECT * FROM t) x JOIN t y ON x.a = y.a", "must be all of FROM", JOINED],
   ["SELECT b FROM (SELECT a FROM t)", "the subquery does not select it", "SELECT b FROM (SELECT b FROM t)"],
+  [`WITH r AS (${RANKED}) SELECT * FROM r WHERE n = 1`, "FROM (SELECT", `SELECT * FROM (${RANKED}) r WHERE n = 1`],
+  ["SELECT a FROM (SELECT a, lowr(d) AS e FROM t)", "lowr", "SELECT a FROM (SELECT a, lower(d) AS e, 1 AS f FROM t)"],
   ["SELECT * FROM (SELECT * FROM other.t)", "different keyspace", TOP],
   ["SELECT d FROM top", "as a subquery in FROM", `SELECT d FROM (${TOP})`],
 ])("refused, with an alternative that works: %s", (query, message, alternative) => {
