@@ -4,7 +4,9 @@
 import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { decodePagingState, encodePagingState } from "../../cql/select/paging-state.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { intRows } from "./int-queries.ts"
 import { pick } from "./random-views.ts"
@@ -185,4 +187,27 @@ test("ranks order a query, continue across pages, and skip ghost rows under WITH
   await session.run("CREATE MATERIALIZED VIEW k.whole AS SELECT * FROM k.t ORDER BY b DESC LIMIT 3")
   await session.run("WAIT FOR VIEW k.whole")
   expect(await session.rows("SELECT p FROM k.whole WHERE b < 29 ORDER BY b ASC")).toEqual([{ p: 27 }, { p: 28 }])
+})
+
+test("a paging state with an impossible rank is rejected", async () => {
+  const session = await ViewSession.start(30)
+  await createView(session, "v", "dense_rank", "n <= 3")
+  const query = "SELECT n, p FROM k.v WHERE a = 0"
+  const { id } = session.cluster.table("k", "v")
+  const state = decodePagingState(id, (await session.run(query, { pageSize: 1 })).pagingState!)
+  const resume = async (hex: string | null): Promise<unknown> => {
+    const bookmark = hex === null ? undefined : Buffer.from(hex.replace(" ", ""), "hex")
+    return valuesOf(
+      await session.run(query, { pageSize: 1, pagingState: encodePagingState(id, { ...state, bookmark }) }),
+    )
+  }
+  for (const hex of [null, "000000000001 00000001"]) expect(await resume(hex)).toEqual([{ n: 2, p: 20 }])
+  for (const hex of [
+    "ffffffffffff 00000001",
+    "000000000001 00000000",
+    "000000000001 00000002",
+    "000000000009 00000004",
+    "01",
+  ])
+    await expect(resume(hex), hex).rejects.toThrow("Invalid value for the paging state")
 })

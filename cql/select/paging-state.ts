@@ -58,9 +58,13 @@ export function decodePagingState(table: TableId, bytes: Uint8Array): PagingStat
   try {
     return read(table, new ByteReader(Buffer.from(bytes)))
   } catch (error) {
-    if (error instanceof CorruptionError) throw new ProtocolError("Invalid value for the paging state")
+    if (error instanceof CorruptionError) throw invalidPagingState()
     throw error
   }
+}
+
+export function invalidPagingState(): ProtocolError {
+  return new ProtocolError("Invalid value for the paging state")
 }
 
 /** Returns the table id in a paging state without validating it, or null if the bytes are too short. */

@@ -7,7 +7,7 @@
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { PagingState } from "./paging-state.ts"
+import { type PagingState, invalidPagingState } from "./paging-state.ts"
 import type { RankPosition } from "./rank-counter.ts"
 import { RankedRead } from "./ranked-read.ts"
 import type { RankingPlan } from "./ranking-plan.ts"
@@ -15,6 +15,8 @@ import type { Reads, RowSource } from "./row-source.ts"
 
 const ROW_NUMBER_BYTES = 6
 const BOOKMARK_BYTES = ROW_NUMBER_BYTES + 4
+/** Leaves room in the next bookmark for the rows of any page. */
+const MAX_ROW_NUMBER = 2 ** 47
 
 export class RankedRows implements RowSource {
   readonly #plan: RankingPlan
@@ -46,9 +48,13 @@ export class RankedRows implements RowSource {
   }
 
   resume({ key, clustering, bookmark }: PagingState): void {
-    if (clustering === null || bookmark?.length !== BOOKMARK_BYTES) return
+    if (clustering === null || bookmark === undefined) return
+    if (bookmark.length !== BOOKMARK_BYTES) throw invalidPagingState()
     const rowNumber = bookmark.readUIntBE(0, ROW_NUMBER_BYTES)
-    this.#last = { key, clustering, rowNumber, rank: bookmark.readUInt32BE(ROW_NUMBER_BYTES) }
+    const rank = bookmark.readUInt32BE(ROW_NUMBER_BYTES)
+    if (rank < 1 || rank > Math.min(rowNumber, this.#plan.ranking.limit) || rowNumber > MAX_ROW_NUMBER)
+      throw invalidPagingState()
+    this.#last = { key, clustering, rowNumber, rank }
   }
 
   #positionAt({ key, clustering }: { key: Uint8Array; clustering: Uint8Array | null }): RankPosition | null {
