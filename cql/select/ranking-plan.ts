@@ -65,5 +65,18 @@ export function selectOfRanked(query: SelectStatement, table: TableSchema): Sele
     if (first.hidden !== null) return [ordering]
     return [{ column: first.name, descending: first.reversed !== ordering.descending, ann: null }]
   })
-  return { ...query, where, orderBy }
+  return { ...query, where, orderBy, allowFiltering: query.allowFiltering || slicesByRank(where, table, ranking) }
+}
+
+/** Whether WHERE names its partitions and tests the rank, but no other regular column. The view's limit bounds that read. */
+function slicesByRank(where: readonly Relation[], table: TableSchema, ranking: ViewRanking): boolean {
+  const named = where.flatMap((each) =>
+    each.kind === "in" || (each.kind === "comparison" && each.operator === "=") ? each.column : [],
+  )
+  const regulars = where
+    .flatMap(columnsTestedBy)
+    .flatMap((name) => table.columnByName.get(name) ?? [])
+    .filter(({ kind }) => kind === "regular")
+  const testsRank = regulars.length > 0 && regulars.every(({ id }) => id === ranking.column)
+  return testsRank && table.partitionKey.every(({ name }) => named.includes(name))
 }
