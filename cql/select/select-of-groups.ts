@@ -17,7 +17,7 @@ import type { Selectable, Term } from "../language/ast-terms.ts"
 import { conditionOf } from "../language/conditions.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
+import { columnsIn, columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
 import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
 import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
@@ -54,7 +54,10 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const where = query.where.filter((relation) => !conditions.includes(relation))
   const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)
-  const isWhole = table.view?.groups?.isWhole === true && !query.distinct
+  const isOneRow = table.view?.groups?.isWhole === true
+  // A valid DISTINCT changes nothing about a single row. An invalid one is kept, to be rejected as usual.
+  const distinct = query.distinct && !(isOneRow && conditions.length === 0 && selectsOnlyKey(query, clientSchema))
+  const isWhole = isOneRow && !distinct
   if (isWhole) {
     const { name } = key[0] as ColumnSchema
     selectors.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
@@ -76,7 +79,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
   // Like its defining query, a view that aggregates the whole table has one row even if the table is empty. Adding an
   // aggregate guarantees that row whatever is selected.
-  const isTotal = query.isTotal ?? (isWhole && query.perPartitionLimit === null)
+  const isTotal = query.isTotal ?? isWhole
   // A query rewritten from the base table already has an aggregate, and must not fail because of an added one.
   const isRewritten = query.isRewritten === true
   if (isTotal && !isRewritten) {
@@ -87,8 +90,9 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
     statement: {
       ...query,
       where,
+      distinct,
       ...(across === null ? {} : { json: false, orderBy: [] }),
-      groupBy: query.distinct || isTotal ? [] : key.map(nodeOf),
+      groupBy: distinct || isTotal ? [] : key.map(nodeOf),
       selectors: querySelectors.map(({ selectable, alias, text }) => ({
         selectable: computed(selectable),
         alias: alias ?? (selectable.kind === "column" ? selectable.name : text),
@@ -99,7 +103,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
     operands,
     across,
     viewNodes: isRewritten ? undefined : definition.nodes,
-    filters: groupFilters(clientSchema, { ...query, where: conditions }, slotOf, context),
+    filters: groupFilters(clientSchema, { ...query, distinct, where: conditions }, slotOf, context),
   }
 }
 
@@ -128,6 +132,12 @@ function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, conte
   return (
     aggregates.length > 0 || query.orderBy.some(({ column }) => columnNamed(clientSchema, column).kind !== "clustering")
   )
+}
+
+function selectsOnlyKey({ selectors, perPartitionLimit }: SelectStatement, clientSchema: TableSchema): boolean {
+  if (selectors === null || perPartitionLimit !== null) return false
+  const names = selectors.flatMap(({ selectable }) => columnsIn(selectable))
+  return names.every((name) => columnNamed(clientSchema, name).kind === "partition_key")
 }
 
 function groupFilters(

@@ -148,7 +148,7 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const groupFilters = [...compileHaving(table, having, selection.operands, termContext), ...(groups?.filters ?? [])]
   if (ann !== null) checkTopK(statement, aggregates || grouping !== null)
   if (statement.distinct) checkDistinct(table, statement, where, selection.plain ?? selection.fetched, grouping)
-  if (aggregates && grouping === null && statement.perPartitionLimit !== null)
+  if (aggregates && grouping === null && groups === null && statement.perPartitionLimit !== null)
     throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with aggregate queries.")
   const reversed = statement.orderBy.length > 0 && ann === null && compileOrdering(table, statement.orderBy, where)
   const limit = compileLimit(statement.limit, "[limit]", table, termContext)
