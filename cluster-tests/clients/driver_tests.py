@@ -69,6 +69,29 @@ def test_protocol_and_compression():
     assert session.execute("SELECT v FROM large WHERE id = 2").one().v == b"\0" * 2_000_000
 
 
+def test_subscribe():
+    session.execute("CREATE TABLE scores (game int, player text, points int, PRIMARY KEY (game, player))")
+    session.execute("INSERT INTO scores (game, player, points) VALUES (1, 'b', 1)")
+    rows = iter(session.execute(session.prepare("SUBSCRIBE TO (SELECT * FROM scores WHERE game = ?)"), [1]))
+
+    def changes():
+        page = []
+        for _ in range(30):
+            row = next(rows)
+            if row.op != "progress":
+                page.append(tuple(row))
+            elif page:
+                return page
+
+    assert changes() == [("reset", None, None, None, None, None, ["player"]), ("upsert", 1, "b", 1, None, 0, None)]
+    session.execute("UPDATE scores SET points = 2 WHERE game = 1 AND player = 'b'")
+    assert changes() == [("upsert", 1, "b", 2, 0, 0, None)]
+    session.execute("ALTER TABLE scores ADD team text")
+    assert changes()[1:] == [("upsert", 1, "b", 2, None, None, 0, None)]
+    session.execute("DROP TABLE scores")
+    raises(InvalidRequest, changes, "scores")
+
+
 def test_all_versions():
     for version in (3, 4, 5):
         for compression in ("lz4", False) if version == 5 else ("lz4", "snappy", False):

@@ -1,6 +1,6 @@
 // Runs one golden file (golden-file.ts) against a back end. The commands are:
 //
-//   cql [node=N] [cl=QUORUM] [page=N] [now=SECONDS] [timestamp=MICROS]
+//   cql [node=N] [cl=QUORUM] [page=N] [pages=MAX] [now=SECONDS] [timestamp=MICROS]
 //       Runs statements.
 //   prepare [node=N] [cl=..]
 //       Prepares one statement, and executes it once for each line `with VALUE, ...`.
@@ -196,7 +196,7 @@ class Run {
     const lines: string[] = []
     let answer = await this.#send(one, (client) => start(client, parameters))
     lines.push(...answer.lines)
-    for (let page = 2; answer.pagingState !== null && page < MAX_PAGES; page++) {
+    for (let page = 2; answer.pagingState !== null && page <= numberOf(one, "pages", MAX_PAGES); page++) {
       const pagingState = answer.pagingState
       answer = await this.#send(one, (client) => start(client, { ...parameters, pagingState }))
       lines.push(`-- page ${page}`, ...(answer.kind === "rows" ? answer.lines.slice(1) : answer.lines))

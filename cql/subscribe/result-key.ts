@@ -25,19 +25,22 @@ export function resultKey(
   const selected =
     query.selectors?.map(({ selectable }) => selectable) ?? table.columns.map(({ name }) => columnNode(name))
   const isMasked = (name: string): boolean => hidesMasked && table.columnByName.get(name)?.mask !== undefined
-  let missing: Selectable[] | undefined
+  let missing: Selectable[] = []
   for (const { parts, isComplete } of candidateKeys(query, definition, table)) {
     const needed = parts.filter((part) => !columnsIn(part).every((name) => fixed.has(name)))
     const key = needed.map((part) => selected.findIndex((node) => isSame(node, part)))
     if (!key.includes(-1)) return { key, isKeyUnique: isComplete && !needed.flatMap(columnsIn).some(isMasked) }
-    missing ??= needed.filter((_, index) => key[index] === -1)
+    missing = needed.filter((_, index) => key[index] === -1)
   }
   throw new InvalidRequestError(
-    `SUBSCRIBE needs the columns that identify a row: add ${missing?.map(expressionCql).join(", ")} to the SELECT clause`,
+    `SUBSCRIBE needs the columns that identify a row: add ${missing.map(expressionCql).join(", ")} to the SELECT clause`,
   )
 }
 
-/** Returns the possible keys, the preferred one first. */
+/**
+ * Returns the possible keys. The primary key comes first, so that a client that assumes it gets a deletion for each row
+ * that leaves the result.
+ */
 function candidateKeys(
   query: SelectStatement,
   { selection, across }: SelectDefinition,
@@ -45,13 +48,15 @@ function candidateKeys(
 ): Candidate[] {
   const { partitionKey, clustering, view } = table
   const aggregates = (view?.groups === undefined ? selection : across?.selection)?.aggregates ?? []
-  if (isOne(query.limit) || (aggregates.length > 0 && query.groupBy.length === 0)) return [candidateOf([])]
-  if (query.groupBy.length > 0) return [{ parts: query.groupBy, isComplete: true }]
+  const isGrouped = query.groupBy.length > 0
+  if (aggregates.length > 0 && !isGrouped) return [candidateOf([])]
+  const keys = [isGrouped ? { parts: query.groupBy, isComplete: true } : candidateOf([...partitionKey, ...clustering])]
   const numbering = view?.ranking?.function === "row_number" ? view.ranking : undefined
-  if (query.distinct || isOne(query.perPartitionLimit) || numbering?.limit === 1) return [candidateOf(partitionKey)]
-  const primary = candidateOf([...partitionKey, ...clustering])
   const rank = table.columns.find(({ id }) => id === numbering?.column)
-  return rank === undefined ? [primary] : [primary, candidateOf([...partitionKey, rank])]
+  if (rank !== undefined) keys.push(candidateOf([...partitionKey, rank]))
+  if (query.distinct || isOne(query.perPartitionLimit) || numbering?.limit === 1) keys.push(candidateOf(partitionKey))
+  if (isOne(query.limit)) keys.push(candidateOf([]))
+  return keys
 }
 
 function candidateOf(columns: readonly ColumnSchema[]): Candidate {
