@@ -53,7 +53,7 @@ export interface LiveQueryDeps {
 const MIN_PAUSE_MS = 15
 const MAX_PAUSE_MS = 250
 /** The query runs this often even without a notification. */
-const MAX_AGE_MS = 60_000
+const MAX_AGE_MS = 600_000
 /** A client whose copy is older than these results gets a reset. */
 const KEPT_RESULTS = 8
 const RESULT_OVERHEAD_BYTES = 256

@@ -8,11 +8,11 @@ import { TOKEN } from "./tokens.ts"
 import { TRUE_NODE } from "./conditions.ts"
 import { parseCqlOrSql } from "./sql-fallback.ts"
 
-/** Parses the rest of a statement after SELECT. */
-export function parseSelect(stream: TokenStream): SelectStatement {
+/** Parses the rest of a statement after SELECT. If it `isNested`, a parenthesis may follow the table. */
+export function parseSelect(stream: TokenStream, isNested = false): SelectStatement {
   const json = takeModifier(stream, "json")
   const distinct = takeModifier(stream, "distinct")
-  const { selectors, table } = stream.isSql ? parseAliasedSource(stream) : parseSource(stream)
+  const { selectors, table } = stream.isSql ? parseAliasedSource(stream) : parseSource(stream, isNested)
   const where = stream.takeWord("where") ? parseWhere(stream) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
@@ -44,10 +44,10 @@ export function parseSelect(stream: TokenStream): SelectStatement {
 
 type Source = Pick<SelectStatement, "selectors" | "table">
 
-function parseSource(stream: TokenStream): Source {
+function parseSource(stream: TokenStream, isNested: boolean): Source {
   const selectors = parseSelectors(stream)
   stream.expectWord("from")
-  return { selectors, table: parseTableName(stream) }
+  return { selectors, table: isNested ? parseQualifiedName(stream, "table") : parseTableName(stream) }
 }
 
 /** The selectors precede the alias that qualifies their columns, so they are parsed again once it is known. */

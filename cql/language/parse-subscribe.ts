@@ -11,7 +11,7 @@ import { TOKEN } from "./tokens.ts"
 export function parseSubscribe(stream: TokenStream): SelectStatement {
   if (!stream.takeWord("to") || !stream.takeSymbol("(") || !stream.takeWord("select"))
     throw new SyntaxError("SUBSCRIBE takes a query in parentheses: SUBSCRIBE TO (SELECT * FROM name)")
-  const select = parseSelect(stream)
+  const select = parseSelect(stream, true)
   if (stream.takeWords("with", "check"))
     throw new SyntaxError("WITH CHECK is not supported in SUBSCRIBE: subscribe to the query without it")
   stream.expectSymbol(")")

@@ -41,7 +41,12 @@ function drawQueries(random: Random, views: readonly View[]): string[] {
   const { name, key } = pick(random, baseTables(views))
   const partition = `FROM ${name} WHERE ${key[0]!.name} = ${pick(random, key[0]!.values)}`
   const order = key.length > 1 ? `ORDER BY id ${pick(random, ["ASC", "DESC"])} LIMIT 3` : ""
-  const queries = [...scans, `SELECT * ${partition} ${order}`, `SELECT count(*) AS n ${partition}`]
+  const queries = [
+    ...scans,
+    `SELECT * FROM ${name}`,
+    `SELECT * ${partition} ${order}`,
+    `SELECT count(*) AS n ${partition}`,
+  ]
   return [...queries, pick(random, queries)]
 }
 
