@@ -23,7 +23,7 @@ async function expectPending(node: number, count: number): Promise<void> {
   const { address, adminPort } = cluster.local.node(node)
   const pending = async (): Promise<number> => {
     const metrics = await (await fetch(`http://${address}:${adminPort}/metrics`)).text()
-    return Number(/^belvedere_subscriptions\S* (\d+)/m.exec(metrics)?.[1])
+    return Number(/^belvedere_subscriptions\b.* (\d+)$/m.exec(metrics)?.[1])
   }
   await expect.poll(pending, { timeout: 15_000 }).toBe(count)
 }
