@@ -76,7 +76,7 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
   const isComputed = shape.computed.size > 0 && view.view?.groups?.isWhole !== true
-  if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1) return null
+  if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || shape.unnest !== null) return null
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
   if (new Set(shape.keyColumns).size < shape.keyColumns.length) return null

@@ -203,6 +203,21 @@ export interface ViewDescriptor {
   readonly groups?: ViewGroups
   /** Set on a top-N view. It stores every matching row, and readers see the first ones of each partition. */
   readonly ranking?: ViewRanking
+  /** Set on a view with UNNEST or hop. It stores one entry per element or window of each base row. */
+  readonly unnest?: ViewUnnest
+}
+
+/**
+ * The view is defined over the base table and two pseudo-columns (view-elements.ts). `keyColumns` has ELEMENT_PATH, whose
+ * last occurrence is compared by bytes. The regular columns behind `source` are new key columns; the pseudo-columns are not.
+ */
+export interface ViewUnnest {
+  /** The base or computed column that holds the collection, or the timestamp of `hop`. */
+  readonly source: ColumnId
+  /** ELEMENT_PATH and, for a list or map, ELEMENT_VALUE. */
+  readonly columns: readonly ColumnDescriptor[]
+  /** Sliding windows, which start at multiples of `slideMs` since 1970. */
+  readonly hop?: { readonly slideMs: number; readonly sizeMs: number }
 }
 
 /** Rows are ranked within each partition, in clustering order. In CQL texts, `function` without OVER is the rank. */

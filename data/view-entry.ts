@@ -25,13 +25,16 @@
 //    of merges gives the same bytes (law L1 in views.md).
 // 3. Only readers use the clock (`entryVisible`). Projection and merging ignore expiry.
 //
+// A view with UNNEST or hop applies these rules to each element of the base row (view-elements.ts).
+//
 // The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a base row in the
 // compact SIMPLE encoding (one timestamp; see row-format.ts) produces an entry in that encoding. Every merge recomputes
 // it, and the deletion never shadows it.
-import { Buffer, assert } from "../runtime/pure.ts"
+import { Buffer } from "../runtime/pure.ts"
+import { pushAll } from "./arrays.ts"
 import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
 import type { KeyedRow } from "./local-store.ts"
-import { MAX_KEY_SIZE, partitionKeyValues } from "./partition-key.ts"
+import { MAX_KEY_SIZE } from "./partition-key.ts"
 import { strongerDeletion } from "./range-tombstones.ts"
 import {
   compareCellPositions,
@@ -46,11 +49,12 @@ import {
   mergedClustering,
 } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
-import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
-import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
+import { encodeClustering } from "./row-format.ts"
+import type { ColumnId, TableSchema } from "./schema.ts"
 import { compareInt64 } from "./timestamp.ts"
-import { keyFormOf } from "./types/key-form.ts"
-import { FIRST_COMPUTED_ID, type ViewShape, viewShape } from "./view-shape.ts"
+import { RowElements, cellColumnOf, elementTable, storedElements } from "./view-elements.ts"
+import { type ViewShape, viewShape } from "./view-shape.ts"
+import { type CellValue, baseKeyValues, columnValue, findCell, keyValue } from "./view-values.ts"
 
 const NO_VALUE = Buffer.alloc(0)
 
@@ -69,6 +73,27 @@ export function keysToNotify(
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
   const primaryKey = baseKeyValues(base, merged)
+  if (shape.unnest === null) return keysOfRow(base, view, primaryKey, existing, incoming, merged)
+  const table = elementTable(base, shape.unnest)
+  const before = existing === null ? null : new RowElements(base, shape, existing)
+  const written = new RowElements(base, shape, incoming)
+  const after = storedElements(base, shape, merged)
+  const others = written.affectsAll ? [...(before?.paths() ?? []), ...after.paths()] : []
+  const keys: (readonly Buffer[])[] = []
+  for (const path of new Set([...written.paths(), ...others]))
+    pushAll(keys, keysOfRow(table, view, primaryKey, before?.at(path) ?? null, written.at(path), after.at(path)))
+  return keys
+}
+
+function keysOfRow(
+  base: TableSchema,
+  view: TableSchema,
+  primaryKey: readonly Buffer[],
+  existing: KeyedRow | null,
+  incoming: KeyedRow,
+  merged: KeyedRow,
+): readonly (readonly Buffer[])[] {
+  const shape = viewShape(view)
   // The merged row comes first, because evaluation stops at the first row that a filter accepts. If a computed filter
   // throws for the merged row (division by zero, for example), `failedComputations` then counts that.
   if (!mayMatchFilters(base, shape, primaryKey, [merged.row, incoming.row, existing?.row ?? null])) return []
@@ -97,7 +122,7 @@ function addSubstitutions(
   for (let subset = 1; subset < 1 << changed.length; subset++) {
     keys.add(
       keyOf(base, shape, primaryKey, (column) => {
-        const index = changed.indexOf(column)
+        const index = changed.indexOf(cellColumnOf(shape, column))
         return index >= 0 && (subset & (1 << index)) !== 0
           ? keyValue(incoming, null, column)
           : keyValue(existing, null, column)
@@ -123,58 +148,6 @@ class KeySet {
 
 function equalKeys(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
   return a.length === b.length && a.every((value, index) => Buffer.compare(value, b[index] as Uint8Array) === 0)
-}
-
-// One write needs the same row's key for each view and each entry, so the last result is cached.
-let lastKeyRow: KeyedRow | null = null
-let lastKeyValues: readonly Buffer[] = []
-
-/** Returns the base row's primary key values: the partition key's, then the clustering's. */
-function baseKeyValues(base: TableSchema, row: KeyedRow): readonly Buffer[] {
-  if (row !== lastKeyRow) {
-    lastKeyValues = [...partitionKeyValues(base, row.key), ...decodeClustering(row.row.clustering)]
-    lastKeyRow = row
-  }
-  return lastKeyValues
-}
-
-/** Returns the column's index in the base table's primary key, or -1 if it is not a key column. */
-function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
-  const { kind, position } = base.columnById[column] ?? { kind: "regular", position: -1 }
-  return kind === "partition_key" ? position : kind === "clustering" ? base.partitionKey.length + position : -1
-}
-
-type CellValue = (column: ColumnId) => Buffer | null
-
-/**
- * Returns the value of a column that the view's key or filters use. A computed column is null if any of its sources is
- * null.
- */
-function columnValue(
-  base: TableSchema,
-  shape: ViewShape,
-  primaryKey: readonly Buffer[],
-  column: ColumnId,
-  cellValue: CellValue,
-): Buffer | null {
-  if (column < FIRST_COMPUTED_ID) {
-    const index = primaryKeyIndex(base, column)
-    const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
-    // Rows of compact tables may lack a clustering value.
-    return value === MISSING_VALUE ? null : value
-  }
-  const computed = shape.computed.get(column) as ComputedColumn
-  const values: Buffer[] = []
-  for (const source of computed.sources) {
-    const value = columnValue(base, shape, primaryKey, source, cellValue)
-    if (value === null) return null
-    // The clusterings 1.5 and 1.50 are the same row, so compute from the key form. If they produced two view keys, no
-    // context cell would record that the row had left one of them.
-    const { kind, type } = base.columnById[source] as ColumnSchema
-    values.push(kind === "clustering" ? (keyFormOf(type)?.(value) ?? value) : value)
-  }
-  assert(base.evaluatorOf !== null, "entries are made with a schema that can compute")
-  return base.evaluatorOf(base, computed)(values)
 }
 
 /** Builds the view key, without normalizing it. Returns null if a key column has no value or if the key is too long. */
@@ -210,22 +183,6 @@ export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): num
 }
 
 /**
- * Returns the value of the column's cell, or null if the cell is missing, is a tombstone or is shadowed by `deletion`.
- */
-function keyValue(row: Row, deletion: Deletion | null, column: ColumnId): Buffer | null {
-  const cell = findCell(row, column)
-  if (cell === null || cell.value === null || shadows(deletion, cell.timestampHigh, cell.timestampLow)) return null
-  return Buffer.isBuffer(cell.value)
-    ? cell.value
-    : Buffer.from(cell.value.buffer, cell.value.byteOffset, cell.value.byteLength)
-}
-
-function findCell(row: Row, column: ColumnId): Cell | null {
-  for (const cell of row.cells) if (cell.column === column && cell.path === null) return cell
-  return null
-}
-
-/**
  * Returns false if some filter holds in none of the rows. In that case, this write cannot make the row visible on any
  * replica.
  */
@@ -254,9 +211,23 @@ function mayMatchFilters(
  */
 export function projectEntry(base: TableSchema, view: TableSchema, row: KeyedRow, viewKey: readonly Buffer[]): Row {
   const shape = viewShape(view)
-  // Drop shadowed data. A row from storage has none, and this call is then almost free.
-  const source = mergeRows([row.row], null) ?? row.row
+  const { unnest } = shape
   const primaryKey = baseKeyValues(base, row)
+  if (unnest === null) return projectRow(base, view, primaryKey, row.row, viewKey)
+  const element = storedElements(base, shape, row).at((viewKey[unnest.pathIndex] as Buffer).toString("latin1"))
+  return projectRow(elementTable(base, unnest), view, primaryKey, element.row, viewKey)
+}
+
+function projectRow(
+  base: TableSchema,
+  view: TableSchema,
+  primaryKey: readonly Buffer[],
+  row: Row,
+  viewKey: readonly Buffer[],
+): Row {
+  const shape = viewShape(view)
+  // Drop shadowed data. A row from storage has none, and this call is then almost free.
+  const source = mergeRows([row], null) ?? row
   const key = keyOf(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
   const normalizedKey = normalizeViewKey(view, viewKey)
   const matches =
@@ -477,7 +448,7 @@ export function entryVisible(
   for (const filter of shape.filters) {
     // The witness already shows that a computed filter held for this context. Its source cells may have expired since,
     // but they have filters of their own, which this loop checks.
-    if (filter.baseColumn >= FIRST_COMPUTED_ID) continue
+    if (filter.isDerived) continue
     const value =
       filter.contextColumn >= 0
         ? liveValue(entry, filter.contextColumn, nowSeconds)

@@ -13,6 +13,7 @@ import type {
   TableSchema,
   ViewDescriptor,
   ViewFilter,
+  ViewUnnest,
 } from "./schema.ts"
 import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
@@ -20,6 +21,20 @@ import { ValueParts } from "./types/value-parts.ts"
 
 /** The first id for computed columns. It is above the 16-bit ids of stored columns. */
 export const FIRST_COMPUTED_ID = 0x10000
+/**
+ * The pseudo-column that identifies an element in a view with UNNEST or hop: a set's element, a map's key, the timeuuid of
+ * a list's cell, the position in a frozen list (an int, from 1), or the start of a window.
+ */
+export const ELEMENT_PATH = 0xfffe
+/** The pseudo-column that holds a list's element or a map's value. */
+export const ELEMENT_VALUE = 0xffff
+
+export interface UnnestShape extends ViewUnnest {
+  /** The index in the view's key that holds the exact bytes of the path. */
+  readonly pathIndex: number
+  /** The base column whose cell gives elements their timestamp and TTL, or -1 if they come from the primary key. */
+  readonly cellColumn: ColumnId
+}
 
 /** A condition of the WHERE clause that the view's key does not already imply. */
 export interface FilterShape {
@@ -30,6 +45,8 @@ export interface FilterShape {
    */
   readonly keyIndex: number
   readonly contextColumn: ColumnId
+  /** True for a computed column or an element. Entries need not store its value, and readers rely on the witness. */
+  readonly isDerived: boolean
   accepts(value: Uint8Array): boolean
 }
 
@@ -76,6 +93,7 @@ export interface ViewShape {
   /** View columns that readers see. */
   readonly selectedColumns: ReadonlySet<ColumnId>
   readonly witness: ColumnId
+  readonly unnest: UnnestShape | null
   /**
    * The projections for a full entry and for a retraction, which has only the context. Both are sorted by view column.
    */
@@ -105,8 +123,9 @@ function buildShape(view: TableSchema): ViewShape {
   const computed = new Map(descriptor.computed?.map((column) => [column.id, column]))
   const selectedOf = columnMap(descriptor.selected)
   const virtualOf = columnMap(descriptor.virtual)
+  const derived = new Map([...computed.values(), ...(descriptor.unnest?.columns ?? [])].map((each) => [each.id, each]))
   const elementsOf = ({ column }: ViewFilter): ColumnId | undefined =>
-    contextOf.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column))
+    contextOf.has(column) || derived.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column))
   return {
     contextProjections,
     projections: [
@@ -124,7 +143,9 @@ function buildShape(view: TableSchema): ViewShape {
     }),
     filters: descriptor.filters
       .filter((filter) => elementsOf(filter) === undefined)
-      .map((filter) => filterShape(view, filter, keyIndexOf.get(filter.column) ?? -1, { contextOf, computed })),
+      .map((filter) =>
+        filterShape(view, filter, keyIndexOf.get(filter.column) ?? -1, contextOf, derived.get(filter.column)),
+      ),
     nonEmpty: descriptor.filters.flatMap((filter) => elementsOf(filter) ?? []),
     computed,
     contextOf,
@@ -133,7 +154,20 @@ function buildShape(view: TableSchema): ViewShape {
     contextColumns: descriptor.context.map((column) => column.view).toSorted((a, b) => a - b),
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,
+    unnest: unnestShape(descriptor),
   }
+}
+
+function unnestShape({ unnest, keyColumns, newKeyColumns, computed }: ViewDescriptor): UnnestShape | null {
+  if (unnest === undefined) return null
+  const pathIndex = keyColumns.lastIndexOf(ELEMENT_PATH)
+  assert(pathIndex >= 0, "the key identifies the element")
+  assert(
+    newKeyColumns.every((id) => id < ELEMENT_PATH),
+    "pseudo-columns are not in the context",
+  )
+  const sources = computed?.find(({ id }) => id === unnest.source)?.sources ?? [unnest.source]
+  return { ...unnest, pathIndex, cellColumn: sources.find((id) => newKeyColumns.includes(id)) ?? -1 }
 }
 
 /** Returns the hidden column that computes a view's read condition (cql/select/read-condition.ts), or null. */
@@ -183,17 +217,19 @@ function filterShape(
   view: TableSchema,
   filter: ViewFilter,
   keyIndex: number,
-  { contextOf, computed }: Pick<ViewShape, "contextOf" | "computed">,
+  contextOf: ViewShape["contextOf"],
+  derived: { readonly type: CqlType } | undefined,
 ): FilterShape {
   const contextColumn = contextOf.get(filter.column) ?? -1
   const inKey = view.partitionKey[keyIndex] ?? view.clustering[keyIndex - view.partitionKey.length]
-  const holder = computed.get(filter.column) ?? (keyIndex >= 0 ? inKey : view.columnById[contextColumn])
+  const holder = derived ?? (keyIndex >= 0 ? inKey : view.columnById[contextColumn])
   assert(holder !== undefined && holder !== null, "every filter column is in the key or in the context")
   const operand = Buffer.from(filter.value, "base64")
   return {
     baseColumn: filter.column,
     keyIndex,
     contextColumn,
+    isDerived: derived !== undefined,
     accepts: condition(filter.operator, holder.type, operand),
   }
 }

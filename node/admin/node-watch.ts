@@ -78,7 +78,7 @@ export interface KeyPlace {
   readonly keyColumns: readonly string[]
   /**
    * The table's views, without the temporary copies of a view that is being rebuilt. `keySelectors` are the selectors
-   * that compute a view's partition key in a SELECT from this table.
+   * that compute a view's partition key in a SELECT from this table. Views with UNNEST or hop have none, and are left out.
    */
   readonly views: readonly { readonly name: string; readonly keySelectors: readonly string[] }[]
 }
@@ -118,7 +118,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
     key,
     keyColumns,
     views: schema.views
-      .filter(({ view }) => view?.copy === undefined)
+      .filter(({ view }) => view?.copy === undefined && view?.unnest === undefined)
       .map((view) => ({
         name: `${keyspace}.${view.name}`,
         keySelectors: view.partitionKey.map((column) => expressionCql(overBase(columnNode(column.name), view, schema))),

@@ -106,6 +106,8 @@ export class RowContexts {
   learn(mutation: Buffer, location: RowLocation, existing: Row, size: number, written: Row): void {
     const { table, token } = location
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
+    // A view with UNNEST ignores some writes, so this one might not send its whole rows.
+    if (table.schema.immediateViews.some(({ view }) => view?.unnest !== undefined)) return
     const name = nameOf(location)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))

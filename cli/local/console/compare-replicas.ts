@@ -7,6 +7,7 @@ import { decodeClustering } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
 import type { TableDescriptor, TableSchema } from "../../../data/schema.ts"
 import { compareInt64 } from "../../../data/timestamp.ts"
+import { labelledKeyColumns } from "../../../data/view-elements.ts"
 import { mergeEntries } from "../../../data/view-entry.ts"
 import type { StoredPartition } from "../../../node/admin/stored-rows.ts"
 import type { ComparedLine } from "./query-responses.ts"
@@ -84,7 +85,7 @@ export function compareViewRow(
   const isDisputed = ({ values }: ComparedLine): boolean =>
     new Set(holders.map(([node]) => values[node]?.isStale)).size > 1
   return {
-    keyText: keyText([...view.partitionKey, ...view.clustering], key),
+    keyText: keyText(labelledKeyColumns(view), key),
     lines: lines.filter((line) => line.id === VIEW_ROW || isDisputed(line)),
     isVisible: holders.length > 0,
   }

@@ -12,6 +12,7 @@ import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { toBigInt } from "../../../data/timestamp.ts"
+import { labelledKeyColumns } from "../../../data/view-elements.ts"
 import { isWitnessed } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -26,7 +27,7 @@ export function findingText(
 ): string {
   const { view } = entryKey
   const values = viewKeyOf(entryKey)
-  const key = [...view.partitionKey, ...view.clustering]
+  const key = labelledKeyColumns(view)
     .map(({ name, type }, index) => `${jsonName(name)}: ${jsonText(type, values[index] ?? null)}`)
     .join(", ")
   const writetimes = `"writetimes": {"view": ${writetimeOf(entry)}, "base": ${writetimeOf(wanted)}}`

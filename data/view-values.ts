@@ -1,0 +1,78 @@
+// Reads from a base row the values that a view's key and filters use: primary key values, cells and computed columns.
+import { Buffer, assert } from "../runtime/pure.ts"
+import type { KeyedRow } from "./local-store.ts"
+import { partitionKeyValues } from "./partition-key.ts"
+import { shadows } from "./reconcile.ts"
+import type { Cell, Deletion, Row } from "./row.ts"
+import { MISSING_VALUE, decodeClustering } from "./row-format.ts"
+import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
+import { keyFormOf } from "./types/key-form.ts"
+import { FIRST_COMPUTED_ID, type ViewShape } from "./view-shape.ts"
+
+// One write needs the same row's key for each view and each entry, so the last result is cached.
+let lastKeyRow: KeyedRow | null = null
+let lastKeyValues: readonly Buffer[] = []
+
+/** Returns the base row's primary key values: the partition key's, then the clustering's. */
+export function baseKeyValues(base: TableSchema, row: KeyedRow): readonly Buffer[] {
+  if (row !== lastKeyRow) {
+    lastKeyValues = [...partitionKeyValues(base, row.key), ...decodeClustering(row.row.clustering)]
+    lastKeyRow = row
+  }
+  return lastKeyValues
+}
+
+/** Returns the column's index in the base table's primary key, or -1 if it is not a key column. */
+function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
+  const { kind, position } = base.columnById[column] ?? { kind: "regular", position: -1 }
+  return kind === "partition_key" ? position : kind === "clustering" ? base.partitionKey.length + position : -1
+}
+
+export type CellValue = (column: ColumnId) => Buffer | null
+
+/**
+ * Returns the value of a column that the view's key or filters use. A computed column is null if any of its sources is
+ * null.
+ */
+export function columnValue(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  column: ColumnId,
+  cellValue: CellValue,
+): Buffer | null {
+  if (column < FIRST_COMPUTED_ID) {
+    const index = primaryKeyIndex(base, column)
+    const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
+    // Rows of compact tables may lack a clustering value.
+    return value === MISSING_VALUE ? null : value
+  }
+  const computed = shape.computed.get(column) as ComputedColumn
+  const values: Buffer[] = []
+  for (const source of computed.sources) {
+    const value = columnValue(base, shape, primaryKey, source, cellValue)
+    if (value === null) return null
+    // The clusterings 1.5 and 1.50 are the same row, so compute from the key form. If they produced two view keys, no
+    // context cell would record that the row had left one of them.
+    const { kind, type } = base.columnById[source] as ColumnSchema
+    values.push(kind === "clustering" ? (keyFormOf(type)?.(value) ?? value) : value)
+  }
+  assert(base.evaluatorOf !== null, "entries are made with a schema that can compute")
+  return base.evaluatorOf(base, computed)(values)
+}
+
+/**
+ * Returns the value of the column's cell, or null if the cell is missing, is a tombstone or is shadowed by `deletion`.
+ */
+export function keyValue(row: Row, deletion: Deletion | null, column: ColumnId): Buffer | null {
+  const cell = findCell(row, column)
+  if (cell === null || cell.value === null || shadows(deletion, cell.timestampHigh, cell.timestampLow)) return null
+  return Buffer.isBuffer(cell.value)
+    ? cell.value
+    : Buffer.from(cell.value.buffer, cell.value.byteOffset, cell.value.byteLength)
+}
+
+export function findCell(row: Row, column: ColumnId): Cell | null {
+  for (const cell of row.cells) if (cell.column === column && cell.path === null) return cell
+  return null
+}
