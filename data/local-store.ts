@@ -59,6 +59,8 @@ export interface KeyedRow {
  * mutation.
  */
 export interface ObligationWriter {
+  /** The bytes added to the record so far, if the store counts them. */
+  readonly size?: number
   /**
    * Stores an encoded obligation in the record. The store passes it to `StoreEvents.obligation` with its log position,
    * after the append and again on replay.

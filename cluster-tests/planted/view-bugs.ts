@@ -171,7 +171,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   {
     name: "oversized-key",
     file: "coordinator/views/entries/key-limits.ts",
-    right: "if (excess !== null)\n      throw",
+    right: "if (excess !== null)\n    throw",
     wrong: "if (false) throw",
     test: ["cluster-tests/simulated/view-keys.test.ts"],
   },

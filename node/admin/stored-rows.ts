@@ -70,6 +70,8 @@ export interface StoredRows {
 }
 
 const MAX_ROWS = 20
+/** The most keys of one row in a view with UNNEST. It is more than the panel shows, so that the panel reports the cut. */
+const MAX_KEYS_PER_ROW = 50
 const MAX_BYTES = 256 * 1024
 
 /** Rejects with an error whose message is meant for the user. */
@@ -89,11 +91,13 @@ export async function readStoredRows(node: NodeParts, request: StoredRowsRequest
   const viewKeys = base.rows.flatMap((row) => {
     const keyed = { row, key, token: tokenOf(key) }
     return views.flatMap((view) =>
-      keysToNotify(table, view, null, keyed, keyed).map((each) => ({
-        view: view.id,
-        values: each,
-        source: row.clustering,
-      })),
+      keysToNotify(table, view, null, keyed, keyed)
+        .slice(0, MAX_KEYS_PER_ROW)
+        .map((each) => ({
+          view: view.id,
+          values: each,
+          source: row.clustering,
+        })),
     )
   })
   const entries: (StoredViewRow | null)[] = []

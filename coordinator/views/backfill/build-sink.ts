@@ -28,6 +28,9 @@ export interface UpdateSink {
   add(obligation: ByteWriter, entry: ByteWriter | null): void
 }
 
+/** With UNNEST, few rows can produce many updates. After this many, the scan's step ends so that the builder can wait. */
+const MAX_UNNESTED_PER_STEP = 1000
+
 export class BuildSink implements RowSink {
   /** The number of rows seen so far. `token` is the token of the last partition. */
   rows = 0
@@ -54,6 +57,7 @@ export class BuildSink implements RowSink {
    * applies and that the table has no dropped columns.
    */
   #isPlain = false
+  #unnested = 0
 
   constructor(base: TableSchema, view: TableSchema, updates: UpdateSink, failedRows: FailedRows) {
     this.#failedRows = failedRows
@@ -82,7 +86,9 @@ export class BuildSink implements RowSink {
     this.rows++
     if (this.#flat !== null && readFlatRow(this.#row, bytes, from)) this.#addFlatRow(this.#flat)
     else this.#addDecodedRow(bytes, from)
-    return true
+    if (this.#unnested < MAX_UNNESTED_PER_STEP) return true
+    this.#unnested = 0
+    return false
   }
 
   #addFlatRow(view: FlatView): void {
@@ -112,6 +118,7 @@ export class BuildSink implements RowSink {
       const token = tokenOf(viewPartitionKey(this.#view, viewKey))
       encodeObligation({ ...place, viewKey, token, selfWritten: false, incarnation: 0, counter: 0 }, this.#out)
       this.#emit(null)
+      if (this.#view.view?.unnest !== undefined) this.#unnested++
     }
   }
 

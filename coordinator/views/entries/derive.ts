@@ -42,6 +42,12 @@ export interface PartialEntrySink {
   derived(record: Buffer, mutation: Buffer): void
 }
 
+/**
+ * Every entry of a view with UNNEST repeats the selected cells, so a small write can produce very many bytes. Once its
+ * record has this size, the node's own entries also go through the outbox, which builds a few at a time.
+ */
+const MAX_UNNESTED_RECORD_BYTES = 1 << 20
+
 const NO_PARTIALS: PartialEntrySink = { derived: () => undefined }
 
 /** Returns the callback that the storage engine calls for each row written to a table with views. */
@@ -115,7 +121,8 @@ class ObjectDerivation {
   ): void {
     const token = tokenOf(viewPartitionKey(view, viewKey))
     const targets = this.#current().placement(view.keyspace, token.high, token.low).write
-    const selfWritten = targets.includes(this.#self)
+    const hasRoom = view.view?.unnest === undefined || (out.size ?? 0) < MAX_UNNESTED_RECORD_BYTES
+    const selfWritten = hasRoom && targets.includes(this.#self)
     if (selfWritten) {
       this.#writer.reset()
       out.entry(writeEntry(this.#writer, base, view, merged, viewKey))

@@ -1,8 +1,11 @@
-// Counts the base rows that are left out of a view because an expression in its key or WHERE clause failed for them.
+// Counts the base rows that are left out of a view because an expression in its key or WHERE clause failed for them,
+// or because the frozen collection that it unnests is too large.
 import { failedComputations } from "../../../cql/select/computation.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { storedElements } from "../../../data/view-elements.ts"
 import { keysToNotify } from "../../../data/view-entry.ts"
+import { viewShape } from "../../../data/view-shape.ts"
 
 /** This node's counts by view, since it started. A row is counted each time it is written, backfilled or refreshed. */
 export class FailedRows {
@@ -27,11 +30,15 @@ export class FailedRows {
     const keys = keysToNotify(base, view, existing, incoming, merged)
     // The failure may come from the row's previous state. Failures are rare, so the merged state is evaluated on its
     // own only after one.
-    if (failedComputations() > failuresBefore && failsFor(base, view, merged)) {
+    if ((failedComputations() > failuresBefore && failsFor(base, view, merged)) || isTooLarge(base, view, merged)) {
       this.#byView.set(view.id, this.of(view.id) + 1)
     }
     return keys
   }
+}
+
+function isTooLarge(base: TableSchema, view: TableSchema, state: KeyedRow): boolean {
+  return view.view?.unnest !== undefined && storedElements(base, viewShape(view), state).excess !== null
 }
 
 function failsFor(base: TableSchema, view: TableSchema, state: KeyedRow): boolean {

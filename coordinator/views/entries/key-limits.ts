@@ -1,7 +1,7 @@
 // Size checks on the coordinator. They reject a row whose key in one of the table's views would exceed the maximum key
 // size, and a value that Cassandra's legacy secondary indexes would not accept. Only the values in the write itself are
 // measured, because the stored row is not read. If stored values make the key too long, replicas leave the row out of
-// the view.
+// the view. They also reject a frozen collection that is too large for a view to unnest.
 //
 // The checks run on the coordinator because only the client can act on the error. A replica must accept any write that
 // another replica has accepted.
@@ -14,21 +14,27 @@ import { MAX_KEY_SIZE, partitionKeyValues } from "../../../data/partition-key.ts
 import { FLAG, decodeClustering, decodeRangeTombstone, decodeRow, itemFlags } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
 import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { tokenOf } from "../../../data/token.ts"
+import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS, RowElements } from "../../../data/view-elements.ts"
 import { viewKeyExcess } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
+import { findCell } from "../../../data/view-values.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
 
 const NO_VALUE = Buffer.alloc(0)
-/** Mutations shorter than this cannot produce an oversized key, so they are not checked. */
-export const MIN_CHECKED_BYTES = MAX_KEY_SIZE - 256
+/** Mutations shorter than this cannot produce an oversized key. */
+const MIN_LONG_KEY_BYTES = MAX_KEY_SIZE - 256
+/** Shorter mutations need no check at all, since each element of a collection takes four bytes or more. */
+export const MIN_CHECKED_BYTES = 4 * MAX_FROZEN_ELEMENTS
 
 /**
  * Throws InvalidRequestError for an oversized view key or index value. `mutations` holds `count` consecutive mutations.
  */
 export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<Schema, "tableById">): void {
   if (mutations.length < MIN_CHECKED_BYTES) return
+  const mayHaveLongKeys = mutations.length >= MIN_LONG_KEY_BYTES
   const reader = new ByteReader(mutations)
   for (let left = count; left > 0; left--) {
     const key = mutationKey(mutations.subarray(reader.at))
@@ -41,7 +47,7 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
         if (
           table === null ||
           (itemFlags(bytes, from) & FLAG.range) !== 0 ||
-          table.views.length + table.indexes.length === 0
+          (mayHaveLongKeys ? table.views.length + table.indexes.length === 0 : !table.views.some(unnests))
         )
           return
         const row = decodeRow(new ByteReader(bytes, from, to))
@@ -56,7 +62,7 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
  * During a rolling upgrade, throws InvalidRequestError for a clustering so long that an older node would misread it.
  */
 export function checkLongClusterings(mutations: Buffer, count: number, metadata: ClusterMetadata): void {
-  const outdated = mutations.length < MIN_CHECKED_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  const outdated = mutations.length < MIN_LONG_KEY_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return
   const item = (bytes: Buffer, from: number, to: number): void => {
     const isRange = (itemFlags(bytes, from) & FLAG.range) !== 0
@@ -88,14 +94,36 @@ function checkViews(table: TableSchema, key: Buffer, row: Row): void {
   const primaryKey = [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)]
   const columns = [...table.partitionKey, ...table.clustering]
   const values = new Map<number, Uint8Array | undefined>(columns.map(({ id }, index) => [id, primaryKey[index]]))
-  for (const { column, path, value } of row.cells) if (path === null) values.set(column, value ?? NO_VALUE)
   for (const view of table.views) {
     const shape = viewShape(view)
-    const viewKey = shape.keyColumns.map((id) => values.get(id) ?? NO_VALUE)
-    const excess = viewKeyExcess(viewKey, shape)
-    if (excess !== null)
-      throw new InvalidRequestError(
-        `Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`,
-      )
+    for (const each of unnests(view) ? elementRows(table, view, key, row) : [row]) {
+      const viewKey = shape.keyColumns.map((id) => values.get(id) ?? findCell(each, id)?.value ?? NO_VALUE)
+      checkViewKey(view, viewKey)
+    }
   }
+}
+
+function checkViewKey(view: TableSchema, viewKey: readonly Uint8Array[]): void {
+  const excess = viewKeyExcess(viewKey, viewShape(view))
+  if (excess !== null)
+    throw new InvalidRequestError(
+      `Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`,
+    )
+}
+
+function unnests({ view }: TableSchema): boolean {
+  return view?.unnest !== undefined
+}
+
+/** Returns the row and its element rows. Throws InvalidRequestError for a frozen collection that is too large. */
+function elementRows(table: TableSchema, view: TableSchema, key: Buffer, row: Row): Row[] {
+  // A row whose primary key holds such a collection can still be deleted.
+  if (row.marker === null && row.cells.length === 0) return []
+  const elements = new RowElements(table, viewShape(view), { row, key, token: tokenOf(key) })
+  const { excess } = elements
+  if (excess === null) return [row, ...elements.paths().map((path) => elements.at(path).row)]
+  throw new InvalidRequestError(
+    `Materialized view ${view.name} cannot unnest a frozen collection of more than ${MAX_FROZEN_ELEMENTS} elements or ` +
+      `${MAX_FROZEN_BYTES} bytes (got ${excess.elements} and ${excess.bytes}): use a non-frozen collection, which has no limit`,
+  )
 }

@@ -1,5 +1,5 @@
 // Builds the view entry (the view row to store) for an obligation (pending view update) from the current state of its
-// base row. A row's obligations usually arrive consecutively (the old key and the new key, for each view), so the fast
+// base row. A row's obligations usually arrive consecutively (the old key and the new key, for each view), so each
 // path reads the row once for all of them.
 //
 // 1. The fast path reads and projects simple rows of simple views without allocating objects (flat-entry.ts).
@@ -49,6 +49,8 @@ export class EntryBuilder {
   readonly #reader = new DirectRowReader()
   /** The obligation whose base row is cached in `#row`, or null after `newRound`. */
   #rowOf: Buffer | null = null
+  /** The general path's last row in this round. With UNNEST, a row has an obligation for each element. */
+  #decoded: { readonly obligation: Buffer; readonly row: MaybePromise<KeyedRow | null> } | null = null
 
   constructor(store: () => LocalStore) {
     this.#store = store
@@ -57,6 +59,7 @@ export class EntryBuilder {
   /** Discards the cached base row. Call it whenever rows may have changed since the last entry was built. */
   newRound(): void {
     this.#rowOf = null
+    this.#decoded = null
   }
 
   /**
@@ -66,13 +69,7 @@ export class EntryBuilder {
   build(obligation: Buffer, base: TableSchema, view: TableSchema): MaybePromise<BuiltEntry> {
     const flatView = flatViewOf(base, view)
     if (flatView !== null && this.#readRow(obligation, base)) return this.#project(obligation, flatView)
-    const end = viewAt(obligation)
-    const row = readRowView(
-      this.#store(),
-      base,
-      obligation.subarray(keyStart, keyEndOf(obligation)),
-      obligation.subarray(clusteringStartOf(obligation), end),
-    )
+    const row = this.#decodedRow(obligation, base)
     if (isPromise(row)) {
       return row.then((read) => {
         const entry = this.#write(obligation, base, view, read)
@@ -81,6 +78,15 @@ export class EntryBuilder {
       })
     }
     return this.#write(obligation, base, view, row)
+  }
+
+  #decodedRow(obligation: Buffer, base: TableSchema): MaybePromise<KeyedRow | null> {
+    if (this.#decoded === null || !isSameRow(this.#decoded.obligation, obligation)) {
+      const key = obligation.subarray(keyStart, keyEndOf(obligation))
+      const clustering = obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
+      this.#decoded = { obligation, row: readRowView(this.#store(), base, key, clustering) }
+    }
+    return this.#decoded.row
   }
 
   #write(obligation: Buffer, base: TableSchema, view: TableSchema, row: KeyedRow | null): BuiltEntry {

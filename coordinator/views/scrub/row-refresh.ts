@@ -17,6 +17,7 @@
 //
 // INVARIANT: a window contains every view key at which its remaining rows have an entry that the job needs to know of.
 // Concurrent jobs on one view alternate batch by batch, and each adds the keys that it writes to the others' windows.
+import { pushAll } from "../../../data/arrays.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
@@ -32,7 +33,14 @@ import { viewPartitionKey } from "../entries/entry-mutation.ts"
 import { type EntryKey, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
-import { type FoundEntry, type ScrubWalk, type WalkParams, filterConcurrently, projectedAt } from "./scrub-walk.ts"
+import {
+  type FoundEntry,
+  MAX_BATCH_ENTRIES,
+  type ScrubWalk,
+  type WalkParams,
+  filterConcurrently,
+  projectedAt,
+} from "./scrub-walk.ts"
 import { SparseScan } from "./sparse-scan.ts"
 
 /**
@@ -196,14 +204,20 @@ export class RefreshRound {
 
   /** Writes the current entries of these rows to the view replicas, and then retracts the rows' other view keys. */
   async #refreshRows(window: LocationWindow, rows: readonly ReadRow[], params: RefreshParams): Promise<void> {
-    const { counts } = params
     if (window.isOverfull) throw new NotAgreedError("another job has moved too many rows of the view")
-    const wanted = rows.flatMap((row) => {
+    const wanted: FoundEntry[] = []
+    for (const row of rows) {
       const located = window.take(row)
       const entries = this.#entriesOf(row, located)
       const reasons = params.only === "ghosts" ? this.#ghostsOf(row, located) : entries
-      return reasons.some((entryKey) => params.wants?.(entryKey) !== false) ? entries : []
-    })
+      if (reasons.some((entryKey) => params.wants?.(entryKey) !== false)) pushAll(wanted, entries)
+      if (wanted.length >= MAX_BATCH_ENTRIES) await this.#write(window, wanted.splice(0), params)
+    }
+    await this.#write(window, wanted, params)
+  }
+
+  /** REQUIRES: `wanted` has all entries of its rows. */
+  async #write(window: LocationWindow, wanted: readonly FoundEntry[], { counts }: RefreshParams): Promise<void> {
     const currentEntries = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
     for (const other of this.#shared.windows) {
       if (other !== window)
@@ -221,7 +235,7 @@ export class RefreshRound {
     )
   }
 
-  /** Returns the entry that the row produces at its current view key, and its retractions at the other located keys. */
+  /** Returns the entries that the row produces at its current view keys, and its retractions at the other located keys. */
   #entriesOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
     const view = this.#view
     if (row === null) return located.map((viewKey) => nothingAt(view, viewKey))

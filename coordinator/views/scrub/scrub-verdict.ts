@@ -125,6 +125,13 @@ function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeable
     if (!contextColumns.includes(cell.column) || shadows(baseDeletion, cell.timestampHigh, cell.timestampLow))
       return false
     const wantedCell = wanted?.cells.find(({ column }) => column === cell.column)
+    // A collection's deletion replaces an element's tombstone of the same timestamp, even one that was written later.
+    if (
+      wantedCell?.kind === CELL_KIND.tombstone &&
+      cell.timestampHigh === wantedCell.timestampHigh &&
+      cell.timestampLow === wantedCell.timestampLow
+    )
+      return false
     if (wantedCell !== undefined)
       return (
         compareCells(cell, wantedCell) > 0 &&

@@ -46,6 +46,9 @@ const HAS_PENDING_TIMEOUT_MS = 1000
  */
 const COMPARE = { shouldRepair: 1, onlyAbsent: 2, given: 4 } as const
 const COMPARE_TIMEOUT_MS = 30_000
+/** With UNNEST, a page of base rows can have any number of entries. They are compared in batches within these limits. */
+export const MAX_BATCH_ENTRIES = 2000
+const MAX_BATCH_BYTES = 16 << 20
 export const MAX_FINDINGS = 10_000
 /** Findings quote whole rows, so their total size is limited too. Characters are counted as bytes. */
 export const MAX_FINDINGS_BYTES = 16 << 20
@@ -173,10 +176,7 @@ export class ScrubWalk {
       for (;;) {
         found.entries = []
         const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, params.concurrency ?? 0), found)
-        await this.#settle(
-          await filterConcurrently(found.entries, params.concurrency, (entry) => this.#isSuspect(entry, params)),
-          params,
-        )
+        await this.#settle(await this.#suspectsAmong(found.entries, params), params)
         if (!(await params.onPageDone(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
       }
@@ -185,15 +185,34 @@ export class ScrubWalk {
     }
   }
 
-  async #isSuspect(found: FoundEntry, params: WalkParams): Promise<boolean> {
+  /** Returns the entries that appear to differ from their base rows. With UNNEST, entries of one row share its read. */
+  async #suspectsAmong(page: readonly FoundEntry[], params: WalkParams): Promise<FoundEntry[]> {
     const { entries, rows } = this.#options
+    const byRow = Map.groupBy(page, (found) => {
+      if (found.view.view?.unnest === undefined) return found
+      const { key, clustering } = baseKeyOf(entries.baseOf(found.view), found)
+      return `${key.length} ${key.toString("latin1")}${clustering.toString("latin1")}`
+    })
+    const suspects: FoundEntry[] = []
+    await filterConcurrently([...byRow.values()], params.concurrency, async (ofRow) => {
+      let row: KeyedRow | null | undefined
+      for (const found of ofRow) {
+        const base = entries.baseOf(found.view)
+        const { key, clustering } = baseKeyOf(base, found)
+        if ((params.within & bucketOf(tokenOf(key).high)) === 0n || params.wants?.(found) === false) continue
+        params.counts.checked++
+        await params.yieldToClients?.()
+        if (row === undefined) row = await rows.merged(base, key, clustering)
+        if (this.#isSuspect(base, row, found, params)) suspects.push(found)
+      }
+      return true
+    })
+    return suspects
+  }
+
+  #isSuspect(base: TableSchema, row: KeyedRow | null, found: FoundEntry, params: WalkParams): boolean {
+    const { entries } = this.#options
     const { view, entry } = found
-    const base = entries.baseOf(view)
-    const { key, clustering } = baseKeyOf(base, found)
-    if ((params.within & bucketOf(tokenOf(key).high)) === 0n || params.wants?.(found) === false) return false
-    params.counts.checked++
-    await params.yieldToClients?.()
-    const row = await rows.merged(base, key, clustering)
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
     const purgeable = entries.purgeableBefore(base)
     if (judgeEntry(view, entry, wanted, purgeable) === "right") return false
@@ -312,20 +331,18 @@ export class ScrubWalk {
     params: WalkParams,
   ): Promise<void> {
     const { shouldRepair, counts, wants, only } = params
+    const flags = (shouldRepair ? COMPARE.shouldRepair : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0)
     const wanted: FoundEntry[] = []
     for (const row of rows) {
       for (const view of views) {
         for (const viewKey of keysToNotify(base, view, null, row, row)) {
           const entry = projectedAt(base, view, row, viewKey)
           if (wants?.(entry) !== false) wanted.push(entry)
+          if (wanted.length >= MAX_BATCH_ENTRIES) await this.#send(wanted.splice(0), flags, counts)
         }
       }
     }
-    await this.#send(
-      wanted,
-      (shouldRepair ? COMPARE.shouldRepair : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0),
-      counts,
-    )
+    await this.#send(wanted, flags, counts)
   }
 
   /**
@@ -337,15 +354,28 @@ export class ScrubWalk {
   }
 
   async #send(wanted: readonly FoundEntry[], flagBits: number, counts: ScrubCounts): Promise<void> {
+    const batch: SentEntry[] = []
+    let bytes = 0
+    for (const found of wanted) {
+      const mutation = mutationOf(found, found.entry)
+      batch.push({ ...found, mutation })
+      bytes += mutation.length
+      if (batch.length < MAX_BATCH_ENTRIES && bytes < MAX_BATCH_BYTES) continue
+      await this.#sendBatch(batch.splice(0), flagBits, counts)
+      bytes = 0
+    }
+    await this.#sendBatch(batch, flagBits, counts)
+  }
+
+  async #sendBatch(batch: readonly SentEntry[], flagBits: number, counts: ScrubCounts): Promise<void> {
     const flags = Buffer.from([flagBits])
     const snapshot = this.#options.current()
     const byOwner = new Map<number, Buffer[]>()
-    for (const found of wanted) {
-      const mutation = mutationOf(found, found.entry)
+    for (const found of batch) {
       const { high, low } = tokenOf(found.key)
       for (const owner of snapshot.placement(found.view.keyspace, high, low).read) {
         const entries = byOwner.get(owner) ?? []
-        entries.push(mutation)
+        entries.push(found.mutation)
         byOwner.set(owner, entries)
       }
     }
