@@ -54,9 +54,10 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const where = query.where.filter((relation) => !conditions.includes(relation))
   const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)
+  if (query.distinct) checkDistinctColumns(query, clientSchema)
   const isOneRow = table.view?.groups?.isWhole === true
   // A valid DISTINCT changes nothing about a single row. An invalid one is kept, to be rejected as usual.
-  const distinct = query.distinct && !(isOneRow && conditions.length === 0 && selectsOnlyKey(query, clientSchema))
+  const distinct = query.distinct && !(isOneRow && conditions.length === 0 && query.perPartitionLimit === null)
   const isWhole = isOneRow && !distinct
   if (isWhole) {
     const { name } = key[0] as ColumnSchema
@@ -134,10 +135,14 @@ function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, conte
   )
 }
 
-function selectsOnlyKey({ selectors, perPartitionLimit }: SelectStatement, clientSchema: TableSchema): boolean {
-  if (selectors === null || perPartitionLimit !== null) return false
-  const names = selectors.flatMap(({ selectable }) => columnsIn(selectable))
-  return names.every((name) => columnNamed(clientSchema, name).kind === "partition_key")
+/** The usual check sees only stored columns, so it would accept count(*), which reads none. */
+function checkDistinctColumns({ selectors }: SelectStatement, clientSchema: TableSchema): void {
+  const names = (selectors ?? clientSchema.columns.map(selectorOf)).flatMap(({ selectable }) => columnsIn(selectable))
+  const other = names.find((name) => columnNamed(clientSchema, name).kind !== "partition_key")
+  if (other === undefined) return
+  throw new InvalidRequestError(
+    `SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${other})`,
+  )
 }
 
 function groupFilters(
