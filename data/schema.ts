@@ -270,6 +270,8 @@ export interface WrittenView {
   readonly from: TableId
   /** The select list. Each element stands for `text AS name`. */
   readonly selectors: readonly { readonly name: string; readonly text: string }[]
+  /** Set if FROM itself has UNNEST or windows: the collection or time as CQL text, and the names of the added columns. */
+  readonly unnest?: { readonly argument: string; readonly names: readonly string[] }
 }
 
 export interface ViewGroups {

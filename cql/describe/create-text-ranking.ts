@@ -25,7 +25,8 @@ export function rankingText(from: TableSchema, view: TableSchema): RankingText |
   const call: Selectable = { kind: "function", name: { keyspace: null, name: ranking.function }, arguments: [], over }
   const rank = view.columnById[ranking.column] as ColumnSchema
   // In QUALIFY, a column of FROM takes precedence over an alias.
-  const reference = rank.hidden === null && !from.columnByName.has(rank.name) ? columnNode(rank.name) : call
+  const isShadowed = from.columnByName.has(rank.name) || written.unnest?.names.includes(rank.name) === true
+  const reference = rank.hidden === null && !isShadowed ? columnNode(rank.name) : call
   const generated = ranking.isWhole === true ? view.partitionKey[0]?.name : null
   const conditions = [`${ranking.function}() <= ${ranking.limit}`, ranking.filterText ?? []].flat()
   return {

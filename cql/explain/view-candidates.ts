@@ -25,11 +25,17 @@ export function restrictionsOf({ keys, clustering, filters }: WhereClause): Rest
 }
 
 /** Returns why no view can give the query's result by key, or null if one might. */
-export function viewObstacle({ query, definition: { table, where, selection, ann } }: FilteredQuery): string | null {
+export function viewObstacle({
+  query,
+  context,
+  definition: { table, where, selection, ann },
+}: FilteredQuery): string | null {
   const restrictions = restrictionsOf(where)
   if (table.view?.groups !== undefined || table.view?.join !== undefined)
     return "a view cannot select from aggregates or a join"
   if (table.view?.ranking !== undefined) return "a view cannot select from a top-N view"
+  if (where.conditions.length > 0 && context.functions.hasViewExtensions === true)
+    return "a view with UNNEST can be keyed by the elements of a collection, but the query must then compare the element"
   if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"
   if (ann !== null || restrictions.some((each) => each.kind === "like" || analyzingIndex(table, each) !== null))
     return "it depends on how an index compares values"
@@ -73,7 +79,7 @@ export function viewCandidates(filtered: FilteredQuery): ViewCandidate[] {
     ...restricted("in"),
     ...restricted("slice"),
     ...table.partitionKey,
-    ...table.clustering,
+    ...table.clustering.filter(({ hidden }) => hidden !== "source"),
   ])
   return partitionKeys
     .filter(({ length }) => length > 0)

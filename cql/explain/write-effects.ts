@@ -75,7 +75,14 @@ function visibleView(view: TableSchema, schema: Schema): TableSchema {
 function viewEffect(view: TableSchema): string {
   if (!isImmediate(view)) return "Not updated until its next refresh"
   const when = isSynchronous(view) ? "before the write is acknowledged" : "asynchronously"
-  return `Updated ${when}${viewShape(view).filters.length > 0 ? ", if the old or new row meets its conditions" : ""}`
+  return `Updated ${when}${fanOut(view)}${viewShape(view).filters.length > 0 ? ", if the old or new row meets its conditions" : ""}`
+}
+
+function fanOut({ view }: TableSchema): string {
+  if (view?.unnest === undefined) return ""
+  const { hop } = view.unnest
+  if (hop === undefined) return ", once for each affected element"
+  return `, in up to ${counted(Math.ceil(hop.sizeMs / hop.slideMs), "window")} for each of the old and new times`
 }
 
 function isIndexed(table: TableSchema, index: IndexSchema, key: Buffer, row: Row): boolean {

@@ -129,6 +129,7 @@ export interface ViewQuery {
   /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
   readonly alias?: string
   readonly join?: JoinClause
+  readonly unnest?: UnnestClause
   readonly where: readonly Relation[]
   /** The GROUP BY terms. Empty if the view has no GROUP BY clause. */
   readonly groupBy: readonly Selectable[]
@@ -137,6 +138,19 @@ export interface ViewQuery {
   readonly qualify?: Selectable
   readonly orderBy?: readonly SortKey[]
   readonly limit?: RowLimit
+}
+/** UNNEST, hop() or tumble() in FROM. */
+export interface UnnestClause {
+  /** The collection, or the time that determines the windows. */
+  readonly argument: Selectable
+  /** The names of the columns that the clause adds. */
+  readonly names: readonly string[]
+  readonly hasOrdinality: boolean
+  /** The `e` of `UNNEST(m) AS e(k, v)`. */
+  readonly alias?: string
+  readonly hop?: { readonly slide: Selectable; readonly size: Selectable }
+  /** Set if the select list has `t.*`, which does not include the added columns. */
+  readonly isOutsideStar?: true
 }
 /** LIMIT or FETCH FIRST, with its OFFSET. */
 export interface RowLimit {

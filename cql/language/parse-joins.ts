@@ -61,6 +61,23 @@ export function parseQualifiedColumn(stream: TokenStream): string {
 type Advice = readonly (readonly [RegExp, string])[]
 
 const SQL_ADVICE: Advice = [
+  [
+    / left( outer)? join( lateral)? unnest \(/,
+    "Materialized views cannot have LEFT JOIN UNNEST: use CROSS JOIN UNNEST, and a second view with WHERE collection IS NULL for the rows without elements",
+  ],
+  [
+    / (unnest|hop|tumble) \(.* unnest \(/,
+    "A materialized view can have only one UNNEST, hop() or tumble(): create a view for each, or group by floor(time, 10s) for windows that do not overlap",
+  ],
+  [
+    /^(?=.* (unnest|hop|tumble) \().* join (?!(lateral )?unnest )/,
+    "A materialized view cannot combine JOIN with UNNEST, hop() or tumble(): create a view for each",
+  ],
+  [/ unnest \(/, "UNNEST follows a table or view: FROM t, UNNEST(collection) [WITH ORDINALITY] AS e(name, ...)"],
+  [
+    / (hop|tumble) \(/,
+    "Windows are written FROM hop(t, time, 2s, 10s), with the slide before the size, or FROM tumble(t, time, 10s)",
+  ],
   [/ with \w+ as \( select /, "Materialized views cannot name a query with WITH: write FROM (SELECT ...) AS name"],
   [
     /(?<! from) \( select | \)( \w+){0,4} join /,

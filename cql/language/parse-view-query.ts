@@ -9,6 +9,9 @@ import { parseSelectable, parseSelector, parseSelectors } from "./parse-selectab
 import { parseColumn } from "./parse-tables.ts"
 import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { parseUnnestedFrom } from "./parse-unnest.ts"
+
+type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest">
 
 interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
   /** The `t` of `t.*`. */
@@ -20,7 +23,8 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
   const distinct = parseDistinctOn(stream)
   const { starred, ...selection } = parseSelectList(stream)
   stream.expectWord("from")
-  const from = stream.isSql && stream.isSymbol("(") ? parseSubquery(stream) : parseFrom(stream)
+  const from: From =
+    stream.isSql && stream.isSymbol("(") ? parseSubquery(stream) : (parseUnnestedFrom(stream) ?? parseFrom(stream))
   if (starred !== null && (from.join !== undefined || starred !== (from.alias ?? from.baseTable.name)))
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
@@ -28,7 +32,11 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
   const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
-  return { ...distinct, ...selection, ...from, where, groupBy, ...having, ...ranking }
+  const unnest =
+    starred === null || from.unnest?.alias === undefined
+      ? {}
+      : { unnest: { ...from.unnest, isOutsideStar: true as const } }
+  return { ...distinct, ...selection, ...from, ...unnest, where, groupBy, ...having, ...ranking }
 }
 
 /** Returns the tables and views that a query and its subqueries select from. */
@@ -69,7 +77,7 @@ function parseSqlSelector(stream: TokenStream): Selector {
   return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : selectable.name.name }
 }
 
-function parseSubquery(stream: TokenStream): Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join"> {
+function parseSubquery(stream: TokenStream): From {
   stream.expectSymbol("(")
   stream.enter()
   const subquery = parseViewQuery(stream)

@@ -49,6 +49,7 @@ import { LOW_GC_GRACE } from "./view.ts"
 import { checkNoAlias, dependentViews } from "./view-dependencies.ts"
 import { withJoinMasks, withMasksOf } from "./view-masks.ts"
 import { withRenamedColumn } from "./view-renames.ts"
+import { WINDOW_END } from "./element-columns.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
@@ -157,6 +158,8 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
     // As in Cassandra, ADD accepts a mask even if dynamic data masking is disabled.
     added.push(withMask({ id, ...newColumn(definition, table, keyspace, facts) }, definition.mask, masks))
   }
+  if (nextColumnId > WINDOW_END && views.some(({ view }) => view?.unnest !== undefined))
+    throw new InvalidRequestError(`Views with UNNEST or windows need a table with at most ${WINDOW_END} columns`)
   const regulars = added.filter(({ kind }) => kind === "regular")
   const next = { ...table, columns: [...table.columns, ...added], nextColumnId }
   return [next, ...views.map((view) => viewWithColumns(view, regulars))]

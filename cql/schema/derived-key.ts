@@ -7,8 +7,12 @@ import { columnNode, selectorName, selectorOf } from "../select/expression-tree.
 import { hasAggregate } from "../select/select-having.ts"
 import type { JoinColumn, JoinScope } from "./join-scope.ts"
 import { selectedName } from "./view-shorthands.ts"
+import { isElement } from "./element-columns.ts"
 
-/** Gives the view the key of the table or view that it selects from, if it needs one. */
+/**
+ * Gives the view the key of the table or view that it selects from, if it needs one. With UNNEST or windows, the
+ * first column that they add comes before it, as the partition key.
+ */
 export function withDerivedKey(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   if (!needsKey(statement)) return statement
   const selectors = [...(statement.selectors ?? [])]
@@ -21,7 +25,12 @@ export function withDerivedKey(statement: CreateViewStatement, from: TableSchema
       selectors.push(selectorOf(columnNode(name), added))
       return added
     })
-  const primaryKey = { partitionKey: namesOf(from.partitionKey), clustering: namesOf(from.clustering) }
+  const element = from.descriptor.columns.find(({ id }) => isElement(id))
+  const partitionKey = element === undefined ? from.partitionKey : [element]
+  const clustering = [...from.partitionKey, ...from.clustering].filter(
+    (column) => column.hidden !== "source" && !partitionKey.includes(column),
+  )
+  const primaryKey = { partitionKey: namesOf(partitionKey), clustering: namesOf(clustering) }
   return { ...statement, primaryKey, selectors: statement.selectors === null ? null : selectors }
 }
 

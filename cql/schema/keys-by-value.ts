@@ -94,7 +94,12 @@ export function withPartitionKeyByValue(table: TableDescriptor, ids: readonly Co
  */
 function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
   const held = rows.view?.keyColumns[id]
-  return rows.view === null || base.columns.some((column) => column.id === held && column.kind === "partition_key")
+  return (
+    rows.view === null ||
+    [...base.columns, ...(rows.view.unnest?.columns ?? [])].some(
+      (column) => column.id === held && column.kind === "partition_key",
+    )
+  )
 }
 
 /**

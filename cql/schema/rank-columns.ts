@@ -24,7 +24,7 @@ import { withKeyPrefixByValue } from "./keys-by-value.ts"
 import { hiddenName } from "./view-columns.ts"
 import { withMasksOf } from "./view-masks.ts"
 import { asConjunct, checkBoolean } from "./view-predicates.ts"
-import { overBase, userFunctionNames } from "./view-source.ts"
+import { baseWithElements, overBase, userFunctionNames } from "./view-source.ts"
 
 /** Expressions are over the columns of FROM and the rank, as in flat-query.ts. */
 export interface RankDefinition {
@@ -49,7 +49,8 @@ export function withRanking(
   from: TableSchema,
   schema: Schema,
 ): TableDescriptor {
-  const base = schema.tableById((rows.view as ViewDescriptor).baseTable) as TableSchema
+  const { baseTable, unnest } = rows.view as ViewDescriptor
+  const base = baseWithElements(schema.tableById(baseTable) as TableSchema, unnest)
   const rankedBy = resolveTable(rows).partitionKey.length + rank.ranking.orderColumns
   const table = withKeyPrefixByValue(rows, base.descriptor, rankedBy, "source")
   const columns = [...table.columns]

@@ -20,6 +20,7 @@ import type { ViewSelection } from "./view-selection.ts"
 import type { ViewSource } from "./view-source.ts"
 import { HIDDEN_NAME_PREFIX } from "./columns.ts"
 import type { ViewWhere } from "./view-where.ts"
+import { ELEMENT_VALUE } from "../../data/view-shape.ts"
 
 type Pair = ViewDescriptor["selected"][number]
 
@@ -54,15 +55,19 @@ export class ViewColumns {
     const source = this.#source
     const { base } = source
     const { columns, written, inputs } = this.#selection
+    this.#addElementKey()
     const keyColumns = this.#key.map(({ id }) => id)
     const filtered = new Set(where.filters.map(({ column }) => column))
-    const newKeyColumns = source.contextColumnsOf(keyColumns)
+    const newKeyColumns = source.contextColumnsOf(source.keyInputs(keyColumns))
     const keySources = new Set(newKeyColumns)
     const filterColumns = base.regulars.filter(
       (column) => filtered.has(column.id) && !keySources.has(column) && !isMultiCell(column.type),
     )
     const key = new Set(this.#key)
-    const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const values = [...columns.values()]
+      .filter((column) => !key.has(column))
+      .map((column) => (keyColumns.includes(column.id) ? source.copyOf(column) : column))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
     const selected = values
       .filter(({ id }) => source.computation(id) === null)
       .map((column) => this.#addStoredColumn(column, null))
@@ -91,7 +96,9 @@ export class ViewColumns {
     const unselected = base.regulars.filter(
       ({ id }) => !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
     )
-    const computed = [...new Set([...keyColumns, ...filtered])].flatMap((id) => source.computation(id) ?? [])
+    const computed = [...new Set([...source.keyInputs(keyColumns), ...filtered])].flatMap(
+      (id) => source.computation(id) ?? [],
+    )
     return {
       baseTable: base.id,
       includeAllColumns: statement.selectors === null && written === null,
@@ -106,11 +113,32 @@ export class ViewColumns {
       ...viewEqualForms(this.columns.slice(0, keyColumns.length), this.#key),
       ...(computed.length === 0 ? {} : { computed }),
       ...(written === null ? {} : { written }),
+      ...(source.unnest === null ? {} : { unnest: source.unnest }),
+    }
+  }
+
+  /**
+   * Completes the key of a view with UNNEST with hidden columns. The path keeps equal list elements apart. The elements
+   * of a base key column have no cells, so only the key can hold their values.
+   */
+  #addElementKey(): void {
+    const { unnest, base } = this.#source
+    if (unnest === null) return
+    const hasCells = this.#source.contextColumnsOf([unnest.source]).length > 0
+    for (const { id } of unnest.columns) {
+      if ((id === ELEMENT_VALUE && hasCells) || this.#key.some((each) => each.id === id)) continue
+      const column = base.columnById[id] as ColumnSchema
+      const position = this.columns.filter(({ kind }) => kind === "clustering").length
+      const name = hiddenName("source", column.name)
+      this.#key.push(column)
+      this.columns.push({ ...column, id: this.columns.length, name, kind: "clustering", position, hidden: "source" })
     }
   }
 
   /** Adds a view column that stores the cells of a base column, and returns the pair of their ids. */
-  #addStoredColumn({ id, name, type }: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
+  #addStoredColumn(column: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
+    const { id, name } = column
+    const type = column === this.#source.collection ? nativeType("blob") : column.type
     return { base: id, view: this.#add({ name: hidden === null ? name : hiddenName(hidden, name), type, hidden }) }
   }
 

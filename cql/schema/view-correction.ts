@@ -5,6 +5,7 @@ import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../select/expression-tree.ts"
 import { rowKeyOf } from "./view-source.ts"
+import { fromText } from "./from-text.ts"
 
 /**
  * Returns the statement with common mistakes fixed: the view's key contains the whole base key and no duplicates, all
@@ -48,8 +49,9 @@ function correctedKey(
 /** Formats the statement as CQL, without its options. */
 export function viewText(
   { view, selectors, baseTable, primaryKey }: CreateViewStatement,
-  { whereClause }: ViewDescriptor,
+  descriptor: ViewDescriptor,
 ): string {
+  const { whereClause } = descriptor
   const written = ({ keyspace, name }: CreateViewStatement["view"]): string =>
     (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
   const list = (names: readonly string[]): string => names.map(quoteIdentifier).join(", ")
@@ -61,5 +63,5 @@ export function viewText(
       ? "*"
       : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
   const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${written(baseTable)}${where} PRIMARY KEY (${key})`
+  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${key})`
 }

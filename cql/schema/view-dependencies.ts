@@ -75,12 +75,16 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
 
 /**
  * Throws InvalidRequestError if a new or renamed table column called `column` would shadow an alias in a view's WHERE
- * clause.
+ * clause, or a column that UNNEST or windows add.
  */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
   // True for the table, and for a view whose column names follow the table's because it has no aliases or expressions.
   const hasTableColumnNames = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
+    if (view?.written?.unnest?.names.includes(column) === true && hasTableColumnNames(view.written.from))
+      throw new InvalidRequestError(
+        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${name} adds a column of that name`,
+      )
     if (
       view?.written === undefined ||
       view.join !== undefined ||
@@ -119,7 +123,7 @@ export function checkTypeChange(
     const columns = view.join?.columns ?? storedColumns
     const base = keyspace.tables.find(({ id }) => id === view.baseTable) as TableDescriptor
     const keys = view.computed ?? []
-    const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))
+    const ofKeys = keys.flatMap((computed) => nodesOver([...base.columns, ...(view.unnest?.columns ?? [])], computed))
     const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
     const ofGroups = [...(view.groups?.selectors ?? []), view.groups?.having ?? []].flat().flatMap((text) => {
       if (!columns.some(uses)) return []

@@ -78,7 +78,9 @@ export function withMaintenance(
  * table can be shown to ask for exactly its rows.
  */
 function checkRewritable(table: TableDescriptor): void {
-  const { join, groups, ranking, computed = [] } = table.view as ViewDescriptor
+  const { join, groups, ranking, unnest, computed = [] } = table.view as ViewDescriptor
+  if (unnest !== undefined)
+    throw new ConfigurationError("query_rewrite is not supported with UNNEST or windows: name the view in the query")
   if (ranking !== undefined)
     throw new ConfigurationError("query_rewrite is not supported for a top-N view: name the view in the query")
   // An aggregate view without GROUP BY may have one computed column: its constant partition key.

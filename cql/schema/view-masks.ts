@@ -10,6 +10,7 @@ import type {
   ViewDescriptor,
 } from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
+import { isElement } from "./element-columns.ts"
 
 const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
 
@@ -18,8 +19,12 @@ type MaskOf = (id: ColumnId) => MaskDescriptor | undefined
 /** Returns the view with the current column masks of `base`. */
 export function withMasksOf(base: TableDescriptor, table: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
-  const ofBase = masksIn(base)
+  const ofStored = masksIn(base)
   const computedById = new Map(view.computed?.map((each) => [each.id, each]))
+  const ofBase: MaskOf = (id) => {
+    const sources = view.unnest !== undefined && isElement(id) ? [view.unnest.source] : computedById.get(id)?.sources
+    return sources === undefined ? ofStored(id) : maskOfComputed(sources, ofBase)
+  }
   const maskOf: MaskOf = (id) => {
     if (id === view.ranking?.column) {
       const { orderColumns } = view.ranking
@@ -31,9 +36,7 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
         maskOf,
       )
     }
-    const held = baseColumnOf(view, id) as ColumnId
-    const computed = computedById.get(held)
-    return computed === undefined ? ofBase(held) : maskOfComputed(computed.sources, ofBase)
+    return ofBase(baseColumnOf(view, id) as ColumnId)
   }
   return { ...table, columns: masked(table.columns, maskOf) }
 }

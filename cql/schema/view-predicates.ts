@@ -13,6 +13,7 @@ import { allOf, withoutParentheses } from "../language/conditions.ts"
 import { propagatesNull, rejectsNull } from "./null-inputs.ts"
 import { isSqlExpression } from "./sql-features.ts"
 import type { ViewSource } from "./view-source.ts"
+import { isElement } from "./element-columns.ts"
 
 const TRUE_BASE64 = "AQ=="
 
@@ -24,7 +25,7 @@ export interface ViewConditions {
 
 export interface PredicateInput {
   readonly source: ViewSource
-  readonly key: readonly ColumnSchema[]
+  readonly key: readonly Pick<ColumnSchema, "id" | "name">[]
   readonly filters: readonly ViewFilter[]
   /** The ids of boolean computed columns. */
   readonly predicates: readonly ColumnId[]
@@ -36,7 +37,8 @@ export interface PredicateInput {
 export function placePredicates(input: PredicateInput): ViewConditions {
   const { source, key, predicates } = input
   const required = requiredInputs(input)
-  const isPresent = (column: ColumnSchema): boolean => column.position >= 0 || required.has(column)
+  const isPresent = (column: ColumnSchema): boolean =>
+    column.position >= 0 || isElement(column.id) || required.has(column)
   for (const { id, name } of key) {
     const nullable = source.sourcesOf(id).filter((column) => !isPresent(column))
     if (nullable.length > 0) throw nullableKey(name, nullable, input)
@@ -83,9 +85,9 @@ function nullableKey(
   { source, alias }: PredicateInput,
 ): InvalidRequestError {
   const { from, base } = source
-  const qualifier = alias === undefined || from !== base ? "" : `${quoteIdentifier(alias)}.`
+  const qualifier = alias === undefined || from.view !== null ? "" : `${quoteIdentifier(alias)}.`
   const names = inputs.map(({ name }) => qualifier + quoteIdentifier(name))
-  const clause = from === base ? "WHERE" : `the WHERE of the view that selects from ${quoteIdentifier(base.name)}`
+  const clause = from.view === null ? "WHERE" : `the WHERE of the view that selects from ${quoteIdentifier(base.name)}`
   return new InvalidRequestError(
     `A materialized view cannot be keyed or grouped by ${key}, which can have a value when ${names.join(" or ")} is null: ` +
       `add ${names.map((name) => `${name} IS NOT NULL`).join(" AND ")} to ${clause}, and store a placeholder instead of null to include such rows`,

@@ -46,7 +46,7 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
       view: {
         ...view,
         whereClause: renamedWhere(view, rename),
-        ...(written === undefined ? {} : { written: { ...written, selectors } }),
+        ...(written === undefined ? {} : { written: { ...withRenamedArgument(written, rename), selectors } }),
         ...(ranking?.filterText === undefined
           ? {}
           : { ranking: { ...ranking, filterText: renamedIn(ranking.filterText, rename) } }),
@@ -54,6 +54,13 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
       },
     }
   })
+}
+
+function withRenamedArgument(written: WrittenView, rename: Rename): WrittenView {
+  const { unnest } = written
+  return unnest === undefined
+    ? written
+    : { ...written, unnest: { ...unnest, argument: renamedIn(unnest.argument, rename) } }
 }
 
 function renamedWhere({ whereClause, needsSqlViews }: ViewDescriptor, rename: Rename): string {

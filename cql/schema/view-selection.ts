@@ -1,6 +1,6 @@
 // Resolves the SELECT clause of CREATE MATERIALIZED VIEW: the names of the view's columns, and the base columns or
 // computations that they stand for.
-import type { ColumnSchema, TableSchema, WrittenView } from "../../data/schema.ts"
+import type { ColumnSchema, WrittenView } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
@@ -59,7 +59,7 @@ export function viewSelection(
     if (stored.has(column.id)) columns.set(name, source.copyOf(column))
     stored.add(column.id)
   }
-  return { columns, written: writtenView(from, selectors, rankInputs !== null), inputs }
+  return { columns, written: writtenView(source, selectors, rankInputs !== null), inputs }
 }
 
 export function twoColumns(view: string, name: string): InvalidRequestError {
@@ -74,12 +74,17 @@ function checkPlain({ selectable, alias, text }: Selector): void {
   }
 }
 
-function writtenView(from: TableSchema, selectors: readonly Selector[], isRanked: boolean): WrittenView | null {
+function writtenView(
+  { from, unnesting }: ViewSource,
+  selectors: readonly Selector[],
+  isRanked: boolean,
+): WrittenView | null {
   const isPlain = (selector: Selector): boolean =>
     selector.selectable.kind === "column" && selector.selectable.name === selectorName(selector)
-  if (!isRanked && from.view === null && selectors.every(isPlain)) return null
+  if (!isRanked && unnesting === null && from.view === null && selectors.every(isPlain)) return null
   return {
     from: from.id,
+    ...(unnesting === null ? {} : { unnest: unnesting.written }),
     selectors: selectors.map((each) => ({ name: selectorName(each), text: expressionCql(each.selectable) })),
   }
 }

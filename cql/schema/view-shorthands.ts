@@ -3,7 +3,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import { type CreateViewStatement, QUALIFIER_MARK } from "../language/ast-schema.ts"
+import { type CreateViewStatement, QUALIFIER_MARK, type ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { relationsOf } from "../language/conditions.ts"
 import {
@@ -37,12 +37,22 @@ export function selectedName({ selectors }: CreateViewStatement, column: string)
 }
 
 function unqualified(statement: CreateViewStatement, table: string): CreateViewStatement {
-  const plain = (node: Selectable): Selectable => withoutQualifier(node, table)
+  return withExpressions(statement, (node) => withoutQualifier(node, table))
+}
+
+/** Applies `plain`, which removes qualifiers, to the expressions of one SELECT. */
+export function withExpressions<Query extends ViewQuery>(
+  statement: Query,
+  plain: (node: Selectable) => Selectable,
+): Query {
+  const { distinctOn, qualify, orderBy } = statement
   // Other texts stay as they were written, because default column names are derived from them.
   const isQualified = (node: Selectable): boolean => expressionCql(plain(node)) !== expressionCql(node)
   const plainText = (text: string): string => expressionCql(plain(parseExpression(text)))
   const selectors = statement.selectors?.map((each) =>
-    isQualified(each.selectable) ? { ...each, selectable: plain(each.selectable), text: plainText(each.text) } : each,
+    isQualified(each.selectable)
+      ? { ...each, selectable: plain(each.selectable), text: expressionCql(plain(each.selectable)) }
+      : each,
   )
   const having = statement.having?.map((each) =>
     isQualified(each.operand) ? { ...each, operand: plain(each.operand), text: plainText(each.text) } : each,
@@ -53,17 +63,25 @@ function unqualified(statement: CreateViewStatement, table: string): CreateViewS
     where: rewritten(statement.where, plain),
     groupBy: statement.groupBy.map(plain),
     ...(having === undefined ? {} : { having }),
+    ...(distinctOn === undefined ? {} : { distinctOn: distinctOn.map(plain) }),
+    ...(qualify === undefined ? {} : { qualify: plain(qualify) }),
+    ...(orderBy === undefined
+      ? {}
+      : { orderBy: orderBy.map((key) => ({ ...key, expression: plain(key.expression) })) }),
   }
 }
 
 /** Removes the qualifier `table` from PRIMARY KEY and CLUSTERING ORDER BY. */
 export function withPlainKey(statement: CreateViewStatement, table: string): CreateViewStatement {
-  const plain = (name: string): string => {
+  return withKeyNames(statement, (name) => {
     const [qualifier, column] = name.split(QUALIFIER_MARK)
     if (column === undefined) return name
     if (qualifier === table) return selectedName(statement, column) ?? column
     throw new InvalidRequestError(`Undefined column name ${qualifier}.${column}: the table in FROM is called ${table}`)
-  }
+  })
+}
+
+export function withKeyNames(statement: CreateViewStatement, plain: (name: string) => string): CreateViewStatement {
   const { partitionKey, clustering } = statement.primaryKey
   return {
     ...statement,

@@ -12,29 +12,54 @@ import type {
   TableSchema,
   ViewDescriptor,
   ViewFilter,
+  ViewUnnest,
+  WrittenView,
 } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { FIRST_COMPUTED_ID, baseColumnOf, conditionColumn } from "../../data/view-shape.ts"
+import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn } from "../../data/view-shape.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { freeze } from "../values/types.ts"
 import { checkedType, computationOf, expressionOf } from "../select/computation.ts"
-import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
 import { conjunctsOf } from "../language/conditions.ts"
+import { withElementColumns } from "../../data/view-elements.ts"
+import { takeName } from "./derived-key.ts"
+import { isElement } from "./element-columns.ts"
+
+/** The UNNEST or windows of a FROM (unnested-view.ts). */
+export interface Unnesting extends Omit<ViewUnnest, "source"> {
+  readonly written: NonNullable<WrittenView["unnest"]>
+}
 
 export class ViewSource {
   readonly from: TableSchema
   readonly base: TableSchema
+  readonly unnesting: Unnesting | null
+  /** The UNNEST or windows of this view or of its parent. */
+  readonly unnest: ViewUnnest | null = null
+  /** The non-frozen column that is unnested. A view row holds only one of its elements, so nothing else can use it. */
+  readonly collection: ColumnSchema | null = null
   readonly #userFunctions: readonly string[]
   readonly #computed: ComputedColumn[] = []
   /** The computed columns, keyed by their sources and text, so that equal expressions share one. */
   readonly #computedByText = new Map<string, ComputedColumn>()
 
   /** REQUIRES: `from` is a table in `schema`, or a view without aggregates or a join. */
-  constructor(from: TableSchema, schema: Schema) {
+  constructor(from: TableSchema, schema: Schema, unnesting: Unnesting | null) {
     this.from = from
-    this.base = from.view === null ? from : (schema.tableById(from.view.baseTable) as TableSchema)
+    this.unnesting = unnesting
+    const { view } = from
+    this.base = baseWithElements(schema.tableById(view?.baseTable ?? from.id) as TableSchema, unnesting ?? view?.unnest)
     this.#userFunctions = userFunctionNames(schema, from.keyspace)
+    if (unnesting !== null) {
+      const { written, ...unnest } = unnesting
+      this.unnest = { ...unnest, source: this.resolve(parseExpression(written.argument), "").id }
+    } else if (view?.unnest !== undefined) {
+      this.unnest = { ...view.unnest, source: this.#ofBase(definedAs(view, this.base, view.unnest.source)).id }
+    }
+    const unnested = this.base.columnById[this.unnest?.source ?? -1] ?? null
+    if (unnested !== null && isMultiCell(unnested.type)) this.collection = unnested
   }
 
   /**
@@ -70,13 +95,20 @@ export class ViewSource {
    * copy of their cells, called its context. Throws InvalidRequestError if one of them is non-frozen.
    */
   contextColumnsOf(ids: readonly ColumnId[]): ColumnSchema[] {
-    const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(({ kind }) => kind === "regular")
-    const many = sources.find(({ type }) => isMultiCell(type))
+    const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(
+      ({ id, kind }) => kind === "regular" && !isElement(id),
+    )
+    const many = sources.find((column) => isMultiCell(column.type) && column !== this.collection)
     if (many === undefined) return sources
     throw new InvalidRequestError(
       `Keys and conditions of a materialized view cannot be computed from non-frozen column '${many.name}': ` +
         `use a column of type ${typeName(freeze(many.type))}`,
     )
+  }
+
+  /** Returns the columns that determine a row's view keys: `key`, and the argument of UNNEST or the windows. */
+  keyInputs(key: readonly ColumnId[]): readonly ColumnId[] {
+    return this.unnest === null ? key : [...key, this.unnest.source]
   }
 
   /**
@@ -85,10 +117,12 @@ export class ViewSource {
   inheritedFilters(): ViewFilter[] {
     const { view } = this.from
     if (view === null) return []
-    return [...view.filters, ...view.keyColumns.map(notNull)].map((filter) => ({
-      ...filter,
-      column: this.#ofBase(definedAs(view, this.base, filter.column)).id,
-    }))
+    return [...view.filters, ...view.keyColumns.map(notNull)]
+      .filter(({ column }) => column !== this.collection?.id)
+      .map((filter) => ({
+        ...filter,
+        column: this.#ofBase(definedAs(view, this.base, filter.column)).id,
+      }))
   }
 
   /** Returns a computed column for each conjunct of the parent view's read condition. */
@@ -106,12 +140,23 @@ export class ViewSource {
     return computed === null ? baseNode(this.base, id) : expressionOf(computed, (each) => baseNode(this.base, each))
   }
 
+  #refuseCollection(node: Selectable): void {
+    if (this.collection === null || !columnsIn(node).includes(this.collection.name)) return
+    const { name, type } = this.collection
+    throw new InvalidRequestError(
+      `A materialized view that unnests non-frozen column '${name}' can use only its elements: ` +
+        `read the whole collection from the table, or use a column of type ${typeName(freeze(type))}`,
+    )
+  }
+
   #ofBase(node: Selectable): ColumnSchema {
+    this.#refuseCollection(node)
     return node.kind === "column" ? (this.base.columnByName.get(node.name) as ColumnSchema) : this.compute(node)
   }
 
   /** Returns the computed column for an expression over the base table. */
   compute(node: Selectable): ColumnSchema {
+    this.#refuseCollection(node)
     const computation = computationOf(node, this.base)
     const name = `${computation.sources.join()} ${computation.text}`
     let computed = this.#computedByText.get(name)
@@ -139,11 +184,22 @@ export class ViewSource {
   }
 }
 
-/** Returns the names of the columns of a table or view that hold the primary key of the base table. */
+/** Returns the base table with the columns of an element, under names that it does not use. */
+export function baseWithElements(base: TableSchema, unnest: Pick<ViewUnnest, "columns"> | undefined): TableSchema {
+  if (unnest === undefined) return base
+  const taken = new Set(base.columnByName.keys())
+  return withElementColumns(
+    base,
+    unnest.columns.map((column) => ({ ...column, name: takeName(column.name, "element", taken), hidden: null })),
+  )
+}
+
+/** Returns the names of the columns of a table or view that hold the base table's primary key or an element's path. */
 export function rowKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
-  const isAdded = (held: ColumnId): boolean => held >= FIRST_COMPUTED_ID || view?.newKeyColumns.includes(held) === true
+  const isAdded = (held: ColumnId): boolean =>
+    held >= FIRST_COMPUTED_ID || held === ELEMENT_VALUE || view?.newKeyColumns.includes(held) === true
   return [...partitionKey, ...clustering]
-    .filter((_, index) => !isAdded(view?.keyColumns[index] ?? 0))
+    .filter(({ hidden }, index) => hidden !== "source" && !isAdded(view?.keyColumns[index] ?? 0))
     .map(({ name }) => name)
 }
 
@@ -159,8 +215,8 @@ export function userFunctionNames(schema: Schema, keyspace: string): string[] {
 /** Rewrites an expression over the columns of `from` into one over the columns of its base table. */
 export function overBase(node: Selectable, from: TableSchema, base: TableSchema): Selectable {
   const { view } = from
-  if (view === null) return node
-  const stored = (id: ColumnId): Selectable => definedAs(view, base, baseColumnOf(view, id) as ColumnId)
+  const stored = (id: ColumnId): Selectable =>
+    view === null || isElement(id) ? baseNode(base, id) : definedAs(view, base, baseColumnOf(view, id) as ColumnId)
   return replaceColumns(node, (name) => {
     const { id, computed } = from.columnByName.get(name) as ColumnSchema
     const inner = computed === undefined ? stored(id) : expressionOf(computed, stored)

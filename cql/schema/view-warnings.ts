@@ -15,6 +15,7 @@ import { DETERMINISTIC_CONTEXT } from "../select/computation.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression, selectorName } from "../select/expression-tree.ts"
 import { JoinScope } from "./join-scope.ts"
 import { rejectsNull } from "./null-inputs.ts"
+import { isElement } from "./element-columns.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 
@@ -99,8 +100,10 @@ function nonNullColumns(relation: CreateViewStatement["where"][number]): string[
 }
 
 /** Returns true if the column can be null. A view's column cannot be null if that view's WHERE clause restricts it. */
-function mayBeNull({ kind, id }: ColumnSchema, { view }: TableSchema): boolean {
-  if (kind !== "regular") return false
+function mayBeNull({ kind, id, computed }: ColumnSchema, { view }: TableSchema): boolean {
+  if (kind !== "regular" || isElement(id)) return false
+  if (view !== null && (computed?.sources ?? [id]).every((each) => isElement(baseColumnOf(view, each) ?? -1)))
+    return false
   return view === null || !view.filters.some(({ column }) => column === baseColumnOf(view, id))
 }
 

@@ -27,7 +27,14 @@ import { type ViewSource, asOperand, notNull } from "./view-source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../select/where-predicates.ts"
 import { conditionOf } from "../language/conditions.ts"
 import { isPredicate, isSqlExpression } from "./sql-features.ts"
-import { type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./view-predicates.ts"
+import {
+  type PredicateInput,
+  type ViewConditions,
+  asConjunct,
+  checkBoolean,
+  placePredicates,
+} from "./view-predicates.ts"
+import { isElement } from "./element-columns.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -99,7 +106,7 @@ export function viewWhere(
     for (const name of unrestricted) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   }
   if (!isExtended) checkCassandraRules(unrestricted, [...illegal])
-  const key = keyNames.map((name) => selection.columns.get(name) as ColumnSchema)
+  const key = keyColumnsOf(keyNames, source, selection)
   const placed = placePredicates({
     source,
     key,
@@ -120,6 +127,12 @@ function refuseWithAdvice(relation: Relation): void {
   const test = nullTestFor(relation)
   if (test !== null)
     throw new InvalidRequestError(`Invalid null value in condition for column ${relation.column}: write ${test}`)
+}
+
+/** The argument of UNNEST or of windows counts as a key column, because it also determines the view's keys. */
+function keyColumnsOf(names: readonly string[], source: ViewSource, { columns }: ViewSelection): PredicateInput["key"] {
+  const ids = source.keyInputs(names.map((name) => (columns.get(name) as ColumnSchema).id))
+  return ids.map((id, at) => ({ id, name: names[at] ?? expressionCql(source.definitionOf(id)) }))
 }
 
 function checkCassandraRules(unrestricted: readonly string[], illegal: readonly string[]): void {
@@ -201,7 +214,7 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
   const isSingleCell = (id: ColumnId): boolean =>
     source.computation(id) !== null || !isMultiCell((source.base.columnById[id] as ColumnSchema).type)
   const required = new Set([...filtered, ...contextIdsOf(filtered.filter(isSingleCell))])
-  return [...comparisons, ...[...required].filter((id) => !implied.has(id)).map(notNull)]
+  return [...comparisons, ...[...required].filter((id) => !implied.has(id) && !isElement(id)).map(notNull)]
 }
 
 /**

@@ -18,7 +18,7 @@ import { joinedView } from "./joined-view.ts"
 import { withJoinMasks, withMasksOf } from "./view-masks.ts"
 import { checkRules, withCurrentRules } from "./view-rules.ts"
 import { type ViewSelection, viewSelection } from "./view-selection.ts"
-import { ViewSource } from "./view-source.ts"
+import { type Unnesting, ViewSource } from "./view-source.ts"
 import { viewWarnings } from "./view-warnings.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import {
@@ -49,6 +49,7 @@ import { tablesIn } from "../language/parse-view-query.ts"
 import { needsFlattening } from "./flat-query-checks.ts"
 import { type RankDefinition, rankInputs, withRanking } from "./rank-columns.ts"
 import { flatView } from "./ranked-view.ts"
+import { unnestedView } from "./unnested-view.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -81,7 +82,7 @@ export function createView(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.baseTable.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const base = selectedFrom(keyspace, statement.baseTable.name, functions)
+    const table = selectedFrom(keyspace, statement.baseTable.name, functions)
     const existing = findTable(keyspace, name)
     if (existing !== null) {
       if (existing.view === null)
@@ -96,12 +97,14 @@ export function createView(
       )
     }
     const scope = { schema, nowMicros, functions }
-    const { definition, rank } = needsFlattening(statement)
-      ? flatView(statement, resolveTable(base))
-      : { definition: normalized(statement, base, keyspace, functions), rank: null }
+    const { statement: query, from: base, unnesting } = unnestedView(statement, table, schema)
+    const { definition, rank } = needsFlattening(query)
+      ? flatView(query, resolveTable(base))
+      : { definition: normalized(query, base, keyspace, functions), rank: null }
     const input = {
       statement: withoutMaintenance(definition, functions),
       rank,
+      unnesting,
       base,
       scope,
       id: descriptor.nextTableId,
@@ -166,6 +169,7 @@ function normalized(
 interface ViewInput {
   readonly statement: CreateViewStatement
   readonly rank: RankDefinition | null
+  readonly unnesting: Unnesting | null
   /** The table or view in the FROM clause. */
   readonly base: TableDescriptor
   readonly scope: WhereScope
@@ -224,10 +228,10 @@ function tryBuildView(input: ViewInput): ViewDescriptor | null {
   }
 }
 
-function buildView({ statement, rank, base, scope, id, newUuid }: ViewInput): TableDescriptor {
+function buildView({ statement, rank, unnesting, base, scope, id, newUuid }: ViewInput): TableDescriptor {
   const name = statement.view.name
   const isExtended = scope.functions.hasViewExtensions === true
-  const source = new ViewSource(resolveTable(base), scope.schema)
+  const source = new ViewSource(resolveTable(base), scope.schema, unnesting)
   checkBase(source.base.descriptor, name)
   const selection = viewSelection(statement, source, isExtended, rank === null ? null : rankInputs(rank))
   const key = checkedPrimaryKey(statement, selection)
@@ -325,7 +329,12 @@ function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSourc
       `Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`,
     )
   }
-  const added = source.contextColumnsOf(key).map(({ name }) => name)
+  const path = source.unnest?.columns[0]
+  if (path?.hidden === null && !inKey.has(path.id))
+    throw new InvalidRequestError(
+      `Cannot create materialized view '${view}' without ${path.name} in its primary key, which distinguishes the rows that come from one base row`,
+    )
+  const added = source.contextColumnsOf(source.keyInputs(key)).map(({ name }) => name)
   if (added.length > maxAdded) {
     const most = maxAdded === 1 ? "one non-primary key column" : `${maxAdded} non-primary key columns`
     throw new InvalidRequestError(

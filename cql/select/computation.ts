@@ -110,6 +110,8 @@ export function rejectionOf(node: Selectable, got: string, userFunctions: readon
   if (isNonDeterministic(node.name))
     return `Materialized views cannot call non-deterministic functions ${got}: ${store}`
   const { keyspace, name } = node.name
+  if (keyspace === null && ["unnest", "hop", "tumble"].includes(name) && !userFunctions.includes(name))
+    return `${name}() belongs in FROM ${got}: write FROM t, UNNEST(collection) AS element, FROM hop(t, time, 2s, 10s) or FROM tumble(t, time, 10s)`
   const isOfUser = keyspace === null ? userFunctions.includes(name) && !isNative(name) : keyspace !== "system"
   return isOfUser ? `Materialized views cannot call user-defined functions ${got}: ${store}` : null
 }

@@ -19,6 +19,8 @@ export interface View extends Query {
   readonly name: string
   /** Clauses between the view's name and AS. */
   readonly clauses?: string
+  /** Set if the key ends in a hidden column, so that the visible key may repeat. */
+  readonly hasHiddenKey?: boolean
 }
 
 export interface Column {

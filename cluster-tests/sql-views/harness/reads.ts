@@ -31,10 +31,12 @@ export class ViewReader {
   readonly partitionKey: readonly SchemaColumn[]
   readonly clustering: readonly SchemaColumn[]
   readonly #session: Session
+  readonly #hasHiddenKey: boolean
   /** Rows stay here after they have left the view, so that reads also ask for keys that must be absent. */
   readonly #samples = new Map<string, Sample>()
 
-  private constructor(session: Session, name: string, columns: readonly SchemaColumn[]) {
+  private constructor(session: Session, name: string, columns: readonly SchemaColumn[], hasHiddenKey: boolean) {
+    this.#hasHiddenKey = hasHiddenKey
     this.#session = session
     this.name = name
     this.columns = columns.toSorted((a, b) => a.position - b.position)
@@ -42,12 +44,12 @@ export class ViewReader {
     this.clustering = this.columns.filter(({ kind }) => kind === "clustering")
   }
 
-  static async open(session: Session, name: string): Promise<ViewReader> {
+  static async open(session: Session, name: string, hasHiddenKey = false): Promise<ViewReader> {
     const columns = await session.rows(
       "SELECT column_name AS name, type, kind, position, clustering_order AS direction FROM system_schema.columns " +
         `WHERE keyspace_name = 'ks' AND table_name = '${name}'`,
     )
-    return new ViewReader(session, name, columns as unknown as SchemaColumn[])
+    return new ViewReader(session, name, columns as unknown as SchemaColumn[], hasHiddenKey)
   }
 
   /** Reads the whole view. Each key must be unique, and each partition contiguous and in clustering order. */
@@ -63,9 +65,10 @@ export class ViewReader {
     const what = `${text} ${JSON.stringify(options)}`
     const order = rows.map((row) => keyText(row, this.partitionKey))
     const place = (row: Row): number => order.indexOf(keyText(row, this.partitionKey))
-    const wanted = expected.rows(text + this.#orderBy(false)).toSorted((a, b) => place(a) - place(b))
+    const wanted = expected.rows(text + this.#sqlOrderBy(false)).toSorted((a, b) => place(a) - place(b))
     expectRows(what, rows, wanted, this.#isOrdered)
-    if (new Set(rows.map((row) => keyText(row, this.#key))).size < rows.length) throw new Error(`${what} repeats a key`)
+    if (!this.#hasHiddenKey && new Set(rows.map((row) => keyText(row, this.#key))).size < rows.length)
+      throw new Error(`${what} repeats a key`)
     return rows
   }
 
@@ -121,7 +124,7 @@ export class ViewReader {
     const isReversed = isOrdered && oneIn(random, 2)
     const limit = isOrdered && oneIn(random, 2) ? ` LIMIT ${1 + random.below(3)}` : ""
     const tail = (isReversed ? this.#orderBy(true) : "") + limit
-    const sql = literal + this.#orderBy(isReversed) + limit
+    const sql = literal + this.#sqlOrderBy(isReversed) + limit
     return { sql, isOrdered, ...(oneIn(random, 2) ? { cql: marked + tail, values } : { cql: literal + tail }) }
   }
 
@@ -144,6 +147,12 @@ export class ViewReader {
       (column) => `${quoted(column)} ${(column.direction === "desc") === isReversed ? "ASC" : "DESC"}`,
     )
     return terms.length === 0 ? "" : ` ORDER BY ${terms.join(", ")}`
+  }
+
+  /** Rows with the same visible key must be in the order in which the view's SQLite query returns them. */
+  #sqlOrderBy(isReversed: boolean): string {
+    const visible = this.#orderBy(isReversed)
+    return this.#hasHiddenKey && visible !== "" ? `${visible}, rowid ${isReversed ? "DESC" : "ASC"}` : visible
   }
 }
 

@@ -35,7 +35,7 @@ export class ViewSet {
   async create(views: readonly View[]): Promise<void> {
     for (const view of views) {
       await this.#session.send(createStatement(view))
-      this.readers.push(await ViewReader.open(this.#session, view.name))
+      this.readers.push(await ViewReader.open(this.#session, view.name, view.hasHiddenKey))
       this.views.push(view)
     }
   }
