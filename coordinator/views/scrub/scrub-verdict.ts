@@ -137,6 +137,7 @@ function hides(view: TableSchema, retraction: Row, wanted: Row | null, purgeable
         compareCells(cell, wantedCell) > 0 &&
         !(cell.kind !== CELL_KIND.plain && cell.expiresAt < purgeableBeforeSeconds)
       )
-    return cell.kind !== CELL_KIND.plain && cell.expiresAt >= purgeableBeforeSeconds
+    // A cell with a long TTL may have been deleted and purged before it expires, so use the time of its write.
+    return cell.kind !== CELL_KIND.plain && cell.expiresAt - cell.ttlSeconds >= purgeableBeforeSeconds
   })
 }
