@@ -4,7 +4,7 @@ import { getEventListeners, once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { Client, types } from "cassandra-driver"
+import { Client, errors, types } from "cassandra-driver"
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest"
 import { runScriptFile } from "../../cli/shell/run-script.ts"
 import { type LiveUpdate, startCluster, subscribe } from "../../simulation/embedded/start-cluster.ts"
@@ -122,6 +122,27 @@ test("subscribe ends on an abort, a permanent error or the client's shutdown", a
   const updates = subscribe(client, SELECT)
   await updates.next()
   await Promise.all([expect(updates.next()).rejects.toThrow("shutdown"), client.shutdown()])
+})
+
+test.each([
+  ["ALTER TABLE ks.gone DROP v", "Undefined column name v"],
+  ["DROP TABLE ks.gone", "gone does not exist"],
+])("subscribe throws after %s", async (change, message) => {
+  await cluster.execute("DROP TABLE IF EXISTS ks.gone; CREATE TABLE ks.gone (p int PRIMARY KEY, v int)")
+  let retries = 0
+  const onRetry = (): void => expect(++retries).toBeLessThan(6)
+  const updates = subscribe(newClient(), "SELECT p, v FROM ks.gone", [], { onRetry })
+  await updates.next()
+  await cluster.execute(change)
+  await expect(Array.fromAsync(updates)).rejects.toThrow(message)
+})
+
+test("subscribe throws if its first read fails, as it does over too many tombstones", async () => {
+  const client = newClient()
+  const failure = new errors.ResponseError(types.responseErrorCodes.readFailure, "Server failure during read query")
+  await client.connect()
+  vi.spyOn(client, "execute").mockRejectedValueOnce(failure)
+  await expect(subscribe(client, SELECT).next()).rejects.toBe(failure)
 })
 
 test("shell -e prints changes across a restart of its node, until Ctrl-C", async () => {

@@ -4,7 +4,7 @@
 // A page is requested only when the consumer asks for an update, so nothing is buffered, and a slow consumer skips
 // states. The paging state describes the rows that were last yielded, so a failed request can be repeated on any node.
 import { setTimeout as sleep } from "node:timers/promises"
-import { TRANSIENT_CODES } from "../../cql/errors.ts"
+import { ERROR_CODE, TRANSIENT_CODES } from "../../cql/errors.ts"
 import { isSubscription, maxPageWaitMs, selectedPart } from "../../cql/language/subscription-text.ts"
 
 /** The part of cassandra-driver's `Client` that `subscribe` uses. */
@@ -43,6 +43,13 @@ interface Page {
   readonly pageState: string
 }
 
+interface DriverError extends Error {
+  readonly code?: number
+  /** The error of each host that was tried. */
+  readonly innerErrors?: Readonly<Record<string, DriverError | null>> | null
+  readonly isSocketError?: boolean
+}
+
 /** The driver's default. */
 const READ_TIMEOUT_MS = 12_000
 const FIRST_RETRY_MS = 100
@@ -62,7 +69,7 @@ export async function* subscribe<Row = Record<string, unknown>>(
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (typeof query !== "string") throw new TypeError("query: expected a SELECT or SUBSCRIBE statement")
   // The line break ends a trailing comment.
-  const statement = isSubscription(query) ? query : `SUBSCRIBE TO (${query.replace(/;\s*$/, "")}\n)`
+  let statement = isSubscription(query) ? query : `SUBSCRIBE TO (${query.replace(/;\s*$/, "")}\n)`
   const readTimeout = READ_TIMEOUT_MS + maxPageWaitMs(statement)
   // Any page size turns paging on. An idempotent request would start speculative executions while it waits.
   const options = { consistency, readTimeout, prepare: true, fetchSize: 5000, isIdempotent: false }
@@ -76,7 +83,9 @@ export async function* subscribe<Row = Record<string, unknown>>(
       const request = { ...options, pageState, host }
       page = await unlessAborted(signal, () => client.execute(statement, params, request) as Promise<Page>)
     } catch (error) {
-      if (!isTransient(error as Error)) throw error
+      if (!isTransient(error as Error, pageState === undefined)) throw error
+      // The driver hides why it could not prepare a statement again, but reports the error for a text that is new to it.
+      if (isUnprepared(error as Error)) statement += " "
       onRetry?.(error as Error)
       host = undefined
       const delayMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, MAX_RETRY_MS)
@@ -113,11 +122,17 @@ function applyPage<Row>(rows: Row[], page: Page): LiveChange<Row>[] {
 }
 
 /** Errors are recognized by name, because the application's driver may be another copy than this package's. */
-function isTransient(error: Error & { code?: number; innerErrors?: object | null; isSocketError?: boolean }): boolean {
+function isTransient(error: DriverError, isFirstPage: boolean): boolean {
+  // A query that has never succeeded may be at fault itself, for example by reading too many tombstones.
+  if (isFirstPage && error.code === ERROR_CODE.readFailure) return false
   if (error.name === "ResponseError") return TRANSIENT_CODES.has(error.code as number)
   // The inner errors are null once the client has been shut down.
   if (error.name === "NoHostAvailableError") return error.innerErrors !== null
   return error.isSocketError === true || ["OperationTimedOutError", "BusyConnectionError"].includes(error.name)
+}
+
+function isUnprepared({ innerErrors }: DriverError): boolean {
+  return Object.values(innerErrors ?? {}).some((inner) => inner?.code === ERROR_CODE.unprepared)
 }
 
 /** Resolves with null as soon as `signal` is aborted. */
