@@ -1,6 +1,7 @@
 // SUBSCRIBE in simulated time: what ends a page, what it costs, and what a client may see.
 // @module-tag bulk
 import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 import { securedNode } from "./secured-node.ts"
@@ -99,6 +100,60 @@ test("results follow the clock, refreshes, indexes and query rewrite", async () 
   expect(await copy.next(() => session.run("DELETE FROM k.t WHERE p = 1"))).toEqual([])
   expect(await copy.next(() => session.run("REFRESH MATERIALIZED VIEW k.later"))).toEqual(["delete"])
 })
+
+test.each(["SELECT p, b FROM k.v WHERE a = 1", "SELECT b, now() FROM k.t WHERE p = 1"])(
+  "a client that alternates between disagreeing coordinators is slowed down, but writes are not: %s",
+  async (query) => {
+    const session = await ViewSession.start(2)
+    const { clock } = session.cluster.simulation
+    await session.createView()
+    await session.loseView(2)
+    const copy = new SubscriberCopy()
+    const request = (node: number): Promise<ClientResult> =>
+      session.send(
+        `SUBSCRIBE TO (${query})`,
+        { consistency: CONSISTENCY.one, pageSize: 1, pagingState: copy.pagingState },
+        node,
+      )
+    const roundsIn = async (ms: number): Promise<number> => {
+      let rounds = 0
+      for (const untilMs = clock.monotonicMs() + ms; clock.monotonicMs() < untilMs; rounds++)
+        for (const node of [1, 2]) copy.apply(await session.cluster.wait(request(node)))
+      return rounds
+    }
+    await roundsIn(3000)
+    expect(await roundsIn(5000)).toBeLessThan(20)
+    const begunMs = clock.monotonicMs()
+    const page = request(1)
+    await session.run("UPDATE k.t SET b = 7 WHERE p = 1")
+    copy.apply(await session.cluster.wait(page))
+    expect(copy.rows).toMatchObject([{ b: 7 }])
+    expect(clock.monotonicMs() - begunMs).toBeLessThan(100)
+  },
+)
+
+test.each(["ORDER BY e ANN OF [1, 0] LIMIT 1", "WHERE s = 1 ALLOW FILTERING"])(
+  "%s follows writes and expiry",
+  async (rest) => {
+    const session = await ViewSession.start(0, { nodes: 1 }, 1)
+    await session.run("CREATE TABLE k.e (p int, c int, s int STATIC, e vector<float, 2>, PRIMARY KEY (p, c))")
+    await session.run("CREATE INDEX ON k.e (e) USING 'sai'")
+    await session.run("INSERT INTO k.e (p, c) VALUES (1, 1)")
+    await session.cluster.sleep(5000)
+    const copy = new SubscriberCopy()
+    const next = async (): Promise<string[]> =>
+      copy.apply(
+        await session.run(`SUBSCRIBE TO (SELECT p, c FROM k.e ${rest}) WITH heartbeat = 1m`, {
+          consistency: CONSISTENCY.one,
+          pageSize: 1,
+          pagingState: copy.pagingState,
+        }),
+      )
+    expect(await next()).toEqual(["reset"])
+    await session.run("UPDATE k.e USING TTL 5 SET s = 1, e = [1, 0] WHERE p = 1 AND c = 1")
+    expect([await next(), await next()]).toEqual([["upsert"], ["delete"]])
+  },
+)
 
 test("a coordinator without a quorum reports it, and the same state resumes", async () => {
   const session = await ViewSession.start(1)

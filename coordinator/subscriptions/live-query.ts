@@ -52,6 +52,13 @@ export interface LiveQueryDeps {
 /** After a run, the query pauses for as long as the run took, within these bounds. */
 const MIN_PAUSE_MS = 15
 const MAX_PAUSE_MS = 250
+/**
+ * If a copy differs although no write was reported for QUIET_MS, coordinators probably disagree: their replicas differ,
+ * or the query selects now(). Runs for such copies are further apart, or a driver that alternates between coordinators
+ * would page without rest.
+ */
+const QUIET_MS = 1000
+const QUIET_PAUSE_MS = 400
 /** The query runs this often even without a notification. */
 const MAX_AGE_MS = 600_000
 /** A client whose copy is older than these results gets a reset. */
@@ -70,6 +77,8 @@ export class LiveQuery {
   #current: { state: string; fromSeconds: number; untilSeconds: number; untilMs: number } | null = null
   #timer: Timer | null = null
   #nextRunMs = 0
+  /** The start of the last run that followed a notification. */
+  #notifiedMs = 0
   #isRunning = false
   #isClosed = false
 
@@ -80,13 +89,17 @@ export class LiveQuery {
 
   add(page: PendingPage, nowMs: number, nowSeconds: number): void {
     this.pages.add(page)
-    page.isConfirmed = page.request.state === this.#current?.state && this.#isCurrent(nowMs, nowSeconds)
-    if (!page.isConfirmed) this.#schedule()
+    const isCurrent = this.#isCurrent(nowMs, nowSeconds)
+    page.isConfirmed = isCurrent && page.request.state === this.#current?.state
+    if (!isCurrent || this.#needsRun(page, nowMs)) this.#schedule()
   }
 
   /** Sends the heartbeats that are due by `dueMs`, and runs the query if time has outdated its result. */
   tick(dueMs: number, nowSeconds: number): void {
-    for (const page of this.pages) if (page.deadlineMs <= dueMs) this.hurry(page)
+    for (const page of this.pages) {
+      if (page.deadlineMs <= dueMs) this.hurry(page)
+      else if (this.#needsRun(page, dueMs)) this.#schedule()
+    }
     if (!this.#isCurrent(dueMs, nowSeconds)) this.#schedule()
   }
 
@@ -95,6 +108,7 @@ export class LiveQuery {
     page.deadlineMs = -Infinity
     const { subscription, state } = page.request
     if (page.isConfirmed) this.#take(page)?.respond(progressPage(subscription), state as string, [])
+    else this.#schedule()
   }
 
   fail(error: RequestError): void {
@@ -120,6 +134,12 @@ export class LiveQuery {
     return nowMs < untilMs && fromSeconds <= nowSeconds && nowSeconds < untilSeconds
   }
 
+  #needsRun({ isConfirmed, request, deadlineMs }: PendingPage, nowMs: number): boolean {
+    if (isConfirmed) return false
+    if (request.state === null || deadlineMs <= nowMs) return true
+    return nowMs < this.#notifiedMs + QUIET_MS || nowMs >= this.#nextRunMs + QUIET_PAUSE_MS
+  }
+
   #schedule(): void {
     if (this.#isRunning || this.#timer !== null || this.pages.size === 0) return
     const { clock } = this.#deps
@@ -135,6 +155,7 @@ export class LiveQuery {
     const begunMs = clock.monotonicMs()
     this.#isRunning = true
     this.#current = null
+    if (this.#watch.isStale) this.#notifiedMs = begunMs
     this.#watch.begin()
     try {
       const result = await first.request.read(this.#watch)
@@ -146,7 +167,7 @@ export class LiveQuery {
     this.#isRunning = false
     const endedMs = clock.monotonicMs()
     this.#nextRunMs = endedMs + Math.min(Math.max(endedMs - begunMs, MIN_PAUSE_MS), MAX_PAUSE_MS)
-    if (this.#watch.isStale || [...this.pages].some((page) => !page.isConfirmed)) this.#schedule()
+    if (this.#watch.isStale || [...this.pages].some((page) => this.#needsRun(page, endedMs))) this.#schedule()
   }
 
   #publish(subscription: Subscription, result: QueryResult, served: ReadonlySet<PendingPage>): void {
