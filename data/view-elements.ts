@@ -17,7 +17,7 @@ import { CELL_KIND, type Cell, type Row } from "./row.ts"
 import type { ColumnId, ColumnSchema, TableSchema, ViewUnnest } from "./schema.ts"
 import { unpackNullable } from "./types/collections.ts"
 import { ELEMENT_PATH, ELEMENT_VALUE, type UnnestShape, type ViewShape, viewShape } from "./view-shape.ts"
-import { baseKeyValues, columnValue, findCell, keyValue } from "./view-values.ts"
+import { baseKeyValues, findCell, inputValue, keyValue } from "./view-values.ts"
 
 /** Every entry holds the whole frozen collection, so the space grows with the product of these two. */
 export const MAX_FROZEN_ELEMENTS = 1000
@@ -68,7 +68,7 @@ export class RowElements {
     this.#keyed = keyed
     this.#unnest = unnest
     if (hasCells) return
-    const value = columnValue(base, shape, baseKeyValues(base, keyed), source, (id) => keyValue(row, null, id))
+    const value = inputValue(base, shape, baseKeyValues(base, keyed), source, (id) => keyValue(row, null, id))
     if (value === null || value.length === 0) this.#frozen = new Map()
     else if (hop !== undefined) this.#frozen = windowsOf(value, hop)
     else if (value.readInt32BE(0) > MAX_FROZEN_ELEMENTS || value.length > MAX_FROZEN_BYTES) {

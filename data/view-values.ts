@@ -5,7 +5,7 @@ import { partitionKeyValues } from "./partition-key.ts"
 import { shadows } from "./reconcile.ts"
 import type { Cell, Deletion, Row } from "./row.ts"
 import { MISSING_VALUE, decodeClustering } from "./row-format.ts"
-import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
+import type { ColumnId, ComputedColumn, TableSchema } from "./schema.ts"
 import { keyFormOf } from "./types/key-form.ts"
 import { FIRST_COMPUTED_ID, type ViewShape } from "./view-shape.ts"
 
@@ -50,15 +50,28 @@ export function columnValue(
   const computed = shape.computed.get(column) as ComputedColumn
   const values: Buffer[] = []
   for (const source of computed.sources) {
-    const value = columnValue(base, shape, primaryKey, source, cellValue)
+    const value = inputValue(base, shape, primaryKey, source, cellValue)
     if (value === null) return null
-    // The clusterings 1.5 and 1.50 are the same row, so compute from the key form. If they produced two view keys, no
-    // context cell would record that the row had left one of them.
-    const { kind, type } = base.columnById[source] as ColumnSchema
-    values.push(kind === "clustering" ? (keyFormOf(type)?.(value) ?? value) : value)
+    values.push(value)
   }
   assert(base.evaluatorOf !== null, "entries are made with a schema that can compute")
   return base.evaluatorOf(base, computed)(values)
+}
+
+/**
+ * Like `columnValue`, for a value that is computed with or unnested. The clusterings 1.5 and 1.50 are the same row, so
+ * both give the key form. If they produced two view keys, no context cell would record that the row had left one.
+ */
+export function inputValue(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  id: ColumnId,
+  cellValue: CellValue,
+): Buffer | null {
+  const value = columnValue(base, shape, primaryKey, id, cellValue)
+  const column = base.columnById[id]
+  return value !== null && column?.kind === "clustering" ? (keyFormOf(column.type)?.(value) ?? value) : value
 }
 
 /**

@@ -138,3 +138,13 @@ test("WITH CHECK, the inspector and REPAIR compare each element", async () => {
     ])
   expect(await scrub(cluster, "v", false)).toMatchObject(NOTHING_FOUND)
 })
+
+test("equal clusterings with different bytes have the same elements", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.u (p int, c frozen<list<decimal>>, body text, PRIMARY KEY (p, c))")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT e, p, c FROM k.u, UNNEST(c) AS x(e) PRIMARY KEY (e, p, c)")
+  await session.run("UPDATE k.u SET body = 'x' WHERE p = 1 AND c = [3.0]")
+  expect(await count(session)).toBe(1)
+  await session.run("UPDATE k.u SET body = null WHERE p = 1 AND c = [3.00]")
+  expect(await count(session)).toBe(0)
+})
