@@ -82,7 +82,7 @@ function fanOut({ view }: TableSchema): string {
   if (view?.unnest === undefined) return ""
   const { hop } = view.unnest
   if (hop === undefined) return ", once for each affected element"
-  return `, in up to ${counted(Math.ceil(hop.sizeMs / hop.slideMs), "window")} for each of the old and new times`
+  return `, once for each affected window (a row is in at most ${Math.ceil(hop.sizeMs / hop.slideMs)})`
 }
 
 function isIndexed(table: TableSchema, index: IndexSchema, key: Buffer, row: Row): boolean {

@@ -16,6 +16,8 @@ import { columnsIn, expressionCql, nodesIn, parseExpression, selectorName } from
 import { JoinScope } from "./join-scope.ts"
 import { rejectsNull } from "./null-inputs.ts"
 import { isElement } from "./element-columns.ts"
+import { isMultiCell } from "../../data/cql-type.ts"
+import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../data/view-elements.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 
@@ -56,6 +58,17 @@ export function viewWarnings(
       ...floorWarnings(grouped),
       ...sumWarnings(grouped),
     ]),
+  ]
+}
+
+/** Warns about the limits that a view puts on the frozen collection that it unnests. */
+export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema): string[] {
+  if (view?.written?.unnest === undefined || view.unnest === undefined || view.unnest.hop !== undefined) return []
+  const type = schema.tableById(view.baseTable)?.columnById[view.unnest.source]?.type
+  if (type !== undefined && isMultiCell(type)) return []
+  return [
+    `Materialized view '${name}' limits ${view.written.unnest.argument} to ${MAX_FROZEN_ELEMENTS} elements and ${MAX_FROZEN_BYTES / 1024} KiB: ` +
+      "larger writes are rejected, and larger existing values are left out. Non-frozen collections have no such limit",
   ]
 }
 

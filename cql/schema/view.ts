@@ -19,7 +19,7 @@ import { withJoinMasks, withMasksOf } from "./view-masks.ts"
 import { checkRules, withCurrentRules } from "./view-rules.ts"
 import { type ViewSelection, viewSelection } from "./view-selection.ts"
 import { type Unnesting, ViewSource } from "./view-source.ts"
-import { viewWarnings } from "./view-warnings.ts"
+import { unnestWarnings, viewWarnings } from "./view-warnings.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import {
   changed,
@@ -116,7 +116,11 @@ export function createView(
     )
     const draft = withTables(keyspace, maintained)
     const created = maintained[0] as TableDescriptor
-    const warnings = [...checkRules(draft, created), ...viewWarnings(definition, base, created, schema)]
+    const warnings = [
+      ...checkRules(draft, created),
+      ...viewWarnings(definition, base, created, schema),
+      ...unnestWarnings(created, schema),
+    ]
     const views = withCurrentRules(draft, created)
     const next = {
       ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))),
