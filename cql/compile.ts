@@ -111,7 +111,9 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
 function compileChecked(statement: SelectStatement, context: CompileContext): Plan {
   const { view } = findTable(statement.table, context)
   const base =
-    view === null || (view.groups ?? view.join) !== undefined ? null : context.schema.tableById(view.baseTable)
+    view === null || (view.groups ?? view.join ?? view.parts) !== undefined
+      ? null
+      : context.schema.tableById(view.baseTable)
   if (base === null)
     throw new InvalidRequestError("WITH CHECK is only supported on materialized views whose rows are rows of one table")
   const plan = compileSelect(statement, context)

@@ -170,8 +170,10 @@ export interface ViewDescriptor {
   readonly written?: WrittenView
   /** Set on a view with JOIN. The view itself stores the rows of the left side. */
   readonly join?: ViewJoin
+  /** The view's parts (view-parts.ts), except `join.right`. Other properties refer to them by index. */
+  readonly parts?: readonly ViewPart[]
   /**
-   * Set on a hidden view, to the id of the view that it belongs to: the join whose right side it holds, or the view
+   * Set on a hidden view, to the id of the view that it belongs to: the view of which it is a part, or the view
    * that it is a `copy` of. Operators see hidden views, but clients do not.
    */
   readonly partOf?: TableId
@@ -235,6 +237,12 @@ export interface ViewRanking {
   readonly filterText?: string
   /** Set if there is no PARTITION BY. The partition key is then a constant. */
   readonly isWhole?: true
+}
+
+export interface ViewPart {
+  /** A hidden view of `base`, or `base` itself if that is read directly. */
+  readonly table: TableId
+  readonly base: TableId
 }
 
 /** A rebuild fills a new copy of a view, the successor, and then briefly keeps the old one, the predecessor. */

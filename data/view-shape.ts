@@ -18,6 +18,7 @@ import type {
 import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
 import { ValueParts } from "./types/value-parts.ts"
+import { viewParts } from "./view-parts.ts"
 
 /** The first id for computed columns. It is above the 16-bit ids of stored columns. */
 export const FIRST_COMPUTED_ID = 0x10000
@@ -176,9 +177,9 @@ export function conditionColumn({ view, columns }: TableDescriptor): ColumnDescr
   return (view.join?.columns ?? columns).find(({ hidden }) => hidden === "condition") ?? null
 }
 
-/** Returns the ids of the view's base table and, for a join, of the right table. */
-export function baseTablesOf({ baseTable, join }: ViewDescriptor): TableId[] {
-  return [...new Set([baseTable, join?.rightTable ?? baseTable])]
+/** Returns the ids of the base tables of the view and its parts. */
+export function baseTablesOf(view: ViewDescriptor): TableId[] {
+  return [...new Set([view.baseTable, ...viewParts(view).map(({ base }) => base)])]
 }
 
 /**

@@ -1,7 +1,7 @@
-// The build status of a materialized view as reads see it. A join view may keep the rows of its right side in a second,
-// internal view. It then counts as built only when that view is built too.
+// The build status of a materialized view as reads see it. A view counts as built only when its hidden parts are too.
 import type { TableSchema } from "../../data/schema.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
+import { hasParts, hiddenPartIds } from "../../data/view-parts.ts"
 
 /** The status of the view's build on `node`, or null if that node has not started the build. */
 export function buildStatus(
@@ -10,7 +10,6 @@ export function buildStatus(
   node: number,
 ): "STARTED" | "SUCCESS" | null {
   const status = viewBuilds.get(id)?.get(node) ?? null
-  const join = view?.join
-  if (status !== "SUCCESS" || join === undefined || join.right === join.rightTable) return status
-  return viewBuilds.get(join.right)?.get(node) ?? "STARTED"
+  if (status !== "SUCCESS" || !hasParts(view)) return status
+  return hiddenPartIds(view).every((part) => viewBuilds.get(part)?.get(node) === "SUCCESS") ? "SUCCESS" : "STARTED"
 }

@@ -14,6 +14,7 @@ import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Access } from "./access.ts"
+import { hasParts } from "../../data/view-parts.ts"
 
 export interface ReadPlansDeps {
   readonly metadata: ClusterMetadata
@@ -63,8 +64,8 @@ export class ReadPlans {
   #schemaOfCopy({ schema, schemaDescriptor }: Snapshot, pagingState: Uint8Array): Schema | null {
     const copy = schema.tableById(tableOfPagingState(pagingState) ?? 0)
     if (copy === null || copy.view?.copy === undefined) return null
-    // The copy belongs to the internal view that stores the right side of a join. Clients never read that directly.
-    if (copy.view.join === undefined && schema.tableById(copy.view.partOf ?? 0)?.view?.join !== undefined) return null
+    // Clients never read the copy of a hidden part directly.
+    if (!hasParts(copy.view) && hasParts(schema.tableById(copy.view.partOf ?? 0)?.view)) return null
     let copySchema = this.#schemasOfCopies.get(copy)
     if (copySchema === undefined) {
       const keyspaces = schemaDescriptor.keyspaces

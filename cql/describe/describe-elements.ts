@@ -15,6 +15,7 @@ import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText, createViewText } from "./create-text-tables.ts"
 import { referencesUserType } from "../values/types.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
+import { hasParts } from "../../data/view-parts.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
@@ -123,10 +124,13 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
 
 /**
  * Returns all elements of a keyspace, each after those it depends on: the keyspace, its types, functions and
- * aggregates, each table with its indexes and views, and finally the views with JOIN.
+ * aggregates, each table with its indexes and views, and finally the views that may need several tables.
  */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
-  const joins = [...keyspace.tables.values()].filter((each) => each.view?.join !== undefined && !isHiddenView(each))
+  const all = [...keyspace.tables.values()]
+  const combined = all.filter((each) => hasParts(each.view) && !isHiddenView(each))
+  const roots = combined.filter(({ view }) => !combined.some(({ id }) => id === view?.written?.from))
+  const last = roots.flatMap((view) => [view, ...viewsOn(view, all)])
   return [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),
@@ -136,10 +140,10 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
       tableElements(
         keyspace,
         table,
-        table.views.filter((view) => !joins.includes(view)),
+        table.views.filter((view) => !last.includes(view)),
       ),
     ),
-    ...joins.map((view) => tableElement(keyspace, view)),
+    ...last.map((view) => tableElement(keyspace, view)),
   ]
 }
 

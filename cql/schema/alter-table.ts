@@ -46,7 +46,7 @@ import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { checkNoAlias, dependentViews } from "./view-dependencies.ts"
+import { checkNoAlias, dependentViews, storedParts } from "./view-dependencies.ts"
 import { withJoinMasks, withMasksOf } from "./view-masks.ts"
 import { withRenamedColumn } from "./view-renames.ts"
 import { WINDOW_END } from "./element-columns.ts"
@@ -310,8 +310,11 @@ function checkDroppable(
 
 function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: AlterTarget): TableDescriptor[] {
   const byName = visibleByName(table)
+  const withTexts = dependentViews(keyspace, table).flatMap((each) =>
+    storedParts(keyspace, each).filter((part) => part === each || part.view?.written !== undefined),
+  )
   // Rename the table's own columns in `byName`, to avoid copying all of them for each rename.
-  let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...dependentViews(keyspace, table)]
+  let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...withTexts]
   for (const { from, to } of alteration.columns) {
     const column = byName.get(from)
     // An unknown column is an error even with IF EXISTS.

@@ -45,7 +45,6 @@ export function alterView(
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
-    // A join may be stored as two views, one per side. Both get the new options.
     const parts = storedParts(found.keyspace, found.view).map((part) =>
       withMaintenance({ ...part, options }, statement.properties, nowMicros),
     )

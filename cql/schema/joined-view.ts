@@ -29,6 +29,7 @@ import { type JoinDefinition, type Output, joinDefinition } from "./join-definit
 import { type BySide, JoinScope, SIDES, qualifiedCql } from "./join-scope.ts"
 import { joinedColumnsWithForms } from "./keys-by-value.ts"
 import { userFunctionNames } from "./view-source.ts"
+import { asPart } from "./view-dependencies.ts"
 
 export interface JoinInput extends BySide<TableDescriptor> {
   readonly statement: CreateViewStatement
@@ -88,11 +89,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       apart,
     },
   }
-  // User-defined table names cannot contain a dollar sign, so the hidden view's name cannot collide with one.
-  return [
-    { ...left, view },
-    ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : []),
-  ]
+  return [{ ...left, view }, ...(isRightStored ? [asPart({ ...right, view: rightView }, left, "right")] : [])]
 }
 
 function checkTables({ statement, left, right }: JoinInput): void {

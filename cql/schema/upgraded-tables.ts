@@ -10,6 +10,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { directParts } from "../values/types.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 /**
  * Returns `next` with the flags that the change from `before` allows: `longKeys` on new views, and `keepsVectors` on
@@ -59,10 +60,10 @@ function markVectors(
   tables: readonly TableDescriptor[],
   keeps: (table: TableDescriptor) => boolean,
 ): TableDescriptor[] {
-  const keeping = new Set<TableId | undefined>()
+  const keeping = new Set<TableId>()
   for (const table of tables) if (table.view === null && keeps(table)) keeping.add(table.id)
   return tables.map((table) => {
-    const isKeeping = [table.id, table.view?.baseTable, table.view?.join?.rightTable].some((id) => keeping.has(id))
+    const isKeeping = (table.view === null ? [table.id] : baseTablesOf(table.view)).some((id) => keeping.has(id))
     return isKeeping && table.keepsVectors !== true ? { ...table, keepsVectors: true } : table
   })
 }

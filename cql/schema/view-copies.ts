@@ -2,8 +2,8 @@
 //
 // The successor `NAME$new` derives its rows by the current rules (view-rules.ts) and is built alongside the view. It
 // then takes over the view's name, and the old view is kept for a while as the predecessor `NAME$old`. A copy is
-// `partOf` the view that clients see, so it is hidden, and is dropped and authorized together with that view. A join
-// with a stored right side has a copy of each part, the left one first. Copies have their own table ids but share the
+// `partOf` the view that clients see, so it is hidden, and is dropped and authorized together with that view. Each of
+// its hidden parts is copied too. Copies have their own table ids but share the
 // view's UUID, which is the only identity that clients see.
 import type {
   KeyspaceDescriptor,
@@ -17,7 +17,7 @@ import { isHiddenView } from "../../data/shown-table.ts"
 import { storedParts } from "./view-dependencies.ts"
 import { withCurrentRules } from "./view-rules.ts"
 
-/** The tables that store one view: the view itself and, for some joins, the hidden right side. */
+/** The tables that store one view: the view itself and its hidden parts. */
 export type Parts = readonly TableDescriptor[]
 
 const SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$new", predecessor: "$old" }
@@ -48,12 +48,15 @@ export function asCopy(parts: Parts, owner: TableId, copy: ViewCopy): TableDescr
 
 /** Returns the parts of a visible view with the given table ids, and updates the references between the parts. */
 export function renumbered(parts: Parts, ids: readonly TableId[]): TableDescriptor[] {
-  const [left, right] = ids as [TableId, TableId | undefined]
+  const idOf = (id: TableId): TableId => ids[parts.findIndex((part) => part.id === id)] ?? id
   return parts.map((part, index) => {
     const view = part.view as ViewDescriptor
-    if (index > 0) return { ...part, id: right as TableId, view: { ...view, partOf: left } }
-    const join = view.join === undefined || right === undefined ? {} : { join: { ...view.join, right } }
-    return { ...part, id: left, view: { ...view, ...join } }
+    const references = {
+      ...(index === 0 ? {} : { partOf: ids[0] as TableId }),
+      ...(view.join === undefined ? {} : { join: { ...view.join, right: idOf(view.join.right) } }),
+      ...(view.parts === undefined ? {} : { parts: view.parts.map((each) => ({ ...each, table: idOf(each.table) })) }),
+    }
+    return { ...part, id: idOf(part.id), view: { ...view, ...references } }
   })
 }
 
@@ -68,11 +71,11 @@ export function withReplaced(keyspace: KeyspaceDescriptor, removed: Parts, added
  * predecessor. Views that select from `current` are redirected to `next`.
  */
 export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, next: Parts): KeyspaceDescriptor {
-  const [from, to] = [current[0]?.id, next[0]?.id] as [TableId, TableId]
-  const added = [...next, ...asCopy(current, to, "predecessor")]
+  const added = [...next, ...asCopy(current, next[0]?.id as TableId, "predecessor")]
   const tables = withReplaced(keyspace, [...current, ...next], added).tables.map((table) => {
     const { view } = table
-    if (view?.written?.from !== from) return table
+    const to = next[current.findIndex(({ id }) => id === view?.written?.from)]?.id
+    if (view?.written === undefined || to === undefined) return table
     return { ...table, view: { ...view, written: { ...view.written, from: to } } }
   })
   return { ...keyspace, tables }

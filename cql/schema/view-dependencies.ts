@@ -16,6 +16,8 @@ import { parseWhere } from "../language/parse-relations.ts"
 import { TokenStream } from "../language/token-stream.ts"
 import { referencesUserType } from "../values/types.ts"
 import { columnsIn, nodesIn, parseExpression } from "../select/expression-tree.ts"
+import { hiddenPartIds } from "../../data/view-parts.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 /**
  * Returns the views that read the table or, if `column` is given, that column. A view that is hidden from clients, such
@@ -31,7 +33,7 @@ export function dependentViews(
     // whose cells only keep a view row alive (`virtual`).
     const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
     const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
-    if (column === undefined) return held !== null || joined !== null
+    if (column === undefined) return baseTablesOf(view).includes(table.id)
     return (
       (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
     )
@@ -49,14 +51,23 @@ export function tableWithId(keyspace: KeyspaceDescriptor, id: TableId): TableDes
   return tables.get(id) as TableDescriptor
 }
 
-/** Returns the view, followed by the hidden right side of its join if it has one. */
+/** Returns the view, followed by its hidden parts. */
 export function storedParts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
-  const join = table.view?.join
-  return join === undefined || join.right === join.rightTable ? [table] : [table, tableWithId(keyspace, join.right)]
+  return [table, ...hiddenPartIds(table.view).map((id) => tableWithId(keyspace, id))]
+}
+
+/** Makes a new view a hidden part of `owner`. Users' table names have no dollar sign, so its name is free. */
+export function asPart(part: TableDescriptor, owner: TableDescriptor, suffix: string): TableDescriptor {
+  return { ...part, name: `${owner.name}$${suffix}`, view: { ...(part.view as ViewDescriptor), partOf: owner.id } }
+}
+
+/** Returns the name under which clients know a view or a hidden part. */
+function shownName(name: string): string {
+  return name.split("$")[0] as string
 }
 
 /**
- * Returns the view and all hidden views that belong to it: the right side of a join, and the copies made by a rebuild.
+ * Returns the view and all hidden views that belong to it: its parts, and the copies made by a rebuild.
  */
 export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
   return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
@@ -66,10 +77,10 @@ export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): 
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
   const names = keyspace.tables
     .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
-    .map(({ name }) => name)
+    .map(({ name }) => shownName(name))
   if (names.length === 0) return
   throw new InvalidRequestError(
-    `Cannot drop a materialized view when materialized views still depend on it (${names.join(", ")})`,
+    `Cannot drop a materialized view when materialized views still depend on it (${[...new Set(names)].join(", ")})`,
   )
 }
 
@@ -83,7 +94,7 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
   for (const { name, view } of views) {
     if (view?.written?.unnest?.names.includes(column) === true && hasTableColumnNames(view.written.from))
       throw new InvalidRequestError(
-        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${name} adds a column of that name`,
+        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${shownName(name)} adds a column of that name`,
       )
     if (
       view?.written === undefined ||
@@ -94,7 +105,7 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
       continue
     if (!namesInWhere(view).includes(column)) continue
     throw new InvalidRequestError(
-      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`,
+      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${shownName(name)} has a condition on an alias of that name`,
     )
   }
 }
@@ -140,7 +151,7 @@ export function checkTypeChange(
     const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
     if (losesField || showsFields || keys.some(uses)) {
       throw new InvalidRequestError(
-        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${name} computes a column from its fields`,
+        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${shownName(name)} computes a column from its fields`,
       )
     }
   }

@@ -17,6 +17,7 @@ import { durationMs } from "../values/duration-text.ts"
 import { findTable } from "../terms/find-table.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext } from "../terms/term.ts"
+import { hasParts } from "../../data/view-parts.ts"
 
 const WAIT_TIMEOUT_MS = 60_000
 const JOB_TIMEOUT_MS = 3_600_000
@@ -99,11 +100,11 @@ function compileScope(
     ),
   )
   const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
-  const isJoin = view.view?.join !== undefined
-  const table = isJoin ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
+  const isCombined = hasParts(view.view)
+  const table = isCombined ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
   const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
-  // A join can be scoped only by its partition key, because that is all that its two sides share.
-  if (isJoin && where.clustering.length + where.filters.length + where.conditions.length > 0) {
+  // The partition key is all that a view's parts are sure to share.
+  if (isCombined && where.clustering.length + where.filters.length + where.conditions.length > 0) {
     throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
   }
   if (where.filters.length + where.conditions.length > 0 || where.usesIndex) {

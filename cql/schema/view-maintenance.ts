@@ -8,6 +8,7 @@ import type { Property } from "../language/ast-schema.ts"
 import { durationMs } from "../values/duration-text.ts"
 import { Properties } from "./properties.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
+import { featureWithParts, hasParts } from "../../data/view-parts.ts"
 
 const NAMES: ReadonlySet<string> = new Set([
   "synchronous_updates",
@@ -60,9 +61,10 @@ export function withMaintenance(
         ? Math.floor(nowMicros / 1e6)
         : before.sinceSeconds,
   }
-  if (table.view.join !== undefined && (refresh !== "immediate" || maintenance.isDeferred)) {
+  if (hasParts(table.view) && (refresh !== "immediate" || maintenance.isDeferred)) {
+    const verb = table.view.join === undefined ? "combined" : "joined"
     throw new ConfigurationError(
-      "A materialized view with JOIN is joined when it is read: it needs refresh = 'immediate' and build = 'immediate'",
+      `A materialized view with ${featureWithParts(table.view)} is ${verb} when it is read: it needs refresh = 'immediate' and build = 'immediate'`,
     )
   }
   if (refresh !== "immediate" && maintenance.isSynchronous)
@@ -79,6 +81,10 @@ export function withMaintenance(
  */
 function checkRewritable(table: TableDescriptor): void {
   const { join, groups, ranking, unnest, computed = [] } = table.view as ViewDescriptor
+  if (table.view?.parts !== undefined)
+    throw new ConfigurationError(
+      `query_rewrite is not supported with ${featureWithParts(table.view)}: name the view in the query`,
+    )
   if (unnest !== undefined)
     throw new ConfigurationError("query_rewrite is not supported with UNNEST or windows: name the view in the query")
   if (ranking !== undefined)

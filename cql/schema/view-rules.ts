@@ -18,7 +18,7 @@ import { storedParts, tableWithId } from "./view-dependencies.ts"
 const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
- * Returns the view's parts (the view itself, and the stored right side of a join) under the current rules. Parts that
+ * Returns the view and its hidden parts under the current rules. Parts that
  * need no change are returned as the same objects.
  * REQUIRES: the keyspace contains the view.
  */
@@ -32,9 +32,14 @@ export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescr
     const { byValue } = joinedColumns(keyspace, table)
     return storedParts(keyspace, table).map((part) => stamped(withPartitionKeyByValue(part, byValue), part))
   }
-  const filtered = withNotNullFilters(keyspace, table)
-  const base = tableWithId(keyspace, view.baseTable)
-  return [stamped(view.groups === undefined ? filtered : withGroupsByValue(filtered, base), table)]
+  return storedParts(keyspace, table).map((part) => {
+    const { baseTable, groups } = part.view as ViewDescriptor
+    const filtered = withNotNullFilters(keyspace, part)
+    return stamped(
+      groups === undefined ? filtered : withGroupsByValue(filtered, tableWithId(keyspace, baseTable)),
+      part,
+    )
+  })
 }
 
 /**

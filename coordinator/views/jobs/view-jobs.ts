@@ -20,6 +20,7 @@ import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
 import { deferredError, waitForView } from "./view-wait.ts"
+import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
@@ -163,8 +164,11 @@ export class ViewJobs {
     if (job.kind === "build" && view?.copy !== undefined) {
       throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
     }
-    if (job.kind === "build" && (view?.join ?? view?.partOf) !== undefined) {
-      throw new InvalidRequestError("A view with JOIN cannot be deferred: pause its build, or drop the view")
+    const owner = this.#deps.metadata.current().schema.tableById(view?.partOf ?? 0)?.view ?? view ?? null
+    if (job.kind === "build" && owner !== null && hasParts(owner)) {
+      throw new InvalidRequestError(
+        `A view with ${featureWithParts(owner)} cannot be deferred: pause its build, or drop the view`,
+      )
     }
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
   }

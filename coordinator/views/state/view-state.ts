@@ -4,6 +4,7 @@ import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
+import { hiddenPartIds } from "../../../data/view-parts.ts"
 
 export function allViews({ schema }: Snapshot): TableSchema[] {
   const all: TableSchema[] = []
@@ -16,13 +17,9 @@ export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableS
   return view === null ? null : schema.tableById(view.baseTable)
 }
 
-/**
- * Returns the tables that store the view's rows: the view itself and, for a join that has one, the hidden view that
- * stores its right side.
- */
+/** Returns the tables that store the view's rows: the view itself and its hidden parts. */
 export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchema[] {
-  const right = view.view?.join === undefined ? null : schema.tableById(view.view.join.right)
-  return right?.kind === "view" ? [view, right] : [view]
+  return [view, ...hiddenPartIds(view.view).flatMap((id) => schema.tableById(id) ?? [])]
 }
 
 /**
