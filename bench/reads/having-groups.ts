@@ -25,7 +25,7 @@ export const workload: ReadsWorkload = {
     await bench.execute(
       `CREATE MATERIALIZED VIEW atlas.countries AS SELECT country, ${aggregates} FROM atlas.cities GROUP BY country`,
     )
-    await bench.execute("WAIT FOR VIEW atlas.countries")
+    await bench.execute("WAIT FOR VIEW atlas.countries USING TIMEOUT 9m")
     await bench.settle()
     const threshold = bench.scaled(200_000_000)
     const having = () => bench.execute(`SELECT * FROM atlas.countries HAVING people > ${threshold}`)
