@@ -3,7 +3,8 @@ import { strictEqual } from "node:assert"
 import { types } from "cassandra-driver"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
-const { one, quorum } = types.consistencies
+const PER_WRITE = 100
+const { one, quorum, all } = types.consistencies
 
 export const workload: ReadsWorkload = {
   nodes: 3,
@@ -13,8 +14,11 @@ export const workload: ReadsWorkload = {
     await bench.execute("CREATE TABLE bench.users (id int PRIMARY KEY, followers set<text>, name text)")
     for (const size of sizes) {
       await bench.execute(`INSERT INTO bench.users (id, name) VALUES (${size}, 'Ada')`)
-      const query = `UPDATE bench.users SET followers = followers + {?} WHERE id = ${size}`
-      await bench.fill({ query, values: `s${size}` }, size)
+      const query = `UPDATE bench.users SET followers = followers + ? WHERE id = ${size}`
+      for (let first = 0; first < size; first += PER_WRITE) {
+        const added = Array.from({ length: Math.min(PER_WRITE, size - first) }, (_, index) => `user ${first + index}`)
+        await bench.client.execute(query, [added], { prepare: true, consistency: all })
+      }
     }
     for (const place of bench.isCassandra ? ["memtable"] : ["memtable", "SSTable"]) {
       if (place === "SSTable") await bench.nodetool("flush")
