@@ -26,7 +26,10 @@ export const workload: ReadsWorkload = {
       for (const [level, consistency] of Object.entries({ ONE: one, QUORUM: quorum })) {
         for (const size of sizes) {
           const query = `SELECT name FROM bench.users WHERE id = ${size}`
-          await bench.concurrent(`${size} elements, ${place}, ${level}`, { query, values: "" }, consistency)
+          const what = `${size} elements, ${place}, ${level}`
+          // Concurrent reads of the large row can time out on Cassandra.
+          if (bench.isCassandra && size > 10) await bench.repeated(what, () => bench.execute(query, consistency))
+          else await bench.concurrent(what, { query, values: "" }, consistency)
           strictEqual((await bench.execute(query, consistency))[0]?.["name"], "Ada")
         }
       }

@@ -1,5 +1,6 @@
 // Filters the 246 countries of the sample data (135,000 cities) by population, on three nodes at QUORUM.
 import { deepStrictEqual } from "node:assert"
+import { types } from "cassandra-driver"
 import { type City, createAtlas, readCities } from "../../cli/local/atlas.ts"
 import { loadCities } from "../../cli/local/load-cities.ts"
 import type { ReadsWorkload } from "../reads-bench.ts"
@@ -30,6 +31,8 @@ export const workload: ReadsWorkload = {
     const threshold = bench.scaled(200_000_000)
     const having = () => bench.execute(`SELECT * FROM atlas.countries HAVING people > ${threshold}`)
     await bench.once("first HAVING query", having)
+    // A read at QUORUM fills the caches of only two replicas.
+    await bench.execute("SELECT * FROM atlas.countries", types.consistencies.all)
     await bench.repeated("HAVING query", having)
     await bench.repeated("sum over the table", () => bench.execute(`SELECT ${aggregates} FROM atlas.cities`))
     const totals = new Map<string, number>()
