@@ -55,6 +55,14 @@ const CAMPAIGNS: readonly Campaign[] = [
     }),
   },
   {
+    name: "views against SQLite",
+    file: "cluster-tests/sql-views",
+    unit: "seeds",
+    perRound: 10,
+    isInLedger: true,
+    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
+  },
+  {
     name: "drawn scenarios",
     file: "simulation/scenario/simulate.test.ts",
     unit: "seeds",
