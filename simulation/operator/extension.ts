@@ -7,6 +7,8 @@ export interface Extension {
   /** Sends a statement through a serving machine, as part of the clients' traffic. Time does not jump meanwhile. */
   step(machine: Machine): Promise<void>
   beforeOperation(): Promise<void>
+  /** Called when all disks have been restored from copies, and the cluster has settled. */
+  afterRestore(): Promise<void>
   /**
    * Called when all faults and operations have ended and the clients have stopped. It replaces the last pause of the
    * run, during which background repair could hide what the extension looks for.

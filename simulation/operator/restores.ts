@@ -77,6 +77,7 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
   for (const machine of order) await operator.start(machine, oneIn(random, 4))
   await operator.checkSettled()
   supervisor.restored.clear()
+  if (operator.traffic.extension !== null) await operator.traffic.extension.afterRestore()
   return true
 }
 

@@ -95,6 +95,15 @@ class ViewWorkload implements Extension {
     await injectFaults(this.#operator, this.#environment, this.#random)
   }
 
+  /** Follows docs/operations/recovery.md: a newer copy can have view rows whose base rows no copy has. */
+  async afterRestore(): Promise<void> {
+    const rows = await this.#session.rows("SELECT view_name FROM system_schema.views WHERE keyspace_name = 'ks'")
+    for (const { name } of [...this.#early, ...this.#late]) {
+      if (!rows.some((row) => row["view_name"] === name)) continue
+      await this.#session.run([`WAIT FOR VIEW ${name} USING TIMEOUT 10m`, `REPAIR MATERIALIZED VIEW ${name}`])
+    }
+  }
+
   async check(): Promise<void> {
     const set = this.#set
     this.#operator.world.note("compare the views with SQLite")
