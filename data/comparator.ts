@@ -2,8 +2,8 @@
 //
 // 1. A clustering holds one protocol [bytes] value per column (row-format.ts); a prefix holds fewer. Components are
 //    compared in order. If one side runs out of components, the two compare equal, so a prefix matches every clustering
-//    that starts with it. A missing component (length -1, in compact tables) sorts before every value, even in a
-//    descending column.
+//    that starts with it. A missing component (length -1, in compact tables and LEFT JOINs) sorts before every value,
+//    even in a descending column.
 // 2. A reversed (DESC) column inverts the order.
 // 3. Most tables have one clustering column. They get a specialized comparator without the loop over columns.
 // 4. A view must distinguish its rows as the base table does. In a base partition key, 1.5 and 1.50 are two partitions,
@@ -42,8 +42,12 @@ export function clusteringComparator(
     for (let index = 0; index < last && aAt < aTo && bAt < bTo; index++) {
       const aSize = int32At(a, aAt)
       const bSize = int32At(b, bAt)
-      // At least one side lacks this component, and therefore all later ones.
-      if ((aSize | bSize) < 0) return (aSize < 0 ? 0 : 1) - (bSize < 0 ? 0 : 1)
+      if ((aSize | bSize) < 0) {
+        if (aSize !== bSize) return aSize < 0 ? -1 : 1
+        aAt += 4
+        bAt += 4
+        continue
+      }
       const aEnd = aAt + 4 + aSize
       const bEnd = bAt + 4 + bSize
       const order = (compares[index] as ValueComparator)(a, aAt + 4, aEnd, b, bAt + 4, bEnd)

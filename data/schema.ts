@@ -34,9 +34,9 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
  * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
  * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
- * "rank" is the unselected rank of a top-N view, or its condition on ranked rows.
+ * "rank" is the unselected rank of a top-N view, or its condition on ranked rows. "match" is the ON of a LEFT JOIN.
  */
-export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank"
+export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank" | "match"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId
@@ -248,7 +248,8 @@ export interface ViewPart {
 /** A rebuild fills a new copy of a view, the successor, and then briefly keeps the old one, the predecessor. */
 export type ViewCopy = "successor" | "predecessor"
 
-export type JoinSide = "left" | "right"
+/** A table of a join. Those after the first two are numbered from 2 (join-sides.ts). */
+export type JoinSide = "left" | "right" | number
 
 export interface ViewJoin {
   /** True for a LEFT JOIN. */
@@ -260,10 +261,14 @@ export interface ViewJoin {
    */
   readonly right: TableId
   /** The names of the two tables in the view's CQL text. */
-  readonly aliases: Readonly<Record<JoinSide, string>>
+  readonly aliases: Readonly<Record<"left" | "right", string>>
   /** The FROM and ON clauses, as CQL text. */
   readonly from: string
   readonly on: string
+  /** The joins after the first. Each is stored in the element of the view's `parts` that has the same index. */
+  readonly further?: readonly (Pick<ViewJoin, "isOuter" | "from" | "on"> & { readonly alias: string })[]
+  /** For a LEFT JOIN whose ON is tested when reading: the computed column that is true if the side's row matches. */
+  readonly matches?: readonly { readonly side: number; readonly column: ColumnId }[]
   /** The columns that readers see, described like those of a table. A column's id is its index in this array. */
   readonly columns: readonly ColumnDescriptor[]
   /** For each of `columns` that is not computed, in order: its id (`shown`), and the side and column that store it. */

@@ -17,6 +17,7 @@ import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
 import { rankingText } from "./create-text-ranking.ts"
 import { fromText } from "../schema/from-text.ts"
+import { joinCql } from "../../data/join-sides.ts"
 
 const INDENT = "    "
 /** Cassandra's warning for COMPACT STORAGE tables. DESCRIBE prints it although CREATE TABLE accepts such tables. */
@@ -101,7 +102,7 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
-    `${INDENT}FROM ${join === undefined ? fromText(tableName(base), view.view as ViewDescriptor) : `${join.from} ON ${join.on}`}`,
+    `${INDENT}FROM ${join === undefined ? fromText(tableName(base), view.view as ViewDescriptor) : joinCql(join)}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
     ...(ranking === null ? [] : [`${INDENT}QUALIFY ${ranking.qualify}`]),
     ...keyClauses(clientSchema, groups).map((clause) => `${INDENT}${clause}`),

@@ -107,14 +107,21 @@ export interface DropTableStatement {
  */
 export const QUALIFIER_MARK = "\u0000"
 
+/** A chain of joins, which are applied from left to right. */
 export interface JoinClause {
+  readonly leftAlias: string | null
+  readonly steps: readonly JoinStep[]
+  /** The `t` of `t.*` in the select list. */
+  readonly starred?: string
+}
+export interface JoinStep {
   /** True for LEFT JOIN. */
   readonly isOuter: boolean
-  readonly leftAlias: string | null
   readonly table: TableName
-  readonly rightAlias: string | null
-  /** The pairs of columns that the ON clause requires to be equal. */
-  readonly on: readonly (readonly [string, string])[]
+  readonly alias: string | null
+  /** Null after a comma, and with CROSS JOIN or USING. */
+  readonly on: Selectable | null
+  readonly using?: readonly string[]
 }
 /** The SELECT of a view definition. */
 export interface ViewQuery {

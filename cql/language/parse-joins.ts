@@ -1,40 +1,66 @@
 // Parses JOIN in a view definition, and suggests alternatives for SQL features that views do not support.
 import { SyntaxError } from "../errors.ts"
-import { QUALIFIER_MARK, type ViewQuery } from "./ast-schema.ts"
+import { QUALIFIER_MARK, type JoinStep, type ViewQuery } from "./ast-schema.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import type { Selectable } from "./ast-terms.ts"
+import { allOf, sqlNode } from "./conditions.ts"
+import { parseSelectable } from "./parse-selectables.ts"
 
 /** Keywords that may follow a table name. They are read as an alias only after AS. */
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
 const CLAUSE_WORDS = ["group", "having", "qualify", "offset", "fetch", "union", "intersect", "except"]
 
-/**
- * Parses what follows FROM: either `s [[AS] a]`, or
- * `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND ...]`.
- */
+/** Parses what follows FROM: `s [[AS] a]`, and its joins. Only the SQL grammar allows more than one. */
 export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
   const endsSubquery = stream.isSymbol(")")
   const leftAlias = takeAlias(stream)
-  const isOuter = stream.takeWord("left")
-  stream.takeWord(isOuter ? "outer" : "inner")
-  if (!stream.takeWord("join")) {
+  const steps: JoinStep[] = []
+  for (let step = takeJoin(stream); step !== null; step = stream.isSql ? takeJoin(stream) : null) steps.push(step)
+  if (steps.length === 0) {
     stream.reset(start)
     if (!stream.isSql || (leftAlias === null && !endsSubquery)) return { baseTable: parseTableName(stream) }
     return { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
   }
-  const table = parseQualifiedName(stream, "table")
-  const rightAlias = takeAlias(stream)
+  return { baseTable, join: { leftAlias, steps } }
+}
+
+/** Parses `[INNER | LEFT [OUTER]] JOIN t [[AS] b] {ON ... | USING (...)}`, or `{, | CROSS JOIN} t [[AS] b]`. */
+function takeJoin(stream: TokenStream): JoinStep | null {
+  if (stream.isSql && (stream.takeSymbol(",") || stream.takeWords("cross", "join"))) {
+    const table = parseQualifiedName(stream, "table")
+    return { isOuter: false, table, alias: takeLastAlias(stream).alias ?? null, on: null }
+  }
+  const start = stream.at
+  const isOuter = stream.takeWord("left")
+  stream.takeWord(isOuter ? "outer" : "inner")
+  if (!stream.takeWord("join")) {
+    stream.reset(start)
+    return null
+  }
+  const step = { isOuter, table: parseQualifiedName(stream, "table"), alias: takeAlias(stream) }
+  if (stream.isSql && stream.takeWord("using")) {
+    stream.expectSymbol("(")
+    const using = stream.list(() => stream.identifier())
+    stream.expectSymbol(")")
+    return { ...step, on: null, using }
+  }
   stream.expectWord("on")
-  const on: [string, string][] = []
+  return { ...step, on: stream.isSql ? parseSelectable(stream) : parseEqualities(stream) }
+}
+
+function parseEqualities(stream: TokenStream): Selectable {
+  const column = (): Selectable => ({ kind: "column", name: parseQualifiedColumn(stream) })
+  const equalities: Selectable[] = []
   do {
-    const first = parseQualifiedColumn(stream)
+    const first = column()
     stream.expectSymbol("=")
-    on.push([first, parseQualifiedColumn(stream)])
+    equalities.push(sqlNode("=", [first, column()]))
   } while (stream.takeWord("and"))
-  return { baseTable, join: { isOuter, leftAlias, table, rightAlias, on } }
+  return allOf(equalities)
 }
 
 /** Parses an optional alias at the end of FROM. */
@@ -111,6 +137,17 @@ const COMMON_ADVICE: Advice = [
   ],
   [/ right( outer)? join /, "Materialized views cannot have RIGHT JOIN: swap the tables and use LEFT JOIN"],
   [/ full( outer)? join /, "Materialized views cannot have FULL JOIN: make two views with LEFT JOIN"],
+]
+
+const SQL_JOIN_ADVICE: Advice = [
+  [
+    / natural( \w+){0,2} join /,
+    "Materialized views cannot have NATURAL JOIN: name the columns with JOIN ... USING (x)",
+  ],
+  [/ join /, "A join is written FROM a [LEFT] JOIN b ON a.x = b.y [AND ...] [[LEFT] JOIN ...] [WHERE ...]"],
+]
+
+const CQL_JOIN_ADVICE: Advice = [
   [/ join .* join /, "A materialized view joins two tables: make a view for each pair"],
   [
     / join | from \w+( \. \w+)?( as)?( \w+)? , /,
@@ -127,7 +164,8 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
   for (stream.reset(start); stream.kind() !== TOKEN.end; stream.next()) {
     tokenText += stream.kind() === TOKEN.word || stream.kind() === TOKEN.symbol ? `${stream.text()} ` : "_ "
   }
-  const advice = [...(stream.isSql ? SQL_ADVICE : CQL_ADVICE), ...COMMON_ADVICE].find(([pattern]) =>
+  const ofJoins = stream.isSql ? SQL_JOIN_ADVICE : CQL_JOIN_ADVICE
+  const advice = [...(stream.isSql ? SQL_ADVICE : CQL_ADVICE), ...COMMON_ADVICE, ...ofJoins].find(([pattern]) =>
     pattern.test(tokenText),
   )
   return advice === undefined ? error : new SyntaxError(`${error.message}. ${advice[1]}`)

@@ -25,23 +25,27 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
   stream.expectWord("from")
   const from: From =
     stream.isSql && stream.isSymbol("(") ? parseSubquery(stream) : (parseUnnestedFrom(stream) ?? parseFrom(stream))
-  if (starred !== null && (from.join !== undefined || starred !== (from.alias ?? from.baseTable.name)))
+  if (starred !== null && from.join === undefined && starred !== (from.alias ?? from.baseTable.name))
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
   const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
+  const join = starred === null || from.join === undefined ? {} : { join: { ...from.join, starred } }
   const unnest =
     starred === null || from.unnest?.alias === undefined
       ? {}
       : { unnest: { ...from.unnest, isOutsideStar: true as const } }
-  return { ...distinct, ...selection, ...from, ...unnest, where, groupBy, ...having, ...ranking }
+  return { ...distinct, ...selection, ...from, ...join, ...unnest, where, groupBy, ...having, ...ranking }
 }
 
 /** Returns the tables and views that a query and its subqueries select from. */
 export function tablesIn({ subquery, baseTable, join }: ViewQuery): TableName[] {
-  return [...(subquery === undefined ? [baseTable] : tablesIn(subquery)), ...(join === undefined ? [] : [join.table])]
+  return [
+    ...(subquery === undefined ? [baseTable] : tablesIn(subquery)),
+    ...(join?.steps ?? []).map(({ table }) => table),
+  ]
 }
 
 function parseDistinctOn(stream: TokenStream): Pick<ViewQuery, "distinctOn"> {

@@ -68,14 +68,14 @@ export function withKeyPrefixByValue(
 
 /**
  * Returns the join columns whose type has several encodings of one value, split by how they are compared. The ids are
- * valid in the rows of both sides. A column is joined by bytes if it is in the partition key of either table, because
+ * valid in the rows of all sides. A column is joined by bytes if it is in the partition key of any table, because
  * WHERE compares it that way there.
  */
-export function joinedColumnsWithForms(left: Side, right: Side): { byValue: ColumnId[]; byBytes: ColumnId[] } {
-  const ids = left.rows.columns
+export function joinedColumnsWithForms(sides: readonly Side[]): { byValue: ColumnId[]; byBytes: ColumnId[] } {
+  const ids = (sides[0] as Side).rows.columns
     .filter(({ kind, type }) => kind === "partition_key" && keyFormOf(type) !== null)
     .map(({ id }) => id)
-  const isByBytes = (id: ColumnId): boolean => holdsPartitionKey(left, id) || holdsPartitionKey(right, id)
+  const isByBytes = (id: ColumnId): boolean => sides.some((side) => holdsPartitionKey(side, id))
   return { byValue: ids.filter((id) => !isByBytes(id)), byBytes: ids.filter(isByBytes) }
 }
 

@@ -18,6 +18,7 @@ import { referencesUserType } from "../values/types.ts"
 import { columnsIn, nodesIn, parseExpression } from "../select/expression-tree.ts"
 import { hiddenPartIds } from "../../data/view-parts.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
+import { joinSides, sideIndex } from "../../data/join-sides.ts"
 
 /**
  * Returns the views that read the table or, if `column` is given, that column. A view that is hidden from clients, such
@@ -28,17 +29,18 @@ export function dependentViews(
   table: TableDescriptor,
   column?: ColumnDescriptor,
 ): TableDescriptor[] {
-  const reads = (view: ViewDescriptor): boolean => {
+  const reads = (id: TableId, view: ViewDescriptor): boolean => {
     // A view also depends on the unselected columns that it stores: those in its key or filters (`context`), and those
     // whose cells only keep a view row alive (`virtual`).
     const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
-    const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
+    const isDirect = joinSides({ id, view }).map((side, index) => index > 0 && side.table === table.id)
+    const joined = isDirect.includes(true) ? view.join?.origins.filter(({ side }) => isDirect[sideIndex(side)]) : null
     if (column === undefined) return baseTablesOf(view).includes(table.id)
     return (
       (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
     )
   }
-  const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(view) ? [view.partOf ?? id] : []))
+  const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(id, view) ? [view.partOf ?? id] : []))
   return keyspace.tables.filter(({ id }) => ids.includes(id))
 }
 

@@ -11,6 +11,7 @@ import type {
 } from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 import { isElement } from "./element-columns.ts"
+import { joinSides, sideIndex } from "../../data/join-sides.ts"
 
 const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
 
@@ -42,24 +43,21 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
 }
 
 /**
- * Returns the keyspace with the column masks of each join updated from its two sides. A join column is masked if it is
- * masked on either side.
+ * Returns the keyspace with the column masks of each join updated from its sides. A join column is masked if it is
+ * masked on any side.
  */
 export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
   const tables = keyspace.tables.map((table) => {
     if (table.view?.join === undefined) return table
     const { join } = table.view
-    const sides = {
-      left: table.columns,
-      right: (keyspace.tables.find(({ id }) => id === join.right) as TableDescriptor).columns,
-    }
-    const joined = [...sides.left, ...sides.right].filter(
-      ({ kind, mask }) => kind === "partition_key" && mask !== undefined,
+    const sides = joinSides(table).map(
+      (side) => (keyspace.tables.find(({ id }) => id === side.table) as TableDescriptor).columns,
     )
-    const byId = { left: columnsById(sides.left), right: columnsById(sides.right) }
+    const joined = sides.flat().filter(({ kind, mask }) => kind === "partition_key" && mask !== undefined)
+    const byId = sides.map(columnsById)
     const masks = new Map(
       join.origins.map(({ shown, side, stored }) => {
-        const { kind, position, mask } = byId[side].get(stored) as ColumnDescriptor
+        const { kind, position, mask } = byId[sideIndex(side)]?.get(stored) as ColumnDescriptor
         return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
       }),
     )

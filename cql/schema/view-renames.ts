@@ -10,6 +10,7 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { renameInHaving, renameInWhereClause, renameQualified } from "./where-text.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
+import { joinSides } from "../../data/join-sides.ts"
 
 interface Rename {
   readonly from: string
@@ -25,7 +26,7 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
   return tables.map((table) => {
     const { view } = table
     if (view?.join !== undefined)
-      return { ...table, view: renamedInJoin(view, view.join, tables[0] as TableDescriptor, rename) }
+      return { ...table, view: renamedInJoin(table, view.join, tables[0] as TableDescriptor, rename) }
     const columns = table.columns.map((column) =>
       column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column,
     )
@@ -96,21 +97,25 @@ function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
 }
 
 function renamedInJoin(
-  view: ViewDescriptor,
+  table: TableDescriptor,
   join: ViewJoin,
   { id }: TableDescriptor,
   { from, to }: Rename,
 ): ViewDescriptor {
-  const aliases = [
-    ...(view.baseTable === id ? [join.aliases.left] : []),
-    ...(join.rightTable === id ? [join.aliases.right] : []),
-  ]
+  const view = table.view as ViewDescriptor
+  const aliases = joinSides(table).flatMap(({ base, alias }) => (base === id ? [alias] : []))
   const renamed = (text: string): string => renameQualified(text, aliases, from, to)
   const written = view.written as WrittenView
   return {
     ...view,
     whereClause: renamed(view.whereClause),
     written: { ...written, selectors: written.selectors.map(({ name, text }) => ({ name, text: renamed(text) })) },
-    join: { ...join, on: renamed(join.on) },
+    join: {
+      ...join,
+      on: renamed(join.on),
+      ...(join.further === undefined
+        ? {}
+        : { further: join.further.map((each) => ({ ...each, on: renamed(each.on) })) }),
+    },
   }
 }

@@ -7,9 +7,10 @@
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { refuseStaticCondition } from "./view-where.ts"
-import { type Side, joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
+import { joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
 import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./view-dependencies.ts"
+import { joinSides } from "../../data/join-sides.ts"
 
 /**
  * Types for which a join that compares bytes gets no warning. Their only equal values with different bytes are NaNs and
@@ -111,11 +112,12 @@ function joinedColumns(
   keyspace: KeyspaceDescriptor,
   table: TableDescriptor,
 ): ReturnType<typeof joinedColumnsWithForms> {
-  const sideOf = (rows: TableDescriptor): Side => ({
-    rows,
-    base: tableWithId(keyspace, rows.view?.baseTable ?? rows.id),
-  })
-  return joinedColumnsWithForms(sideOf(table), sideOf(tableWithId(keyspace, table.view?.join?.right ?? table.id)))
+  return joinedColumnsWithForms(
+    joinSides(table).map((side, index) => ({
+      rows: index === 0 ? table : tableWithId(keyspace, side.table),
+      base: tableWithId(keyspace, side.base),
+    })),
+  )
 }
 
 function namesOf(columns: readonly { readonly name: string }[]): string {

@@ -20,7 +20,7 @@ import { hasAggregate } from "../select/select-having.ts"
 export function withoutShorthands(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const { join, alias } = statement
   if (join !== undefined) {
-    const tables = [join.leftAlias ?? from.name, join.rightAlias ?? join.table.name]
+    const tables = [join.leftAlias ?? from.name, ...join.steps.map((step) => step.alias ?? step.table.name)]
     return { ...statement, where: rewritten(statement.where, (node) => withQualifiedNames(node, tables)) }
   }
   // If a column is named like its table, `t.f` is a field of that column.

@@ -4,7 +4,7 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnSchema, Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
-import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { groupKeysOf, isGrouped } from "./grouped-view.ts"
 import { isNativeAggregate } from "../select/select-having.ts"
@@ -18,6 +18,8 @@ import { rejectsNull } from "./null-inputs.ts"
 import { isElement } from "./element-columns.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../data/view-elements.ts"
+import { joinSides } from "../../data/join-sides.ts"
+import { joinDefinition } from "./join-definition.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 
@@ -44,8 +46,8 @@ export function viewWarnings(
 ): string[] {
   const { join } = statement
   if (join !== undefined) {
-    const right = schema.tableById(view.view?.join?.rightTable as number) as TableSchema
-    return joinWarnings(statement, join, new JoinScope(from, right.descriptor, join))
+    const tables = joinSides(view).map(({ base }) => (schema.tableById(base) as TableSchema).descriptor)
+    return joinWarnings(statement, new JoinScope(tables, join))
   }
   if (view.view?.ranking !== undefined)
     return rankingWarnings(statement, resolveTable(from), resolveTable(view), schema)
@@ -73,17 +75,18 @@ export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema):
 }
 
 /**
- * Warns about nullable join columns. They form the partition key of both sides, so a row with a null there is not
+ * Warns about nullable join columns. They form the partition key of all sides, so a row with a null there is not
  * stored.
  */
-function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, scope: JoinScope): string[] {
-  const restricted = new Set(where.flatMap(nonNullColumns).map((name) => scope.find(name)))
-  const nullable = join.on
-    .flat()
-    .map((name) => scope.find(name))
-    .filter((joined) => joined.column.kind === "regular" && !restricted.has(joined))
-  const despite = join.isOuter ? ", although it is a LEFT JOIN" : ""
-  return nullable.map(({ fullName }) => nullWarning(view.name, fullName, despite))
+function joinWarnings(statement: CreateViewStatement, scope: JoinScope): string[] {
+  const { partitionKey, where } = joinDefinition(statement, scope)
+  const nullable = [...new Set(partitionKey.flatMap(({ expressions }) => expressions.flatMap(columnsIn)))]
+    .map((name) => scope.named(name))
+    .filter((joined) => !scope.isOuter(joined.side) && !where.excludesNull(joined))
+  const despite = scope.tables.every((_, side) => side === 0 || scope.isOuter(side))
+    ? ", although it is a LEFT JOIN"
+    : ""
+  return nullable.map(({ fullName }) => nullWarning(statement.view.name, fullName, despite))
 }
 
 function rankingWarnings(

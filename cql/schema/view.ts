@@ -40,7 +40,7 @@ import { ViewColumns } from "./view-columns.ts"
 import { correctedView, viewText } from "./view-correction.ts"
 import { type WhereScope, viewWhere } from "./view-where.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
-import { withDerivedJoinKey, withDerivedKey } from "./derived-key.ts"
+import { withDerivedKey } from "./derived-key.ts"
 import { JoinScope } from "./join-scope.ts"
 import { withSqlNotNull } from "./not-null-conditions.ts"
 import { withFeatureLevel } from "./sql-features.ts"
@@ -50,6 +50,7 @@ import { needsFlattening } from "./flat-query-checks.ts"
 import { type RankDefinition, rankInputs, withRanking } from "./rank-columns.ts"
 import { flatView } from "./ranked-view.ts"
 import { unnestedView } from "./unnested-view.ts"
+import { withDerivedJoinKey, withoutJoinStar } from "./join-shorthands.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -97,7 +98,10 @@ export function createView(
       )
     }
     const scope = { schema, nowMicros, functions }
-    const { statement: query, from: base, unnesting } = unnestedView(statement, table, schema)
+    const { join } = statement
+    const listed =
+      join === undefined ? statement : withoutJoinStar(statement, joinScopeOf(table, join, keyspace, functions))
+    const { statement: query, from: base, unnesting } = unnestedView(listed, table, schema)
     const { definition, rank } = needsFlattening(query)
       ? flatView(query, resolveTable(base))
       : { definition: normalized(query, base, keyspace, functions), rank: null }
@@ -167,7 +171,18 @@ function normalized(
   const plain = withoutShorthands(statement, from)
   const { join } = plain
   if (join === undefined) return withDerivedKey(plain, from)
-  return withDerivedJoinKey(plain, join, new JoinScope(base, selectedFrom(keyspace, join.table.name, functions), join))
+  return withDerivedJoinKey(plain, joinScopeOf(base, join, keyspace, functions))
+}
+
+function joinScopeOf(
+  base: TableDescriptor,
+  join: JoinClause,
+  keyspace: KeyspaceDescriptor,
+  functions: FunctionContext,
+): JoinScope {
+  if (functions.hasViewExtensions !== true)
+    throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
+  return new JoinScope([base, ...join.steps.map(({ table }) => selectedFrom(keyspace, table.name, functions))], join)
 }
 
 interface ViewInput {
@@ -194,16 +209,11 @@ function buildWithoutJoin(input: ViewInput): TableDescriptor {
 
 function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescriptor): TableDescriptor[] {
   const { schema, functions } = input.scope
-  if (functions.hasViewExtensions !== true)
-    throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
-  const tables = { left: input.base, right: selectedFrom(keyspace, join.table.name, functions) }
   return joinedView({
     statement: input.statement,
-    join,
+    scope: joinScopeOf(input.base, join, keyspace, functions),
     schema,
-    ...tables,
-    buildSide: (statement, side) =>
-      buildView({ ...input, statement, base: tables[side], id: side === "left" ? input.id : input.id + 1 }),
+    buildSide: (statement, base, index) => buildView({ ...input, statement, base, id: input.id + index }),
   })
 }
 

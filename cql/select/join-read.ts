@@ -1,6 +1,6 @@
-// Reads a materialized view that joins two tables. The view stores its left and right sides as two tables with the same
-// partition key. The SELECT runs as if the joined rows were stored. Each of its read commands is served here by reading
-// the two sides and joining their rows in a nested loop.
+// Reads a materialized view with JOIN. Its sides are stored as tables with the same partition key. The SELECT runs as if
+// the joined rows were stored. Each of its read commands is served here by reading the sides and joining their rows in
+// nested loops, one for each side.
 //
 // The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one replica
 // may have only the left row and another only the right row. Each side is read in pages, which bounds the memory used.
@@ -10,17 +10,23 @@ import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
-import { decodeRow, encodeRow } from "../../data/row-format.ts"
+import { MISSING_VALUE, decodeClustering, decodeRow, encodeRow } from "../../data/row-format.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { RightReadAhead } from "./join-read-ahead.ts"
 import type { SidePage, SideRow } from "./join-sides.ts"
-import { leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
-import { type JoinTables, joinedRow } from "./joined-row.ts"
+import { type Slices, leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
+import { type JoinTables, type SideTable, joinedRow } from "./joined-row.ts"
 import type { Reads, RowSource } from "./row-source.ts"
 import { LimitedOutput, type Partition, readPage } from "./source-pages.ts"
 
-/** A coroutine that yields read commands on either side, and is resumed with their results. */
+/** A coroutine that yields read commands on any side, and is resumed with their results. */
 type SideReads = Generator<ReadCommand, void, SidePage>
+
+/**
+ * After this many pairs of rows have failed an ON condition, the next rows are read again even if they are cached. That
+ * lets other requests run, and this one time out.
+ */
+const MISMATCHES_PER_READ = 4096
 
 export class JoinedRows implements RowSource {
   readonly #tables: JoinTables
@@ -28,7 +34,7 @@ export class JoinedRows implements RowSource {
   readonly #right: RowSource
   readonly #sizes: InternalSizes
 
-  /** `left` and `right` serve the commands on `tables.left` and `tables.right`. */
+  /** `left` and `right` serve the commands on the first side and on the others. */
   constructor(tables: JoinTables, left: RowSource, right: RowSource, sizes: InternalSizes) {
     this.#tables = tables
     this.#left = left
@@ -57,8 +63,14 @@ class NestedLoop {
   readonly #output: LimitedOutput
   readonly #maxRows: number
   readonly #out = new ByteWriter(256)
-  /** All right rows of the current partition, cached if they fit in one page. */
-  #allRight: readonly SideRow[] | null = null
+  /** The current row of each side. */
+  readonly #rows: (Row | null)[] = []
+  /** For each side, all its rows in the current partition, if they fit in one page. */
+  #cached: (readonly SideRow[] | null)[] = []
+  /** For each side after the first, the reader for the current page of left rows. */
+  #ahead: readonly RightReadAhead[] = []
+  #leftIndex = 0
+  #mismatches = 0
 
   constructor(tables: JoinTables, command: ReadCommand, sink: RowSink, maxRows: number) {
     this.#maxRows = maxRows
@@ -73,11 +85,13 @@ class NestedLoop {
     const slices = leftSlices(left, this.#command.slices)
     let { after } = this.#command
     if (after !== null && after.clustering !== null) {
-      const [ofLeft, rest] = splitClustering(left, after.clustering)
-      // The clustering may end with an extra component, which holds the partition key's original bytes if the stored
-      // key was normalized (data/key-forms.ts). Drop it.
-      const [ofRight] = splitClustering(this.#tables.right, rest)
-      if (ofRight.length > 0) yield* this.#resume({ token: after.token, key: Buffer.from(after.key) }, ofLeft, ofRight)
+      const [ofLeft] = splitClustering(left, after.clustering)
+      yield* this.#resume(
+        { token: after.token, key: Buffer.from(after.key) },
+        0,
+        this.#command.slices,
+        after.clustering,
+      )
       after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
     }
     // The page size grows with each read, because left rows may have no matching right row.
@@ -99,55 +113,111 @@ class NestedLoop {
   }
 
   *#joinPage(rows: readonly SideRow[]): SideReads {
-    const { left, right } = this.#tables
-    const ahead = new RightReadAhead({ ...this.#command, table: right }, rows, this.#maxRows)
-    for (let index = 0; index < rows.length && this.#output.wanted > 0; index++) {
-      const row = rows[index] as SideRow
-      this.#enter(row.partition)
-      if (this.#allRight === null && rightSlices(left, this.#command.slices, row.row.clustering) === null)
-        this.#allRight = yield* ahead.rowsFor(index)
-      yield* this.#join(row, null)
+    const { left, sides } = this.#tables
+    this.#ahead = sides
+      .slice(1)
+      .map(({ table }) => new RightReadAhead({ ...this.#command, table }, rows, this.#maxRows))
+    for (this.#leftIndex = 0; this.#leftIndex < rows.length && this.#output.wanted > 0; this.#leftIndex++) {
+      const { partition, row } = rows[this.#leftIndex] as SideRow
+      this.#enter(partition)
+      this.#rows[0] = row
+      yield* this.#join(partition, 1, rightSlices(left, this.#command.slices, row.clustering), null)
     }
   }
 
-  /** Resumes a left row whose right rows were only partly returned by the previous page. */
-  *#resume(partition: Partition, ofLeft: Uint8Array, ofRight: Uint8Array): SideReads {
-    const slices =
-      ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
-    const command = { ...this.#readOf(partition), table: this.#tables.left, slices, after: null, limit: 1 }
-    const {
-      rows: [row],
-    } = yield command
-    if (row !== undefined) yield* this.#join(row, ofRight)
+  /**
+   * Returns the remaining joined rows for the row of `side` at which the previous page ended. `slices` and `position`
+   * begin at that side's columns.
+   */
+  *#resume(partition: Partition, side: number, slices: Slices, position: Uint8Array): SideReads {
+    const { sides } = this.#tables
+    const { table, isOuter } = sides[side] as SideTable
+    const [own, rest] = splitClustering(table, position)
+    // The position may end with an extra component that belongs to no side (data/key-forms.ts).
+    if (rest.length === 0 || sides.slice(side + 1).every((each) => each.table.clustering.length === 0)) return
+    this.#enter(partition)
+    if (isUnmatched(own)) {
+      if (!isOuter || slices !== null) return
+      this.#rows[side] = null
+    } else {
+      const exact = own.length === 0 ? null : [{ start: own, startInclusive: true, end: own, endInclusive: true }]
+      const { rows } = yield { ...this.#readOf(partition), table, slices: exact, after: null, limit: 1 }
+      if (rows[0] === undefined || !this.#take(partition, side, rows[0].row)) {
+        if (!isOuter || own.length > 0) return
+        this.#rows[side] = null
+      }
+    }
+    const later = rightSlices(table, slices, own)
+    if (later?.length === 0) return
+    yield* this.#resume(partition, side + 1, later, rest)
+    const [next] = splitClustering((sides[side + 1] as SideTable).table, rest)
+    if (next.length > 0 && !isUnmatched(next)) yield* this.#join(partition, side + 1, later, next)
   }
 
-  /** Joins a left row with the right rows after the clustering `from`, or with all of them if `from` is null. */
-  *#join({ partition, row: left }: SideRow, from: Uint8Array | null): SideReads {
-    const { join, right: table } = this.#tables
-    this.#enter(partition)
-    const slices = rightSlices(this.#tables.left, this.#command.slices, left.clustering)
-    if (slices?.length === 0) return
-    for (let clustering = from; this.#output.room > 0;) {
-      const isAll = slices === null && clustering === null
-      const cachedRight = isAll ? this.#allRight : null
-      const limit = Math.min(this.#output.room, this.#maxRows)
-      const after = clustering === null ? null : { ...partition, clustering }
-      const { rows, isCut }: SidePage =
-        cachedRight === null
-          ? yield { ...this.#readOf(partition), table, slices, after, limit }
-          : { rows: cachedRight, isCut: false }
-      for (const { row } of rows) this.#emit(partition, left, row)
-      if (isAll && rows.length === 0) {
-        if (join.isOuter) this.#emit(partition, left, null)
-        // In an inner join, a partition without right rows yields nothing, so skip its other left rows.
-        else this.#output.skipPartition()
+  /**
+   * Joins the current rows of the earlier sides with the rows of `side` after the clustering `from`, or with all of them
+   * if that is null, and with the later sides. `slices` begin at that side's columns.
+   */
+  *#join(partition: Partition, side: number, slices: Slices, from: Uint8Array | null): SideReads {
+    if (slices?.length === 0 || this.#output.room === 0) return
+    const { table, isOuter, match } = this.#tables.sides[side] as SideTable
+    const isLast = side === this.#tables.sides.length - 1
+    const own = leftSlices(table, slices)
+    // A null is within no bounds, and a resumed side has had a match.
+    let needsNulls = isOuter && own === null && from === null
+    let limit = match === null ? Math.min(this.#output.room, this.#maxRows) : this.#maxRows
+    for (let clustering = from; this.#output.room > 0; limit = Math.min(4 * limit, this.#maxRows)) {
+      const { rows, isCut } = yield* this.#read(partition, side, own, clustering, limit)
+      for (const { row } of rows) {
+        if (this.#output.room === 0) return
+        if (!this.#take(partition, side, row)) continue
+        needsNulls = false
+        if (isLast) this.#emit(partition)
+        else yield* this.#join(partition, side + 1, rightSlices(table, slices, row.clustering), null)
       }
-      if (cachedRight !== null || (rows.length < limit && !isCut) || table.clustering.length === 0) {
-        if (isAll) this.#allRight = rows
-        return
-      }
+      if (!isCut) break
       clustering = (rows.at(-1) as SideRow).row.clustering
     }
+    // In an inner join, a partition without rows of this side yields nothing, so skip its other left rows.
+    if (!isOuter && this.#cached[side]?.length === 0) this.#output.skipPartition()
+    if (!needsNulls) return
+    this.#rows[side] = null
+    if (isLast) this.#emit(partition)
+    else yield* this.#join(partition, side + 1, slices, null)
+  }
+
+  /** Returns a page of a side after the first. It is cut if more rows may follow. */
+  *#read(
+    partition: Partition,
+    side: number,
+    slices: Slices,
+    clustering: Uint8Array | null,
+    limit: number,
+  ): Generator<ReadCommand, SidePage, SidePage> {
+    const { table } = this.#tables.sides[side] as SideTable
+    const isAll = slices === null && clustering === null
+    if (isAll && this.#mismatches < MISMATCHES_PER_READ) {
+      const ahead = this.#ahead[side - 1]
+      const rows = (this.#cached[side] ??= ahead === undefined ? null : yield* ahead.rowsFor(this.#leftIndex))
+      if (rows !== null) return { rows, isCut: false }
+    }
+    this.#mismatches = 0
+    const after = clustering === null ? null : { ...partition, clustering }
+    const page = yield { ...this.#readOf(partition), table, slices, after, limit }
+    const isCut = (page.isCut || page.rows.length >= limit) && table.clustering.length > 0
+    if (isAll) this.#cached[side] = isCut ? null : page.rows
+    return { rows: page.rows, isCut }
+  }
+
+  /** Makes this the side's current row, and returns whether it matches those of the earlier sides. */
+  #take({ key }: Partition, side: number, row: Row): boolean {
+    const { match } = this.#tables.sides[side] as SideTable
+    this.#rows[side] = row
+    if (match === null) return true
+    this.#rows.length = side + 1
+    const isMatch = match.holds(key, this.#encode(key).buffer, 0, this.#command.nowSeconds)
+    if (!isMatch) this.#mismatches++
+    return isMatch
   }
 
   #readOf(partition: Partition): ReadCommand {
@@ -155,14 +225,22 @@ class NestedLoop {
   }
 
   #enter(partition: Partition): void {
-    if (this.#output.enter(partition)) this.#allRight = null
+    if (this.#output.enter(partition)) this.#cached = []
   }
 
-  #emit({ key }: Partition, left: Row, right: Row | null): void {
-    if (this.#output.room === 0) return
-    const out = this.#out
-    out.reset()
-    encodeRow(joinedRow(this.#tables, key, left, right), out)
-    this.#output.row(out.buffer, out.length)
+  #emit({ key }: Partition): void {
+    const { buffer, length } = this.#encode(key)
+    this.#output.row(buffer, length)
   }
+
+  #encode(key: Buffer): ByteWriter {
+    this.#out.reset()
+    encodeRow(joinedRow(this.#tables, key, this.#rows), this.#out)
+    return this.#out
+  }
+}
+
+/** Whether a side's part of a joined clustering stands for the nulls of a LEFT JOIN. */
+function isUnmatched(clustering: Uint8Array): boolean {
+  return decodeClustering(clustering)[0] === MISSING_VALUE
 }

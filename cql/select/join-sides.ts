@@ -1,4 +1,4 @@
-// The rows that a read returns from one side of a view that joins two tables.
+// The rows that a read returns from one side of a view with JOIN.
 import type { Row } from "../../data/row.ts"
 import type { Partition } from "./source-pages.ts"
 

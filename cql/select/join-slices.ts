@@ -1,10 +1,10 @@
-// Translates clustering slices of a view that joins two tables into slices of its left and right sides, which are
-// stored separately. The view's clustering is the left row's clustering followed by the right row's.
+// Translates clustering slices of a join into slices of its sides, which are stored separately. The view's clustering is
+// the left row's clustering followed by the right row's. With more tables, "right" stands for all later sides.
 import { componentEnd } from "../../data/comparator.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 
-type Slices = readonly ClusteringSlice[] | null
+export type Slices = readonly ClusteringSlice[] | null
 
 const OPEN = new Uint8Array(0)
 
