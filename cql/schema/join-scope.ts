@@ -87,7 +87,7 @@ export class JoinScope {
   }
 
   #conjunctsOf({ on, using = [] }: JoinStep, side: number): Selectable[] {
-    if (on !== null) return conjunctsOf(this.qualify(on, side))
+    if (on !== null) return conjunctsOf(this.qualify(on, side)).filter((node) => expressionCql(node) !== "true")
     return using.map((name) => {
       const pair = [this.find(name, side - 1), this.find(this.aliases[side] + QUALIFIER_MARK + name)]
       return sqlNode(

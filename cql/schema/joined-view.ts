@@ -27,7 +27,6 @@ import { userFunctionNames } from "./view-source.ts"
 import { asPart } from "./view-dependencies.ts"
 import { sideIndex } from "../../data/join-sides.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { asPart } from "./view-dependencies.ts"
 import { joinedColumns, valuesOf } from "./join-columns.ts"
 
 export interface JoinInput {
