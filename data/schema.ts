@@ -260,7 +260,7 @@ export interface ViewJoin {
    * The table that holds the right side's rows, keyed by the join columns: either `rightTable` or a hidden view of it.
    */
   readonly right: TableId
-  /** The names of the two tables in the view's CQL text. */
+  /** The names of the first two tables in the view's CQL text. */
   readonly aliases: Readonly<Record<"left" | "right", string>>
   /** The FROM and ON clauses, as CQL text. */
   readonly from: string

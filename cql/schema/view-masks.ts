@@ -57,7 +57,8 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
     const byId = sides.map(columnsById)
     const masks = new Map(
       join.origins.map(({ shown, side, stored }) => {
-        const { kind, position, mask } = byId[sideIndex(side)]?.get(stored) as ColumnDescriptor
+        const source = byId[sideIndex(side)]?.get(stored)
+        const { kind, position, mask } = source as ColumnDescriptor
         return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
       }),
     )
