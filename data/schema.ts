@@ -298,6 +298,13 @@ export interface ViewGroups {
   readonly isWhole?: true
   /** Set if lower() and upper() are native. In views of earlier releases, user-defined ones come first. */
   readonly callsNative?: true
+  /**
+   * For each count(DISTINCT) in `selectors` and then `having`: the index in `parts` of the hidden view that computes it,
+   * and its index among the aggregates of that view.
+   */
+  readonly distinct?: readonly { readonly part: number; readonly aggregate: number }[]
+  /** Set on such a hidden view. The rows of each group are sorted by the one argument of all its distinct counts. */
+  readonly isSorted?: true
 }
 
 /**

@@ -3,11 +3,8 @@
 // @module-tag bulk
 import { expect } from "vitest"
 import { liveRows } from "../../coordinator/views/aggregates/aggregate-messages.ts"
-import { mutationOf } from "../../coordinator/views/entries/entry-mutation.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { RowReader } from "../../cql/select/select-row-reader.ts"
-import { ByteReader } from "../../data/bytes.ts"
-import { decodeRow } from "../../data/row-format.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -16,6 +13,7 @@ import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import type { Store } from "../../storage/store.ts"
+import { loseEntries } from "./lost-entries.ts"
 import { forSeeds } from "./seeds.ts"
 
 interface Group {
@@ -65,7 +63,7 @@ forSeeds("scans over groups", "cluster-tests/simulated/group-scans.test.ts", 3, 
     while (cluster.running.some(({ views }) => views.pending > 0))
     if (round === 0 && aggregateSizes.maxBytes > 8000 && aggregateSizes.entriesPerRead > 3) await expectCached(cluster)
     await cluster.wait((pick(...cluster.running).store as Store).flush())
-    if (round === 3) await loseEntries(cluster, pick(...environment.nodes), random)
+    if (round === 3) await loseEntries(cluster, "v", pick(...environment.nodes), random)
     const groups = await mergedGroups(cluster, isClustered)
     const queries = queriesOver(groups, isClustered, random).filter(() => pick(true, false))
     const answers: [string, string[]][] = []
@@ -113,24 +111,6 @@ async function expectCached(cluster: SimulatedCluster): Promise<void> {
   await rowsOf(cluster, SELECT)
   expect(caches.some(({ blocks }) => blocks.bytes > 0)).toBe(true)
   expect(counted()).toEqual(before)
-}
-
-/** Removes a tenth or nine tenths of one replica's entries. */
-async function loseEntries(cluster: SimulatedCluster, node: number, random: Random): Promise<void> {
-  const [view, store] = [cluster.table("k", "v"), cluster.node(node).store as Store]
-  const keptFraction = random.below(2) === 0 ? 0.1 : 0.9
-  const kept: Buffer[] = []
-  let key = Buffer.alloc(0)
-  const reading = store.read(wholeTable(view), {
-    ...liveRows((bytes, from) => {
-      if (random.float() < keptFraction)
-        kept.push(Buffer.from(mutationOf({ view, key }, decodeRow(new ByteReader(bytes, from)))))
-    }),
-    partition: (_token, bytes) => void (key = Buffer.from(bytes)),
-  })
-  await cluster.wait(Promise.resolve(reading))
-  await cluster.wait(store.truncate(view.id))
-  await cluster.wait(Promise.all(kept.map(async (mutation) => store.apply(mutation, "view", null))))
 }
 
 async function mergedGroups(cluster: SimulatedCluster, isClustered: boolean): Promise<Group[]> {

@@ -90,6 +90,7 @@ function stepsOf({
   selection,
   grouping,
   groupFilter,
+  distinctParts,
   across,
   sortColumns,
   ann,
@@ -98,6 +99,7 @@ function stepsOf({
   if (join !== null) steps.push("Reads each side of the join separately, and joins them on the coordinator")
   if (aggregateIndexes !== null) steps.push("Aggregates each group, from cached partial aggregates where possible")
   else if (selection.aggregates.length > 0 || grouping !== null) steps.push("Aggregates the rows on the coordinator")
+  for (const { table } of distinctParts) steps.push(`Reads distinct counts from the hidden view ${table.name}`)
   if (groupFilter !== null) steps.push("Filters the groups after computing them")
   if (across !== null) steps.push(`${across.orders.length > 0 ? "Ranks" : "Totals"} all groups on the coordinator`)
   if (sortColumns > 0) steps.push("Sorts the rows of all partitions on the coordinator")

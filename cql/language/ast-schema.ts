@@ -130,6 +130,8 @@ export interface ViewQuery {
   /** Set if the select list has `*` in addition to `selectors`. */
   readonly hasStar?: true
   readonly distinctOn?: readonly Selectable[]
+  /** Set for SELECT DISTINCT. `groupBy` then lists all selectors. */
+  readonly isDistinct?: true
   /** The first table in FROM or, if there is a subquery, its `baseTable`. */
   readonly baseTable: TableName
   readonly subquery?: ViewQuery

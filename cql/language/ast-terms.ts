@@ -87,6 +87,8 @@ export interface FunctionNode<E> {
   readonly arguments: readonly E[]
   /** The condition of `FILTER (WHERE ...)`. It occurs only in Selectables. */
   readonly filter?: E
+  /** Set for `f(DISTINCT ...)`. It occurs only in Selectables. */
+  readonly isDistinct?: true
   /** The window of a ranking function. It occurs only in the select list and QUALIFY of a view definition. */
   readonly over?: Window
 }

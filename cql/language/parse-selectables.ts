@@ -12,6 +12,8 @@ import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
 import { withWindow } from "./parse-windows.ts"
 
+const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
+
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
   return stream.takeSymbol("*") ? null : stream.list(parseSelector)
@@ -145,7 +147,20 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   const name = parseFunctionName(stream)
   stream.expectSymbol("(")
   if (stream.isSymbol("*")) throw stream.mismatch("')'")
-  return { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) }
+  const isDistinct = takeDistinct(stream)
+  const call = { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) } as const
+  // Duplicates do not affect a minimum or maximum.
+  return isDistinct && name.name !== "min" && name.name !== "max" ? { ...call, isDistinct } : call
+}
+
+/** Consumes SQL's DISTINCT before an expression. Before an operator, the word is a column name, as in CQL. */
+export function takeDistinct(stream: TokenStream): boolean {
+  if (!stream.isSql || !stream.isWord("distinct")) return false
+  const isColumn =
+    stream.kind(1) === TOKEN.symbol
+      ? !stream.isSymbol("(", 1)
+      : WORDS_AFTER_COLUMNS.some((word) => stream.isWord(word, 1))
+  return !isColumn && stream.takeWord("distinct")
 }
 
 /**

@@ -4,14 +4,17 @@ import type { Selector, TableName } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
 import { parseFrom, parseQualifiedColumn, takeLastAlias } from "./parse-joins.ts"
 import { parseWhere } from "./parse-relations.ts"
+import type { Selectable } from "./ast-terms.ts"
 import { parseHaving, takeClause } from "./parse-select.ts"
-import { parseSelectable, parseSelector, parseSelectors } from "./parse-selectables.ts"
+import { parseSelectable, parseSelector, parseSelectors, takeDistinct } from "./parse-selectables.ts"
 import { parseColumn } from "./parse-tables.ts"
 import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseUnnestedFrom } from "./parse-unnest.ts"
 
 type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest">
+
+const DISTINCT_STAR = "A materialized view cannot SELECT DISTINCT *: list the columns, or remove DISTINCT"
 
 interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
   /** The `t` of `t.*`. */
@@ -20,7 +23,7 @@ interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
 
 export function parseViewQuery(stream: TokenStream): ViewQuery {
   stream.expectWord("select")
-  const distinct = parseDistinctOn(stream)
+  const distinct = parseDistinct(stream)
   const { starred, ...selection } = parseSelectList(stream)
   stream.expectWord("from")
   const from: From =
@@ -29,7 +32,7 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
-  const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
+  const groupBy = distinct.isDistinct === true ? distinctGroups(stream, selection) : parseGroupBy(stream)
   const having = parseHaving(stream)
   const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
   const join = starred === null || from.join === undefined ? {} : { join: { ...from.join, starred } }
@@ -48,8 +51,23 @@ export function tablesIn({ subquery, baseTable, join }: ViewQuery): TableName[] 
   ]
 }
 
-function parseDistinctOn(stream: TokenStream): Pick<ViewQuery, "distinctOn"> {
-  if (!stream.isSql || !stream.takeWords("distinct", "on")) return {}
+/** SELECT DISTINCT is a GROUP BY of everything that is selected. */
+function distinctGroups(stream: TokenStream, { selectors }: Pick<ViewQuery, "selectors">): Selectable[] {
+  if (stream.isWord("group") || stream.isWord("having"))
+    throw new SyntaxError("A materialized view cannot combine SELECT DISTINCT with GROUP BY or HAVING: remove DISTINCT")
+  if (selectors === null) throw new SyntaxError(DISTINCT_STAR)
+  return selectors.map(({ selectable, alias }) => (alias === null ? selectable : { kind: "column", name: alias }))
+}
+
+function parseGroupBy(stream: TokenStream): Selectable[] {
+  return takeClause(stream, "group") ? stream.list(parseSelectable) : []
+}
+
+function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isDistinct"> {
+  if (stream.isSql && stream.isWord("distinct") && stream.isSymbol("*", 1) && stream.isWord("from", 2))
+    throw new SyntaxError(DISTINCT_STAR)
+  if (!takeDistinct(stream)) return {}
+  if (!stream.takeWord("on")) return { isDistinct: true }
   stream.expectSymbol("(")
   const distinctOn = stream.list(parseSelectable)
   stream.expectSymbol(")")

@@ -43,7 +43,7 @@ import { parseAlterView, parseCreateView } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
-import { type AcceptsSql, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
+import { type AcceptsSql, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
 
 interface Counted {
   readonly statement: Statement
@@ -61,7 +61,9 @@ export function parseStatement(text: string, acceptsSql?: AcceptsSql): Statement
 /** Like `parseStatement`, but also returns the number of tokens. */
 export function parseCounted(text: string, acceptsSql?: AcceptsSql): Counted {
   try {
-    return parseChecked(new TokenStream(text))
+    const parsed = parseChecked(new TokenStream(text))
+    const isSql = parsed.statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
+    return isSql ? parseChecked(new TokenStream(text, true)) : parsed
   } catch (error) {
     if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error
     return parseAsSql(text, parseChecked, acceptsSql, error)

@@ -11,8 +11,23 @@ export type AcceptsSql = (table: TableName | null) => boolean
 
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
+  if (callsDistinct(text)) return parse(new TokenStream(text, true))
   const parsed = attempt(() => parse(new TokenStream(text)))
   return parsed instanceof SyntaxError ? parse(new TokenStream(text, true)) : parsed
+}
+
+/**
+ * Whether the text has `count(DISTINCT (x))` or `SELECT DISTINCT (x)`. CQL reads these as calls of a user-defined
+ * function, which a view definition cannot contain.
+ */
+export function callsDistinct(text: string): boolean {
+  if (!/distinct/i.test(text)) return false
+  const stream = new TokenStream(text, true)
+  for (let at = 0; stream.kind(at) !== TOKEN.end; at++) {
+    const isBefore = stream.isSymbol("(", at) || stream.isWord("select", at)
+    if (isBefore && stream.isWord("distinct", at + 1) && stream.isSymbol("(", at + 2)) return true
+  }
+  return false
 }
 
 /** Parses a statement that failed as CQL with `cqlError`. Throws that error if the statement may not contain SQL. */

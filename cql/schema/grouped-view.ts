@@ -49,17 +49,22 @@ export function isGrouped({ groupBy, having, primaryKey }: CreateViewStatement):
 }
 
 /**
- * Rewrites the statement into one that creates the row-level view. Its key is the group key followed by the rest of the
- * base table's primary key. Throws InvalidRequestError.
+ * Rewrites the statement into one that creates the row-level view. Its key is the group key followed by `sortedBy` and
+ * the rest of the base table's primary key. Throws InvalidRequestError.
  */
-export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
+export function rowsOfGroups(
+  statement: CreateViewStatement,
+  from: TableSchema,
+  sortedBy: ReadonlyMap<string, Selectable> = new Map(),
+): CreateViewStatement {
   const { keys, computed } = groupedOf(statement, from)
   const groupKey = keyOfGroups(statement, [...keys.keys()])
   const grouped = new Set([...keys.values()].map((node) => expressionCql(node)))
-  const rest = rowKeyOf(from).filter((name) => !grouped.has(expressionCql(columnNode(name))))
-  const selected = new Map(keys)
+  const rowKey = rowKeyOf(from).filter((name) => !grouped.has(expressionCql(columnNode(name))))
+  const rest = [...new Set([...sortedBy.keys(), ...rowKey])]
+  const selected = new Map([...keys, ...sortedBy])
   const read = [...computed.map(({ selectable }) => selectable), ...operandsOf(statement, computed)].flatMap(columnsIn)
-  for (const name of [...rest, ...read]) {
+  for (const name of [...rowKey, ...read]) {
     const key = keys.get(name)
     if (key === undefined && !from.columnByName.has(name)) throw undefinedColumn(name, from)
     if (key === undefined) selected.set(name, columnNode(name))
@@ -161,7 +166,7 @@ export function groupKeysOf(statement: CreateViewStatement, from: TableSchema): 
  * Splits the selectors into group keys and aggregates. A name in GROUP BY refers to the non-aggregate selector with
  * that name if there is one, and otherwise to a column.
  */
-function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
+function groupedOf({ groupBy, selectors, view, isDistinct }: CreateViewStatement, from: TableSchema): Grouped {
   if (selectors === null) {
     throw new InvalidRequestError(
       `Materialized view '${view.name}' with GROUP BY must select what it computes, such as count(*)`,
@@ -169,6 +174,10 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
   }
   const keys = new Map<string, Selectable>()
   const plain = selectors.filter(({ selectable }) => !hasAggregate(selectable))
+  if (isDistinct === true && plain.length < selectors.length)
+    throw new InvalidRequestError(
+      "A materialized view cannot combine SELECT DISTINCT with aggregates: remove DISTINCT, and group by the other columns",
+    )
   // If several selectors have the same name or text, the first one wins.
   const byName = new Map(plain.toReversed().map((selector) => [selectorName(selector), selector]))
   const byText = new Map(plain.toReversed().map((selector) => [expressionCql(selector.selectable), selector]))

@@ -33,7 +33,9 @@ import {
   withTables,
   writtenName,
 } from "./edit.ts"
-import { isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
+import { refuseDistinctOverJoin, withDistinctParts } from "./distinct-view.ts"
+import { withKeyNames } from "./group-key-names.ts"
+import { groupKeysOf, isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { isCounter, referencesDuration } from "../values/types.ts"
 import { ViewColumns } from "./view-columns.ts"
@@ -74,6 +76,7 @@ export function createView(
 ): SchemaPlan["transform"] {
   if (statement.compactStorage)
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
+  refuseDistinctOverJoin(statement)
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   const name = statement.view.name
   if (tablesIn(statement).some((table) => (table.keyspace ?? keyspaceName) !== keyspaceName)) {
@@ -114,7 +117,7 @@ export function createView(
       id: descriptor.nextTableId,
       newUuid,
     }
-    const built = statement.join === undefined ? [buildWithoutJoin(input)] : buildJoin(input, statement.join, keyspace)
+    const built = statement.join === undefined ? buildWithoutJoin(input) : buildJoin(input, statement.join, keyspace)
     const maintained = withFeatureLevel(built, definition, base, schema).map((view) =>
       withSqlNotNull(withMaintenance(view, statement.properties, nowMicros), base),
     )
@@ -196,15 +199,18 @@ interface ViewInput {
   readonly newUuid: () => string
 }
 
-function buildWithoutJoin(input: ViewInput): TableDescriptor {
+function buildWithoutJoin(input: ViewInput): TableDescriptor[] {
   const { statement, rank, base, scope } = input
-  if (rank !== null) return withRanking(buildView(input), rank, resolveTable(base), scope.schema)
+  if (rank !== null) return [withRanking(buildView(input), rank, resolveTable(base), scope.schema)]
   const isExtended = scope.functions.hasViewExtensions === true
-  if (!isGrouped(statement)) return isExtended ? buildOrSuggestCorrection(input) : buildView(input)
+  if (!isGrouped(statement)) return [isExtended ? buildOrSuggestCorrection(input) : buildView(input)]
   if (!isExtended)
     throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
-  const resolved = resolveTable(base)
-  return withGroups(buildView({ ...input, statement: rowsOfGroups(statement, resolved) }), statement, resolved, scope)
+  const from = resolveTable(base)
+  const named = withKeyNames(statement, groupKeysOf(statement, from))
+  const build = (rows: CreateViewStatement, id: number): TableDescriptor => buildView({ ...input, statement: rows, id })
+  const view = withGroups(build(rowsOfGroups(named, from), input.id), named, from, scope)
+  return withDistinctParts(view, { statement: named, from, scope, build })
 }
 
 function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescriptor): TableDescriptor[] {

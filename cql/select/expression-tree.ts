@@ -97,6 +97,7 @@ export function usesSql(node: Selectable): boolean {
   const isSql = (each: Selectable): boolean =>
     each.kind === "sql" ||
     "filter" in each ||
+    "isDistinct" in each ||
     isSqlCall(each) ||
     (each.kind === "cast" && ["constant", "null"].includes(each.operand.kind))
   return node.kind === "constant" || nodesIn(node).some(isSql)
@@ -168,7 +169,7 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "udt":
       return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${text(value)}`).join(", ")}}`
     case "function":
-      return `${functionNameCql(node.name)}(${list(node.arguments)})${filterText(node.filter)}${windowText(node.over)}`
+      return `${functionNameCql(node.name)}(${node.isDistinct === true ? "DISTINCT " : ""}${list(node.arguments)})${filterText(node.filter)}${windowText(node.over)}`
     case "typeHint":
       return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":

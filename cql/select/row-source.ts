@@ -9,6 +9,7 @@ import type { Token } from "../../data/topology.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Select } from "../plan.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
+import type { AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
 
 /** A coroutine that yields reads of stored tables, and is resumed when the sink has received the rows. */
 export type Reads<Result = void> = Generator<{ readonly command: ReadCommand; readonly sink: RowSink }, Result, void>
@@ -30,7 +31,7 @@ export const STORED_ROWS: RowSource = {
 }
 
 /** Runs a SELECT on a source. The coordinator sees only the reads of stored tables. */
-export class SourcedSelect implements Select {
+export class SourcedSelect implements Select, AggregatesSink {
   readonly ignoresRangeTombstones = true
   readonly omissions: ReadOmissions | undefined
   readonly #table: TableId
@@ -72,6 +73,21 @@ export class SourcedSelect implements Select {
   rangeTombstone(): void {}
   partitionEnd(): void {
     this.#sink.partitionEnd()
+  }
+
+  aggregates(aggregates: GroupAggregates | null): void {
+    this.#aggregatesSink.aggregates(aggregates)
+  }
+  group(group: Group, aggregates: GroupAggregates): boolean {
+    return this.#aggregatesSink.group(group, aggregates)
+  }
+  scanEnded(isComplete: boolean): void {
+    this.#aggregatesSink.scanEnded(isComplete)
+  }
+
+  /** A command that requests aggregates comes with a sink for them. */
+  get #aggregatesSink(): AggregatesSink {
+    return this.#sink as RowSink & AggregatesSink
   }
 }
 

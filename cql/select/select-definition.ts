@@ -6,6 +6,7 @@ import type { ResultMetadata } from "../metadata.ts"
 import type { EqualValues } from "./equal-values.ts"
 import type { FilterSource } from "./row-filter.ts"
 import type { SlowRows } from "./adaptive-batch-size.ts"
+import type { DistinctPart } from "./distinct-plan.ts"
 import type { Expression } from "./select-expression.ts"
 import type { WhereClause } from "./select-where.ts"
 import type { AcrossGroups } from "./select-across-groups.ts"
@@ -66,6 +67,8 @@ export interface SelectDefinition {
    * the result.
    */
   readonly across: AcrossGroups | null
+  /** The hidden views that have the distinct counts which the query needs. */
+  readonly distinctParts: readonly DistinctPart[]
   readonly limit: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
   /** The row filters, and the columns that they read. */

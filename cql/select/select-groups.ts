@@ -13,6 +13,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { showsWrittenKey } from "../../data/view-groups.ts"
 import type { BoundValues } from "../request.ts"
 import type { AggregateState } from "../functions/function.ts"
+import { isDistinctCall } from "./distinct-calls.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
 import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"
@@ -23,6 +24,7 @@ import type { Selection } from "./selection.ts"
 import type { AggregateResult, GroupAggregates } from "./view-aggregates.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
+const ZERO_COUNT = Buffer.alloc(8)
 
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
@@ -92,6 +94,18 @@ class ViewAggregate implements AggregateState {
   }
 }
 
+/** A distinct count, which comes from a hidden part of the view instead of its rows. */
+class SuppliedCount implements AggregateState {
+  count: Uint8Array = ZERO_COUNT
+  add(): void {}
+  compute(): Uint8Array {
+    return this.count
+  }
+  reset(): void {
+    this.count = ZERO_COUNT
+  }
+}
+
 /** The location of a result row in the output, with the clustering prefix to sort it by. */
 export interface SortedRow {
   readonly prefix: Buffer
@@ -136,6 +150,8 @@ export class Groups {
   count = 0
   /** The number of groups started in the current partition. */
   takenOfPartition = 0
+  /** The distinct counts of the next row's group, by aggregate index (distinct-counts.ts). */
+  distinctCounts: readonly (Uint8Array | null)[] = []
 
   constructor(definition: SelectDefinition, sortColumns: number) {
     const { table, selection, grouping, groupFilter, aggregateIndexes, across, reversed } = definition
@@ -153,9 +169,10 @@ export class Groups {
     this.#scope = {
       row: this.#reader,
       terms: [],
-      aggregates: selection.aggregates.map((call) =>
-        aggregateIndexes === null ? call.function.newState() : new ViewAggregate(call.function.newState()),
-      ),
+      aggregates: selection.aggregates.map((call) => {
+        if (isDistinctCall(call.node)) return new SuppliedCount()
+        return aggregateIndexes === null ? call.function.newState() : new ViewAggregate(call.function.newState())
+      }),
       nowSeconds: 0,
     }
   }
@@ -263,14 +280,21 @@ export class Groups {
 
   #keepFirst(): void {
     if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
+    if (!this.#hasFirst && this.distinctCounts.length > 0) this.#keepDistinctCounts()
     this.#hasFirst = true
+  }
+
+  #keepDistinctCounts(): void {
+    this.#scope.aggregates.forEach((state, index) => {
+      if (state instanceof SuppliedCount) state.count = this.distinctCounts[index] ?? ZERO_COUNT
+    })
   }
 
   #setAggregates({ rows, states }: GroupAggregates): void {
     this.#keepFirst()
     this.#aggregateIndexes.forEach((kept, index) => {
       const state = this.#scope.aggregates[index] as ViewAggregate
-      state.supplied = states[kept] as AggregateResult
+      if (kept >= 0) state.supplied = states[kept] as AggregateResult
     })
     // A group whose rows have all been deleted is discarded.
     if (rows > 0) return

@@ -121,6 +121,10 @@ export class Page {
     this.#output.partition(key)
   }
 
+  distinctCounts(counts: readonly (Uint8Array | null)[]): void {
+    if (this.#groups !== null) this.#groups.distinctCounts = counts
+  }
+
   staticRow(bytes: Buffer, from: number, to: number): void {
     this.#filterReader?.staticRow(bytes, from, to, this.#nowSeconds)
     this.#vectorReader?.staticRow(bytes, from, to, this.#nowSeconds)

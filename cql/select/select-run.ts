@@ -346,6 +346,10 @@ export class SelectRun implements Select, AggregatesSink {
     return !this.#stopped
   }
 
+  distinctCounts(counts: readonly (Uint8Array | null)[]): void {
+    this.#page.distinctCounts(counts)
+  }
+
   scanEnded(isComplete: boolean): void {
     if (isComplete) this.#nextTarget()
     else (this.#aggregatePlanner as AggregateReadPlanner).mayScan = false

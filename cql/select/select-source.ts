@@ -1,4 +1,5 @@
 // Stacks the row sources (row-source.ts) that derive a view's rows from stored tables.
+import { DistinctCounts } from "./distinct-counts.ts"
 import { JoinedRows } from "./join-read.ts"
 import { RankedRows } from "./ranked-rows.ts"
 import { rankingPlan } from "./ranking-plan.ts"
@@ -7,6 +8,7 @@ import type { SelectDefinition } from "./select-definition.ts"
 
 /** Returns a function that creates the source for one page, or null if the SELECT reads stored rows. */
 export function sourceOf(definition: SelectDefinition): (() => RowSource) | null {
+  if (definition.distinctParts.length > 0) return () => new DistinctCounts(definition.distinctParts, definition.sizes)
   const { join, sizes } = definition
   const ranking = rankingPlan(definition)
   if (join === null && ranking === null) return null

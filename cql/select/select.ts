@@ -14,6 +14,7 @@ import { resultMetadata } from "../terms/result-metadata.ts"
 import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
 import type { Grouping, SelectDefinition } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
+import { distinctParts } from "./distinct-plan.ts"
 import { compileHaving, havingOf } from "./select-having.ts"
 import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
 import { SelectPlan } from "./select-plan.ts"
@@ -83,6 +84,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
       aggregateIndexes: groups === null || distinct ? null : aggregateIndexes(table, selection, context),
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
+      distinctParts: groups === null ? [] : distinctParts(table, selection, context.schema),
       equalKey:
         where.keys === null || where.token !== null || table.keyForms.partition !== null
           ? null

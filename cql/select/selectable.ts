@@ -33,7 +33,9 @@ import { selectedText, termText } from "../terms/term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
-import { expressionCql } from "./expression-tree.ts"
+import { distinctCount } from "../functions/distinct-count.ts"
+import { type DistinctCall, checkDistinctCall, isDistinctCall } from "./distinct-calls.ts"
+import { columnsIn, expressionCql } from "./expression-tree.ts"
 import {
   conditionExpression,
   isBuiltInSqlCall,
@@ -126,6 +128,7 @@ export class SelectableCompiler {
   }
 
   #anyCall(node: FunctionNode<Selectable> | CountRowsNode): Expression {
+    if (isDistinctCall(node)) return this.#distinctCount(node)
     if (node.filter !== undefined) {
       const call = withoutFilter(node, node.filter)
       const expression = this.#function(call)
@@ -135,6 +138,19 @@ export class SelectableCompiler {
     }
     if (node.kind === "function") return isBuiltInSqlCall(node, this.#context) ? this.#sql(node) : this.#function(node)
     return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
+  }
+
+  #distinctCount(node: DistinctCall): Expression {
+    checkDistinctCall(node, this.#context)
+    const name = expressionCql(node)
+    // The hidden part is sorted by the real values, so it cannot count the masked ones.
+    const isMasked = (column: string): boolean => columnNamed(this.#table, column).mask !== undefined
+    if (this.#context.hidesMasked === true && columnsIn(node).some(isMasked))
+      return { ...this.#anyCall({ kind: "countRows" }), name, evaluate: () => null }
+    const expression = this.#function(node.filter === undefined ? node : withoutFilter(node, node.filter))
+    const count = this.aggregates.pop() as AggregateCall
+    this.aggregates.push({ ...count, node, function: distinctCount((count.arguments[0] as Expression).type) })
+    return { ...expression, name }
   }
 
   #compile(node: Selectable): Expression {

@@ -13,6 +13,7 @@ import { parseStored } from "../language/parse.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
+import { type DistinctCall, isDistinctCall } from "./distinct-calls.ts"
 import { expressionCql, nodesIn } from "./expression-tree.ts"
 import { bareColumns, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
@@ -33,6 +34,8 @@ export interface GroupAggregates {
   readonly states: readonly AggregateResult[]
   /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
   readonly untilSeconds?: number
+  /** The estimated memory use. */
+  readonly bytes?: number
 }
 
 /** Receives the responses to commands that request aggregates. It may keep the arguments. */
@@ -80,6 +83,11 @@ export function groupsDefinition(table: TableSchema): GroupsDefinition {
   return definition
 }
 
+/** Returns the calls of count(DISTINCT) in the order of `ViewGroups.distinct`. REQUIRES: the view has groups. */
+export function distinctCalls(view: TableSchema): DistinctCall[] {
+  return [...groupsDefinition(view).nodes].filter(isDistinctCall)
+}
+
 /** Makes a call resolve to the same function in every query, whichever functions users create later. */
 function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): void {
   if (node.kind !== "function") return
@@ -91,7 +99,7 @@ function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): 
 
 /**
  * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
- * Accumulators. REQUIRES: the view has groups.
+ * Accumulators. Distinct counts are left to the parts that are sorted for them. REQUIRES: the view has groups.
  */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   const context = {
@@ -102,16 +110,29 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
   }
-  const { statement, having } = groupsDefinition(view)
+  const { statement, having, nodes } = groupsDefinition(view)
   const operands = having.map(({ operand }) => operand)
   // This counts the rows that meet the read condition (`passingAggregates`).
   if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
-  return compileSelection(view, statement, context, operands)
+  if (view.view?.groups?.isSorted === true) return compileSelection(view, statement, { ...context, viewNodes: nodes })
+  const selection = compileSelection(view, statement, context, operands)
+  return { ...selection, aggregates: selection.aggregates.filter(({ node }) => !isDistinctCall(node)) }
+}
+
+/** Returns false if partial aggregates would be wrong, or no faster than reading rows. REQUIRES: the view has groups. */
+export function hasPartialAggregates(view: TableSchema): boolean {
+  // Each group has one row, so reading it is just as fast.
+  if (groupDepth(view) === view.clustering.length) return false
+  // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
+  // fingerprints would not reveal.
+  if (viewShape(view).nonEmpty.length > 1) return false
+  // ttl() changes every second, so it cannot be cached.
+  return ![...groupsDefinition(view).nodes].some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
 }
 
 /**
- * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`. Returns null if partial
- * aggregates cannot serve the query or would be no faster than reading rows. REQUIRES: the view has groups.
+ * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`, or -1 for a distinct count.
+ * Returns null if partial aggregates cannot serve the query. REQUIRES: the view has groups.
  */
 export function aggregateIndexes(
   view: TableSchema,
@@ -119,21 +140,15 @@ export function aggregateIndexes(
   { schema, hidesMasked }: CompileContext,
 ): readonly number[] | null {
   const depth = groupDepth(view)
-  // Each group has one row, so reading it is just as fast.
-  if (depth === view.clustering.length) return null
-  // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
-  // fingerprints would not reveal.
-  if (viewShape(view).nonEmpty.length > 1) return null
+  if (!hasPartialAggregates(view)) return null
   // The group shows the key of its first row that meets the read condition, which only reading its rows can find.
   if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view)) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
   const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)
-  // ttl() changes every second, so it cannot be cached.
-  if (cached.flatMap(nodesIn).some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")) return null
   // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
   if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
   const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
-  return indexes.includes(-1) ? null : indexes
+  return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isDistinctCall(node)) ? null : indexes
 }

@@ -150,17 +150,23 @@ export class AggregateCache {
     this.blocks.written(view.checked.id, key, clustering)
     const group = view.groups.size === 0 ? undefined : view.groups.get(groupKeyOf(view, key, clustering))
     if (group === undefined) return null
+    if (!view.aggregator.isIncremental) {
+      this.#dropSpansOf(group, clustering)
+      return null
+    }
     return {
       changed: (before, after) => {
         this.#applyChange(group, key, clustering, before, after)
         this.#updateSize(group)
         this.#makeRoom()
       },
-      unknown: () => {
-        group.spans.change(clustering, () => false, false)
-        this.#updateSize(group)
-      },
+      unknown: () => this.#dropSpansOf(group, clustering),
     }
+  }
+
+  #dropSpansOf(group: CachedGroup, clustering: Buffer): void {
+    group.spans.change(clustering, () => false, false)
+    this.#updateSize(group)
   }
 
   #applyChange(

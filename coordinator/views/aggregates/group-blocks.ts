@@ -108,7 +108,7 @@ export class GroupBlocks {
     const index = firstEnding(cached, group, true)
     const block = cached.blocks[index]
     if (block === undefined || comparePositions(cached.view, block.start, group) >= 0) return
-    const name = prefix.toString("latin1") + key.toString("latin1")
+    const name = (cached.view.keyForms.clustering?.(prefix) ?? prefix).toString("latin1") + key.toString("latin1")
     block.written ??= new Set()
     if (block.written.has(name)) return
     if (block.written.add(name).size > MAX_WRITTEN_GROUPS) return this.#removeAt(cached, index)

@@ -35,6 +35,7 @@ import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import type { Trace } from "../../requests/trace.ts"
 import { type SentSpan, type EntryRange, liveRows, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
 import { EntryAggregator, FINGERPRINT_BYTES, type PartialAggregate } from "./partial-aggregate.ts"
+import { SpanTotal } from "./span-total.ts"
 import { type Boundary, compareEnds } from "./spans.ts"
 
 /** The pseudo-level below level 0, at which entries are read instead of spans. */
@@ -58,7 +59,7 @@ export class GroupRead {
   readonly #consistency: Consistency
   readonly #aggregator: EntryAggregator
   readonly #trace: Trace | null
-  readonly #total: PartialAggregate
+  readonly #total: SpanTotal
   /**
    * The ranges that are still to be requested. INVARIANT: these, the requests in flight and the ranges already added to
    * `#total` cover the whole group and do not overlap.
@@ -81,7 +82,7 @@ export class GroupRead {
     this.#consistency = consistency
     this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
     this.#trace = trace
-    this.#total = this.#aggregator.empty()
+    this.#total = new SpanTotal(command.table)
     this.#pendingRanges = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
   }
 
@@ -114,7 +115,8 @@ export class GroupRead {
       if (error instanceof ReadFailureError) return null
       throw error
     }
-    return this.#total.failures === 0 ? this.#total : null
+    const total = this.#total.finish()
+    return total.failures === 0 ? total : null
   }
 
   /** Like `read`, but without comparing spans first. It suits a small group in which the replicas are known to differ. */
@@ -129,7 +131,7 @@ export class GroupRead {
     let { start } = request
     for (const { end, aggregate } of align(table, await this.#requestSpans(request))) {
       if (aggregate === null) this.#pendingRanges.push({ ...request, start, end, level: request.level - 1 })
-      else this.#total.merge(this.#aggregator.read(aggregate), 1)
+      else this.#total.add({ start, end, aggregate: this.#aggregator.read(aggregate) })
       start = end
     }
     if (compareEnds(table, start, request.end) < 0) this.#pendingRanges.push({ ...request, start })
@@ -147,23 +149,26 @@ export class GroupRead {
   /**
    * Reads one page of the range's entries through the normal read path, adds them to the total, and queues the rest.
    */
-  #merge(request: SpanRequest): Promise<void> {
+  async #merge(request: SpanRequest): Promise<void> {
     const { deps, reads } = this.#parts
     this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
+    const aggregate = this.#aggregator.empty()
+    let { end } = request
     let rows = 0
     const sink = liveRows((bytes, from) => {
       if (rows === deps.sizes.groupCommandEntries) return
-      this.#aggregator.add(this.#total, request.key, bytes, from, this.#command.nowSeconds)
+      this.#aggregator.add(aggregate, request.key, bytes, from, this.#command.nowSeconds)
       if (++rows < deps.sizes.groupCommandEntries) return
-      const start = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
-      if (compareEnds(this.#command.table, start, request.end) < 0) this.#pendingRanges.push({ ...request, start })
+      end = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
     })
-    return new Promise((resolve, reject) => {
+    await new Promise<void>((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
       deps.router.tracing.run(this.#trace, () =>
         reads.read(this.#commandFor(request), this.#consistency, sink, completion),
       )
     })
+    this.#total.add({ start: request.start, end, aggregate })
+    if (compareEnds(this.#command.table, end, request.end) < 0) this.#pendingRanges.push({ ...request, start: end })
   }
 
   #commandFor(request: SpanRequest): ReadCommand {

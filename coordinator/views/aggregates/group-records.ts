@@ -112,7 +112,7 @@ export function resultsOf({ bytes, resultsAt, to, untilSeconds }: GroupRecord): 
     reader.skip(Math.max(size, 0), "result")
     states.push({ compute: () => (size < 0 ? null : bytes.subarray(at, at + size)) })
   }
-  return { rows, states, untilSeconds: untilSeconds === FOREVER ? Infinity : untilSeconds }
+  return { rows, states, bytes: to - resultsAt, untilSeconds: untilSeconds === FOREVER ? Infinity : untilSeconds }
 }
 
 /** Compares the results, which include the fingerprints. */

@@ -116,6 +116,8 @@ const aggregators = new WeakMap<TableSchema, EntryAggregator>()
  */
 export class EntryAggregator {
   readonly view: TableSchema
+  /** False if the aggregates depend on the order of entries, so that no single entry can be added or removed later. */
+  readonly isIncremental: boolean
   readonly #calls: readonly AggregateCall[]
   readonly #reader: RowReader
   readonly #scope: Scope
@@ -139,9 +141,15 @@ export class EntryAggregator {
   private constructor(view: TableSchema, schema: Schema) {
     const selection = viewAggregates(view, schema)
     this.view = view
+    this.isIncremental = view.view?.groups?.isSorted !== true
     this.#calls = selection.aggregates
     const texts = this.#calls.map(({ node }) =>
-      node.kind === "function" ? node.arguments.map(expressionCql).join() : "",
+      node.kind === "function"
+        ? node.arguments
+            .concat(node.filter ?? [])
+            .map(expressionCql)
+            .join()
+        : "",
     )
     this.#sameAs = texts.map((text, index) =>
       this.#calls[index]?.arguments.every(({ term }) => term === undefined) === true ? texts.indexOf(text) : index,

@@ -87,7 +87,8 @@ export class SpanWalk {
     let { end } = this.#range
     this.#store.scan(id, token, key, sliceOf({ ...this.#range, start }), (bytes, at) => {
       const untilSeconds = aggregator.add(aggregate, key, bytes, at, this.#group.nowSeconds)
-      if (untilSeconds !== Infinity) (this.#expiries ??= new ExpiryCollector()).add(bytes, at, untilSeconds)
+      if (untilSeconds !== Infinity && aggregator.isIncremental)
+        (this.#expiries ??= new ExpiryCollector()).add(bytes, at, untilSeconds)
       this.counted += 1 + (itemSize(bytes, at) >>> ROW_BYTES_SHIFT)
       const written = bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))
       const clustering = keyForms.clustering?.(written) ?? written

@@ -1,0 +1,59 @@
+// SELECT DISTINCT, and count(DISTINCT) beside other aggregates.
+import type { Random } from "../../../runtime/random.ts"
+import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
+import { Expressions, both, list, same } from "../harness/expressions.ts"
+import { type Feature, type Query, type View, sameView } from "../harness/feature.ts"
+import { ORDERS, columnsOf } from "../harness/tables.ts"
+
+const KEYS = ["shop", "id", "customer", "product", "status", "paid", "price", "lower(status)", "quantity % 2"]
+const ARGUMENTS = [...KEYS, "note", "at", "length(note)", "(customer + product)", "6 / quantity"]
+
+export const FEATURE: Feature = {
+  name: "distinct",
+  draw: (random, name) => [oneIn(random, 8) ? unnested(random, name) : grouped(random, name)],
+  examples: [
+    sameView("pairs", "SELECT DISTINCT shop, customer FROM orders WHERE customer IS NOT NULL"),
+    sameView(
+      "buyers",
+      "SELECT shop, count(*) AS n, count(DISTINCT customer) AS buyers, count(DISTINCT price) AS prices, " +
+        "count(DISTINCT customer) FILTER (WHERE paid) AS payers FROM orders GROUP BY shop",
+    ),
+    sameView("scored", "SELECT author, id, score, title FROM posts WHERE score > 0"),
+    sameView(
+      "authors",
+      "SELECT score, count(DISTINCT lower(title)) AS titles FROM scored GROUP BY score HAVING count(DISTINCT author) > 0",
+    ),
+  ],
+}
+
+function grouped(random: Random, name: string): View {
+  const expressions = new Expressions(random, columnsOf(ORDERS))
+  const key = shuffled(random, KEYS).slice(0, random.below(3))
+  const where = oneIn(random, 3) ? expressions.draw("boolean", 1) : same("id >= 0")
+  const from = both`FROM orders WHERE (${where}) ${key.map((each) => `AND ${each} IS NOT NULL`).join(" ")}`
+  const order = key.length === 2 && oneIn(random, 2) ? "WITH CLUSTERING ORDER BY (k1 DESC)" : ""
+  const view = ({ cql, sql }: Query): View => ({ name, cql: `${cql} ${order}`, sql })
+  const keys = key.map((each, at) => same(`${each} AS k${at}`))
+  if (key.length > 0 && oneIn(random, 6)) return view(both`SELECT DISTINCT ${list(keys)} ${from}`)
+  const values = shuffled(random, ARGUMENTS).slice(0, 1 + random.below(3))
+  const count = (): Query => {
+    const [value, condition] = [pick(random, values), expressions.draw("boolean", 1)]
+    if (oneIn(random, 2)) return same(`count(DISTINCT ${value})`)
+    if (oneIn(random, 3)) return both`count(DISTINCT CASE WHEN ${condition} THEN ${value} END)`
+    return both`count(DISTINCT ${value}) FILTER (WHERE ${condition})`
+  }
+  const others = [count(), count(), both`count(*) - ${count()}`, same("count(*)"), same("max(6 / quantity)")]
+  const aggregates = shuffled(random, [count(), ...others.filter(() => oneIn(random, 2))])
+  const selectors = list([...keys, ...aggregates.map((each, at) => both`${each} AS ${`v${at}`}`)])
+  if (key.length === 0) return view(both`SELECT ${{ cql: "", sql: "'all' AS scope," }} ${selectors} ${from}`)
+  const having = oneIn(random, 3) ? both`HAVING ${count()} <> 1 OR ${pick(random, key)} IS NULL` : ""
+  return view(both`SELECT ${selectors} ${from} GROUP BY ${key.join(", ")} ${having}`)
+}
+
+function unnested(random: Random, name: string): View {
+  const collection = pick(random, ["tags", "marks", "frozen_tags", "frozen_marks"])
+  const [key, value] = shuffled(random, ["e.value", "author", "score"])
+  const elements = { cql: `UNNEST(${collection}) AS e(value)`, sql: `json_each(${collection}) AS e` }
+  const select = `SELECT ${key} AS k, count(*) AS n, count(DISTINCT ${value}) AS v`
+  return { name, ...both`${select} FROM posts, ${elements} ${`WHERE ${key} IS NOT NULL GROUP BY k`}` }
+}

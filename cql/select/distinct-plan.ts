@@ -1,0 +1,37 @@
+// Determines the hidden views from which a SELECT gets its distinct counts (cql/schema/distinct-view.ts).
+import type { Schema, TableSchema } from "../../data/schema.ts"
+import { assert } from "../../runtime/pure.ts"
+import { isDistinctCall } from "./distinct-calls.ts"
+import { expressionCql } from "./expression-tree.ts"
+import type { Selection } from "./selection.ts"
+import { distinctCalls, hasPartialAggregates, viewAggregates } from "./view-aggregates.ts"
+
+export interface DistinctPart {
+  readonly table: TableSchema
+  /** The part's own aggregates. */
+  readonly selection: Selection
+  readonly isCached: boolean
+  /** For each count that the SELECT needs, its index among the aggregates of the SELECT and of the part. */
+  readonly counts: { readonly selected: number; readonly stored: number }[]
+}
+
+/** REQUIRES: the view has groups. */
+export function distinctParts(view: TableSchema, { aggregates }: Selection, schema: Schema): DistinctPart[] {
+  const texts = distinctCalls(view).map(expressionCql)
+  const parts = new Map<number, DistinctPart>()
+  aggregates.forEach(({ node }, selected) => {
+    if (!isDistinctCall(node)) return
+    const count = view.view?.groups?.distinct?.[texts.indexOf(expressionCql(node))]
+    assert(count !== undefined, "every distinct count has a part")
+    const table = schema.tableById(view.view?.parts?.[count.part]?.table as number) as TableSchema
+    const part = parts.get(count.part) ?? {
+      table,
+      selection: viewAggregates(table, schema),
+      isCached: hasPartialAggregates(table),
+      counts: [],
+    }
+    part.counts.push({ selected, stored: count.aggregate })
+    parts.set(count.part, part)
+  })
+  return [...parts.values()]
+}
