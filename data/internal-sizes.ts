@@ -33,7 +33,7 @@ export const DEFAULT_SIZES = {
 
   /** Rows that a SELECT reads with one command. */
   selectCommandRows: 10_000,
-  /** Rows of one side of a join that are read with one command. */
+  /** Rows of one side of a join, or rows and groups with distinct counts, that are read with one command. */
   joinCommandRows: 1000,
   joinCommandBytes: 4 << 20,
   /** Rows that a scan of a top-N view reads with one command, and the bytes that any read of one buffers. */

@@ -53,7 +53,8 @@ forSeeds("distinct counts", "cluster-tests/simulated/distinct-counts.test.ts", 3
   const counted = (): number[] => cluster.running.map(({ coordinator }) => coordinator.aggregateCache.entriesCounted)
   for (let round = 0; round < 5; round++) {
     const writes = Array.from({ length: round === 0 ? 300 : pick(2, 40) }, () => write(round === 0 ? 0 : pick(0, 3)))
-    await rowsOf(cluster, `BEGIN UNLOGGED BATCH ${writes.join("; ")} APPLY BATCH`)
+    while (writes.length > 0)
+      await rowsOf(cluster, `BEGIN UNLOGGED BATCH ${writes.splice(0, 50).join("; ")} APPLY BATCH`)
     await rowsOf(cluster, "WAIT FOR VIEW k.v")
     if (round === 3 && environment.knobs.copies > 1)
       await loseEntries(cluster, "v$distinct1", pick(...environment.nodes), random)

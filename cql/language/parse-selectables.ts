@@ -2,8 +2,9 @@
 // with element and field access.
 //
 // `stream.enter` and `stream.link` count nesting levels and chained operators, to limit the depth of the syntax tree.
+import { SyntaxError } from "../errors.ts"
 import type { Selector } from "./ast-dml.ts"
-import type { Selectable } from "./ast-terms.ts"
+import type { FunctionNode, Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
 import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
@@ -149,8 +150,17 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   if (stream.isSymbol("*")) throw stream.mismatch("')'")
   const isDistinct = takeDistinct(stream)
   const call = { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) } as const
+  return isDistinct ? withDistinct(call) : call
+}
+
+function withDistinct(call: FunctionNode<Selectable>): Selectable {
+  const native = (call.name.keyspace ?? "system") === "system" ? call.name.name : null
+  if (native === "count") return { ...call, isDistinct: true }
   // Duplicates do not affect a minimum or maximum.
-  return isDistinct && name.name !== "min" && name.name !== "max" ? { ...call, isDistinct } : call
+  if (native === "min" || native === "max") return call
+  throw new SyntaxError(
+    `${call.name.name}(DISTINCT ...) is not supported: create a materialized view with SELECT DISTINCT, and apply ${call.name.name} when reading it`,
+  )
 }
 
 /** Consumes SQL's DISTINCT before an expression. Before an operator, the word is a column name, as in CQL. */

@@ -8,9 +8,9 @@
 import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { renameInHaving, renameInWhereClause, renameQualified } from "./where-text.ts"
-import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
 import { joinSides } from "../../data/join-sides.ts"
+import { renameInWhereClause, renameQualified } from "./where-text.ts"
+import { columnNode, columnsIn, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
 
 interface Rename {
   readonly from: string
@@ -92,7 +92,9 @@ function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
       column.name === from && column.kind !== "regular" ? { ...column, name: to } : column,
     ),
     selectors: groups.selectors.map((text) => renamedIn(text, { from, to })),
-    ...(groups.having === undefined ? {} : { having: renameInHaving(groups.having, from, to) }),
+    ...(groups.having !== undefined && columnsIn(parseExpression(groups.having)).includes(from)
+      ? { having: renamedIn(groups.having, { from, to }) }
+      : {}),
   }
 }
 

@@ -43,16 +43,8 @@ export function renameInWhereClause(whereClause: string, from: string, to: strin
   )
 }
 
-/** Renames a column in a HAVING clause. String literals and function names are left unchanged. */
-export function renameInHaving(having: string, from: string, to: string): string {
-  const old = quoteIdentifier(from)
-  return having.replace(TOKEN, (token: string, at: number) =>
-    token === old && having[at + token.length] !== "(" ? quoteIdentifier(to) : token,
-  )
-}
-
 /**
- * Like `renameInHaving`, for a text in which all columns are written as `table.column`. `tables` lists the names
+ * Renames a column in a text in which all columns are written as `table.column`. `tables` lists the names
  * or aliases of the column's table.
  */
 export function renameQualified(text: string, tables: readonly string[], from: string, to: string): string {

@@ -1,4 +1,4 @@
-// Calls of aggregate functions with DISTINCT.
+// Calls of count(DISTINCT).
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionNode, Selectable } from "../language/ast-terms.ts"
 import type { TermContext } from "../terms/term.ts"
@@ -10,18 +10,12 @@ export function isDistinctCall(node: Selectable): node is DistinctCall {
   return node.kind === "function" && node.isDistinct === true
 }
 
-/** Throws InvalidRequestError unless the call is count(DISTINCT x) and comes from a view's definition. */
+/** Throws InvalidRequestError unless the call has one argument and comes from a view's definition. */
 export function checkDistinctCall(call: DistinctCall, { functions }: TermContext): void {
-  const { keyspace, name, view } = call.name
   const values = call.arguments.map(expressionCql).join(", ")
-  if (name !== "count" || (keyspace ?? "system") !== "system")
-    throw new InvalidRequestError(
-      `DISTINCT is supported only in count, min and max (got ${expressionCql(call)}): ` +
-        `create a materialized view with SELECT DISTINCT ${values}, and apply ${name} when reading it`,
-    )
   if (call.arguments.length > 1)
     throw new InvalidRequestError(`count(DISTINCT) takes one argument: write count(DISTINCT (${values}))`)
-  if (functions.isViewDefinition !== true && view !== "definition")
+  if (functions.isViewDefinition !== true && call.name.view !== "definition")
     throw new InvalidRequestError(
       `A query cannot compute ${expressionCql(call)}: create a materialized view that selects it, and read that`,
     )
