@@ -106,6 +106,16 @@ test("subscribe reports an outage, and yields when it ends", async () => {
   expect((await next).value).toMatchObject({ rows: [] })
 })
 
+test("subscribe accepts comments around the final semicolon, but no second statement", async () => {
+  const client = newClient()
+  const select = `SELECT player AS "a;" /* ; */ FROM ks.scores WHERE game = 1 AND player IN (''';--', $$;$$)`
+  for (const end of ["; -- comment", "; /* a; */ // b;\n", " -- it's;\n;", " -- comment"])
+    expect((await subscribe(client, select + end).next()).value).toMatchObject({ rows: [] })
+  await expect(subscribe(client, `${SELECT}; ${SELECT}`).next()).rejects.toMatchObject({
+    code: types.responseErrorCodes.syntaxError,
+  })
+})
+
 test("subscribe ends on an abort, a permanent error or the client's shutdown", async () => {
   const client = newClient()
   const controller = new AbortController()

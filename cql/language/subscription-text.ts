@@ -5,9 +5,18 @@
 export const DEFAULT_HEARTBEAT_MS = 1500
 export const MAX_HEARTBEAT_MS = 60_000
 const COMMENT = /(?:--|\/\/).*|\/\*[^]*?(?:\*\/|$)/g
+const QUOTED = /'[^']*'|"[^"]*"|\$\$[^]*?\$\$/
 
 export function isSubscription(statement: string): boolean {
   return /^\s*subscribe\b/i.test(statement.replace(COMMENT, " "))
+}
+
+/** Wraps a SELECT in SUBSCRIBE. Its semicolon, and anything after that, stays outside the parentheses. */
+export function subscriptionTo(select: string): string {
+  const marks = [...select.matchAll(new RegExp(`${QUOTED.source}|${COMMENT.source}|;`, "g"))]
+  const end = marks.find(([mark]) => mark === ";")?.index ?? select.length
+  // The line breaks end trailing comments.
+  return `SUBSCRIBE TO (${select.slice(0, end)}\n)${select.slice(end)}\n`
 }
 
 /** An upper bound on how long a coordinator waits for a change. Clients add it to their request timeout. */

@@ -5,7 +5,7 @@
 // states. The paging state describes the rows that were last yielded, so a failed request can be repeated on any node.
 import { setTimeout as sleep } from "node:timers/promises"
 import { ERROR_CODE, TRANSIENT_CODES } from "../../cql/errors.ts"
-import { isSubscription, maxPageWaitMs, selectedPart } from "../../cql/language/subscription-text.ts"
+import { isSubscription, maxPageWaitMs, selectedPart, subscriptionTo } from "../../cql/language/subscription-text.ts"
 
 /** The part of cassandra-driver's `Client` that `subscribe` uses. */
 interface DriverClient {
@@ -68,8 +68,7 @@ export async function* subscribe<Row = Record<string, unknown>>(
 ): AsyncGenerator<LiveUpdate<Row>, void, undefined> {
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (typeof query !== "string") throw new TypeError("query: expected a SELECT or SUBSCRIBE statement")
-  // The line break ends a trailing comment.
-  let statement = isSubscription(query) ? query : `SUBSCRIBE TO (${query.replace(/;\s*$/, "")}\n)`
+  let statement = isSubscription(query) ? query : subscriptionTo(query)
   const readTimeout = READ_TIMEOUT_MS + maxPageWaitMs(statement)
   // Any page size turns paging on. An idempotent request would start speculative executions while it waits.
   const options = { consistency, readTimeout, prepare: true, fetchSize: 5000, isIdempotent: false }
