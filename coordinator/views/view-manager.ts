@@ -227,7 +227,7 @@ export class ViewManager {
   start(): void {
     const { metadata, store } = this.#options
     this.#open = true
-    for (const { bytes, position } of this.#replayed) this.#outbox.add(bytes, position)
+    for (const { bytes, position } of this.#replayed) this.#outbox.addReplayed(bytes, position)
     this.#replayed.length = 0
     this.#outbox.times.readBack(this.#outbox.lastVersion)
     for (const segment of this.#replayedSegments) this.#outbox.addSegment(segment)

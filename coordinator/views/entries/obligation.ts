@@ -27,7 +27,7 @@
 // commit log record provides the length and the CRC. testdata/obligation.hex is an annotated example.
 //
 // Drawback: every obligation repeats its keys, although many obligations have the same ones.
-import type { Buffer } from "../../../runtime/pure.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, CorruptionError, readInt32, readUint16, readUint32 } from "../../../data/bytes.ts"
 import {
   readClusteringSize,
@@ -222,6 +222,12 @@ export function checkObligation(bytes: Buffer): void {
 
 export function isSelfWritten(bytes: Buffer): boolean {
   return ((bytes[1] as number) & SELF_WRITTEN) !== 0
+}
+/** Returns a copy that is pending for this node too. */
+export function withoutSelfWritten(bytes: Buffer): Buffer {
+  const copy = Buffer.from(bytes)
+  copy[1] = (bytes[1] as number) & ~SELF_WRITTEN
+  return copy
 }
 export function baseOf(bytes: Buffer): TableId {
   return readUint32(bytes, 2)

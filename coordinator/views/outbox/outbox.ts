@@ -47,6 +47,7 @@ import {
   tokenHighOf,
   tokenLowOf,
   viewOf,
+  withoutSelfWritten,
 } from "../entries/obligation.ts"
 import { type BacklogPolicy, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
@@ -247,11 +248,26 @@ export class Outbox {
    * Adds an obligation from a segment that is being read back, unless the outbox already has one for the same view key.
    */
   #addAgain(bytes: Uint8Array, position: LogPosition): void {
-    const record = bytes as Buffer
-    checkObligation(record)
+    const record = this.#recovered(bytes)
     const name = nameOf(record)
     if (!this.#byName.has(name)) this.#holds.keep(this.#upsert(name, record), position)
     this.times.readBack(this.#lastVersion)
+  }
+
+  /** Adds an obligation that was replayed from the commit log at startup. */
+  addReplayed(bytes: Uint8Array, position: LogPosition): void {
+    this.add(this.#recovered(bytes), position)
+  }
+
+  /**
+   * Checks a record that was read from the log. It may stand in for later records of its view key. With UNNEST, those
+   * may have had no room for this node's own entry (derive.ts), so the entry is sent to this node too.
+   */
+  #recovered(bytes: Uint8Array): Buffer {
+    const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    checkObligation(record)
+    const view = this.#options.current().schema.tableById(viewOf(record))
+    return view?.view?.unnest === undefined ? record : withoutSelfWritten(record)
   }
 
   #readBackOverflow(): void {
