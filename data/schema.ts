@@ -172,6 +172,10 @@ export interface ViewDescriptor {
   readonly join?: ViewJoin
   /** The view's parts (view-parts.ts), except `join.right`. Other properties refer to them by index. */
   readonly parts?: readonly ViewPart[]
+  /** Set on a view with UNION ALL, or on such a view. It stores the first branch, and its parts store the others. */
+  readonly union?: ViewUnion
+  /** Set on every view that stores a branch of a union. */
+  readonly isBranch?: true
   /**
    * Set on a hidden view, to the id of the view that it belongs to: the view of which it is a part, or the view
    * that it is a `copy` of. Operators see hidden views, but clients do not.
@@ -239,6 +243,14 @@ export interface ViewRanking {
   readonly isWhole?: true
 }
 
+/** The `groups` or `ranking` of a union apply to its merged rows. */
+export interface ViewUnion {
+  /** The columns of the merged rows. They have their ids in the first branch, and the same names in all branches. */
+  readonly columns: readonly ColumnDescriptor[]
+  /** The regular columns that some branch computes or converts, and that therefore have no write time or TTL. */
+  readonly withoutCells: readonly ColumnId[]
+}
+
 export interface ViewPart {
   /** A hidden view of `base`, or `base` itself if that is read directly. */
   readonly table: TableId
@@ -283,6 +295,8 @@ export interface WrittenView {
   readonly from: TableId
   /** The select list. Each element stands for `text AS name`. */
   readonly selectors: readonly { readonly name: string; readonly text: string }[]
+  /** Set on a branch of a union in FROM, to the query around it. The other texts are then those of the branch. */
+  readonly outer?: { readonly selectors: WrittenView["selectors"]; readonly whereClause: string }
   /** Set if FROM itself has UNNEST or windows: the collection or time as CQL text, and the names of the added columns. */
   readonly unnest?: { readonly argument: string; readonly names: readonly string[] }
 }

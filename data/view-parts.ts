@@ -15,6 +15,7 @@ export function hiddenPartIds(view: ViewDescriptor | null): TableId[] {
 }
 
 /** Names the feature for which a view has parts, for error messages. */
-export function featureWithParts({ join }: ViewDescriptor): string {
+export function featureWithParts({ join, union }: ViewDescriptor): string {
+  if (union !== undefined) return "UNION ALL"
   return join === undefined ? "count(DISTINCT)" : "JOIN"
 }

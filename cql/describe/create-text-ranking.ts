@@ -26,7 +26,7 @@ export function rankingText(from: TableSchema, view: TableSchema): RankingText |
   const rank = view.columnById[ranking.column] as ColumnSchema
   // In QUALIFY, a column of FROM takes precedence over an alias.
   const isShadowed = from.columnByName.has(rank.name) || written.unnest?.names.includes(rank.name) === true
-  const reference = rank.hidden === null && !isShadowed ? columnNode(rank.name) : call
+  const reference = rank.hidden === null && !isShadowed && view.view?.union === undefined ? columnNode(rank.name) : call
   const generated = ranking.isWhole === true ? view.partitionKey[0]?.name : null
   const conditions = [`${ranking.function}() <= ${ranking.limit}`, ranking.filterText ?? []].flat()
   return {

@@ -16,15 +16,15 @@ import { isStaticCompact } from "../writes/compact.ts"
 import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
 import { rankingText } from "./create-text-ranking.ts"
-import { fromText } from "../schema/from-text.ts"
+import { fromText, selectorText } from "../schema/from-text.ts"
 import { joinCql } from "../../data/join-sides.ts"
 
-const INDENT = "    "
+export const INDENT = "    "
 /** Cassandra's warning for COMPACT STORAGE tables. DESCRIBE prints it although CREATE TABLE accepts such tables. */
 const OMITTED =
   "omitted because it has constructs not compatible with CQL (was created via legacy API).\nApproximate structure, for reference:\n(this should not be used to reproduce this schema)"
 
-function tableName(table: TableSchema): string {
+export function tableName(table: TableSchema): string {
   return `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)}`
 }
 
@@ -76,7 +76,7 @@ function columnText(column: Pick<ColumnSchema, "name" | "type" | "kind" | "mask"
   return `${quoteIdentifier(column.name)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}${maskText(column.mask)}`
 }
 
-function primaryKeyText(table: TableSchema): string {
+export function primaryKeyText(table: TableSchema): string {
   const names = (columns: readonly ColumnSchema[]): string =>
     columns.map((column) => quoteIdentifier(column.name)).join(", ")
   const partitionKey = table.partitionKey.length === 1 ? names(table.partitionKey) : `(${names(table.partitionKey)})`
@@ -90,7 +90,12 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
 }
 
 /** Returns the CREATE MATERIALIZED VIEW statement. REQUIRES: `base` is the table or view that `view` selects from. */
-export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
+export function createViewText(
+  base: TableSchema,
+  view: TableSchema,
+  withInternals: boolean,
+  source = tableName(base),
+): string {
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const clientSchema = shownTable(view)
   const ranking = rankingText(base, view)
@@ -102,16 +107,12 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
-    `${INDENT}FROM ${join === undefined ? fromText(tableName(base), view.view as ViewDescriptor) : joinCql(join)}`,
+    `${INDENT}FROM ${join === undefined ? fromText(source, view.view as ViewDescriptor) : joinCql(join)}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
     ...(ranking === null ? [] : [`${INDENT}QUALIFY ${ranking.qualify}`]),
     ...keyClauses(clientSchema, groups).map((clause) => `${INDENT}${clause}`),
     optionsText(clientSchema, false, withInternals),
   ].join("\n")
-}
-
-function selectorText({ name, text }: WrittenView["selectors"][number]): string {
-  return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
 }
 
 function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: WrittenView | undefined): string {

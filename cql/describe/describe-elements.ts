@@ -16,6 +16,7 @@ import { createTableText, createViewText } from "./create-text-tables.ts"
 import { referencesUserType } from "../values/types.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { hasParts } from "../../data/view-parts.ts"
+import { createUnionText } from "./create-text-union.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
@@ -83,7 +84,10 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
     keyspace: keyspace.name,
     type: "materialized_view",
     name: quoteIdentifier(table.name),
-    text: (withInternals) => createViewText(base, table, withInternals),
+    text: (withInternals) =>
+      table.view?.union !== undefined && base.view?.union === undefined
+        ? createUnionText(keyspace, base, table, withInternals)
+        : createViewText(base, table, withInternals),
   }
 }
 

@@ -38,7 +38,7 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     const detail = `Finds ${index === null ? "the nearest" : "candidate"} rows by ${columnList([searched.column])}`
     rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
   }
-  if (conditionColumn(table.descriptor) !== null)
+  if ((definition.branches ?? [table]).some(({ descriptor }) => conditionColumn(descriptor) !== null))
     rows.push(
       explainRow(
         "filter",
@@ -86,6 +86,7 @@ function rankingStep({ function: name, limit, filter }: ViewRanking, { reversed 
 /** The work of the coordinator on the rows, besides filtering. */
 function stepsOf({
   join,
+  branches,
   aggregateIndexes,
   selection,
   grouping,
@@ -97,6 +98,8 @@ function stepsOf({
 }: SelectDefinition): string[] {
   const steps: string[] = []
   if (join !== null) steps.push("Reads each side of the join separately, and joins them on the coordinator")
+  if (branches !== null)
+    steps.push(`Reads the ${branches.length} branches of the union separately, and merges them on the coordinator`)
   if (aggregateIndexes !== null) steps.push("Aggregates each group, from cached partial aggregates where possible")
   else if (selection.aggregates.length > 0 || grouping !== null) steps.push("Aggregates the rows on the coordinator")
   for (const { table } of distinctParts) steps.push(`Reads distinct counts from the hidden view ${table.name}`)

@@ -135,6 +135,8 @@ export interface ViewQuery {
   /** The first table in FROM or, if there is a subquery, its `baseTable`. */
   readonly baseTable: TableName
   readonly subquery?: ViewQuery
+  /** The branches of UNION ALL. The query then has no other clauses, and the first branch's `baseTable`. */
+  readonly unionAll?: readonly ViewQuery[]
   /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
   readonly alias?: string
   readonly join?: JoinClause

@@ -105,6 +105,7 @@ const SQL_ADVICE: Advice = [
     "Windows are written FROM hop(t, time, 2s, 10s), with the slide before the size, or FROM tumble(t, time, 10s)",
   ],
   [/ with \w+ as \( select /, "Materialized views cannot name a query with WITH: write FROM (SELECT ...) AS name"],
+  [/ union all /, "A union is written SELECT ... UNION ALL SELECT ... [PRIMARY KEY (...)], with one key at its end"],
   [
     /(?<! from) \( select | \)( \w+){0,4} join /,
     "A subquery in a materialized view must be all of FROM: make it a view of its own and select from that, or use JOIN",

@@ -11,6 +11,7 @@ import { parseColumn } from "./parse-tables.ts"
 import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseUnnestedFrom } from "./parse-unnest.ts"
+import { parseUnion } from "./parse-union.ts"
 
 type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest">
 
@@ -22,6 +23,10 @@ interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
 }
 
 export function parseViewQuery(stream: TokenStream): ViewQuery {
+  return stream.isSql ? parseUnion(stream, parseOneSelect) : parseOneSelect(stream)
+}
+
+function parseOneSelect(stream: TokenStream): ViewQuery {
   stream.expectWord("select")
   const distinct = parseDistinct(stream)
   const { starred, ...selection } = parseSelectList(stream)
@@ -44,7 +49,8 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
 }
 
 /** Returns the tables and views that a query and its subqueries select from. */
-export function tablesIn({ subquery, baseTable, join }: ViewQuery): TableName[] {
+export function tablesIn({ subquery, baseTable, join, unionAll }: ViewQuery): TableName[] {
+  if (unionAll !== undefined) return unionAll.flatMap(tablesIn)
   return [
     ...(subquery === undefined ? [baseTable] : tablesIn(subquery)),
     ...(join?.steps ?? []).map(({ table }) => table),

@@ -9,6 +9,7 @@ import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tabl
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseViewQuery } from "./parse-view-query.ts"
+import { SetOperatorError } from "./parse-union.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -16,7 +17,9 @@ export function parseCreateView(stream: TokenStream): CreateViewStatement {
   try {
     return parseViewDefinition(stream)
   } catch (error) {
-    throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
+    throw error instanceof SyntaxError && !(error instanceof SetOperatorError)
+      ? withAdvice(error, stream, start)
+      : error
   }
 }
 

@@ -47,16 +47,16 @@ function checkOrderAndLimit({ orderBy, limit, distinctOn }: ViewQuery): void {
   checkRankLimit(limit.count + limit.offset)
 }
 
-function levelsOf(query: ViewQuery): ViewQuery[] {
+export function levelsOf(query: ViewQuery): ViewQuery[] {
   return query.subquery === undefined ? [query] : [query, ...levelsOf(query.subquery)]
 }
 
-function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boolean {
+export function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boolean {
   if ((distinctOn ?? qualify ?? limit) !== undefined) return true
   return (selectors ?? []).some(({ selectable }) => nodesIn(selectable).some((node) => "over" in node))
 }
 
-function aggregates({ groupBy, having, selectors }: ViewQuery): boolean {
+export function aggregates({ groupBy, having, selectors }: ViewQuery): boolean {
   return (
     groupBy.length > 0 || having !== undefined || (selectors ?? []).some(({ selectable }) => hasAggregate(selectable))
   )

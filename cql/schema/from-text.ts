@@ -1,5 +1,5 @@
-// Formats the FROM of a view without a join.
-import type { ViewDescriptor } from "../../data/schema.ts"
+// Formats the FROM and select list of a view without a join.
+import type { ViewDescriptor, WrittenView } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { secondsText } from "./view-maintenance.ts"
 
@@ -17,6 +17,16 @@ export function fromText(table: string, { written, unnest }: ViewDescriptor): st
   const [path] = unnest.columns
   const ordinality = path?.name === names[1] ? " WITH ORDINALITY" : ""
   return `${table}, UNNEST(${argument})${ordinality} AS e(${names.map(quoteIdentifier).join(", ")})`
+}
+
+/** Formats the SELECT of a view without aggregates or a ranking. REQUIRES: it has `written`. */
+export function selectText(table: string, view: ViewDescriptor): string {
+  const selectors = (view.written as WrittenView).selectors.map(selectorText)
+  return `SELECT ${selectors.join(", ")} FROM ${fromText(table, view)}${view.whereClause === "" ? "" : ` WHERE ${view.whereClause}`}`
+}
+
+export function selectorText({ name, text }: WrittenView["selectors"][number]): string {
+  return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
 }
 
 function lengthText(ms: number): string {

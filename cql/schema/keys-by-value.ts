@@ -92,7 +92,7 @@ export function withPartitionKeyByValue(table: TableDescriptor, ids: readonly Co
  * Returns true if the key column `id` of `rows` comes from the base table's partition key. That is always the case for
  * a right side that is the table itself, since it is joined by its own partition key.
  */
-function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
+export function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
   const held = rows.view?.keyColumns[id]
   return (
     rows.view === null ||

@@ -211,7 +211,7 @@ function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescript
   const tables = keyspace.tables.map((table) => {
     const typesOf = ({ type, mask }: ColumnDescriptor): readonly CqlType[] => [type, ...(mask?.argumentTypes ?? [])]
     const { view } = table
-    const all = [...table.columns, ...(view?.join?.columns ?? []), ...(view?.unnest?.columns ?? [])]
+    const all = [...table.columns, ...((view?.join ?? view?.union)?.columns ?? []), ...(view?.unnest?.columns ?? [])]
     if (
       !all.some((column) => typesOf(column).some((type) => referencesUserType(type, keyspace.name, changedType.name)))
     )
@@ -225,6 +225,8 @@ function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescript
       }
     }
     const join = view?.join === undefined ? {} : { join: { ...view.join, columns: view.join.columns.map(replaced) } }
+    const union =
+      view?.union === undefined ? {} : { union: { ...view.union, columns: view.union.columns.map(replaced) } }
     const unnest =
       view?.unnest === undefined ? {} : { unnest: { ...view.unnest, columns: view.unnest.columns.map(replaced) } }
     const groups =
@@ -232,7 +234,7 @@ function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescript
     return {
       ...table,
       columns: table.columns.map(replaced),
-      view: view === null ? null : { ...view, ...join, ...groups, ...unnest },
+      view: view === null ? null : { ...view, ...join, ...groups, ...unnest, ...union },
     }
   })
   const functions = keyspace.functions?.map((each) => ({

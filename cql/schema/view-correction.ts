@@ -1,11 +1,11 @@
 // Suggests a corrected statement for the error message of a rejected CREATE MATERIALIZED VIEW.
-import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
-import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
+import type { CreateViewStatement, PrimaryKeyDefinition, ViewQuery } from "../language/ast-schema.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../select/expression-tree.ts"
 import { rowKeyOf } from "./view-source.ts"
-import { fromText } from "./from-text.ts"
+import { fromText, selectText } from "./from-text.ts"
 
 /**
  * Returns the statement with common mistakes fixed: the view's key contains the whole base key and no duplicates, all
@@ -52,16 +52,36 @@ export function viewText(
   descriptor: ViewDescriptor,
 ): string {
   const { whereClause } = descriptor
-  const written = ({ keyspace, name }: CreateViewStatement["view"]): string =>
-    (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
-  const list = (names: readonly string[]): string => names.map(quoteIdentifier).join(", ")
-  const { partitionKey, clustering } = primaryKey
-  const partition = partitionKey.length === 1 ? list(partitionKey) : `(${list(partitionKey)})`
-  const key = clustering.length === 0 ? partition : `${partition}, ${list(clustering)}`
   const selection =
     selectors === null
       ? "*"
       : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
   const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${key})`
+  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})`
+}
+
+/** Formats a union of `queries`, whose stored views are `branches`. Its only option is the clustering order. */
+export function unionText(
+  { view, primaryKey, clusteringOrder }: CreateViewStatement,
+  queries: readonly ViewQuery[],
+  branches: readonly TableDescriptor[],
+): string {
+  const selects = queries.map(({ baseTable }, at) =>
+    selectText(written(baseTable), branches[at]?.view as ViewDescriptor),
+  )
+  const order = clusteringOrder.map(
+    ({ column, descending }) => `${quoteIdentifier(column)} ${descending ? "DESC" : "ASC"}`,
+  )
+  const options = order.length === 0 ? "" : ` WITH CLUSTERING ORDER BY (${order.join(", ")})`
+  return `CREATE MATERIALIZED VIEW ${written(view)} AS ${selects.join(" UNION ALL ")} PRIMARY KEY (${keyText(primaryKey)})${options}`
+}
+
+function written({ keyspace, name }: CreateViewStatement["view"]): string {
+  return (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
+}
+
+function keyText({ partitionKey, clustering }: PrimaryKeyDefinition): string {
+  const list = (names: readonly string[]): string => names.map(quoteIdentifier).join(", ")
+  const partition = partitionKey.length === 1 ? list(partitionKey) : `(${list(partitionKey)})`
+  return clustering.length === 0 ? partition : `${partition}, ${list(clustering)}`
 }

@@ -36,12 +36,18 @@ export function dependentViews(
     const isDirect = joinSides({ id, view }).map((side, index) => index > 0 && side.table === table.id)
     const joined = isDirect.includes(true) ? view.join?.origins.filter(({ side }) => isDirect[sideIndex(side)]) : null
     if (column === undefined) return baseTablesOf(view).includes(table.id)
+    if (held !== null && namesInSubquery(view).includes(column.name)) return true
     return (
       (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
     )
   }
   const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(id, view) ? [view.partOf ?? id] : []))
   return keyspace.tables.filter(({ id }) => ids.includes(id))
+}
+
+/** A union in FROM keeps the text of columns that the view does not store. */
+function namesInSubquery({ written }: ViewDescriptor): string[] {
+  return written?.outer === undefined ? [] : written.selectors.flatMap(({ text }) => columnsIn(parseExpression(text)))
 }
 
 const tablesById = new WeakMap<KeyspaceDescriptor, ReadonlyMap<TableId, TableDescriptor>>()

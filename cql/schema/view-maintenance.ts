@@ -61,18 +61,23 @@ export function withMaintenance(
         ? Math.floor(nowMicros / 1e6)
         : before.sinceSeconds,
   }
-  if (hasParts(table.view) && (refresh !== "immediate" || maintenance.isDeferred)) {
-    const verb = table.view.join === undefined ? "combined" : "joined"
-    throw new ConfigurationError(
-      `A materialized view with ${featureWithParts(table.view)} is ${verb} when it is read: it needs refresh = 'immediate' and build = 'immediate'`,
-    )
-  }
+  checkPartsAreCurrent(table.view, maintenance)
   if (refresh !== "immediate" && maintenance.isSynchronous)
     throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
   if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
     throw new ConfigurationError("max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}")
   }
   return { ...table, view: { ...table.view, maintenance } }
+}
+
+/** The parts of a view cannot be refreshed as of one moment. Throws ConfigurationError. */
+export function checkPartsAreCurrent(view: ViewDescriptor, { refresh, isDeferred }: ViewMaintenance): void {
+  if (hasParts(view) && (refresh !== "immediate" || isDeferred)) {
+    const verb = view.join === undefined ? "combined" : "joined"
+    throw new ConfigurationError(
+      `A materialized view with ${featureWithParts(view)} is ${verb} when it is read: it needs refresh = 'immediate' and build = 'immediate'`,
+    )
+  }
 }
 
 /**

@@ -8,10 +8,13 @@ import type {
   MaskDescriptor,
   TableDescriptor,
   ViewDescriptor,
+  ViewUnion,
 } from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 import { isElement } from "./element-columns.ts"
 import { joinSides, sideIndex } from "../../data/join-sides.ts"
+import { storedParts } from "./view-dependencies.ts"
+import { canonicalJson } from "../../data/canonical-json.ts"
 
 const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
 
@@ -43,11 +46,12 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
 }
 
 /**
- * Returns the keyspace with the column masks of each join updated from its sides. A join column is masked if it is
+ * Returns the keyspace with the column masks of each union and join updated from its sides. A join column is masked if it is
  * masked on any side.
  */
 export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
   const tables = keyspace.tables.map((table) => {
+    if (table.view?.union !== undefined) return withUnionMasks(table, table.view.union, storedParts(keyspace, table))
     if (table.view?.join === undefined) return table
     const { join } = table.view
     const sides = joinSides(table).map(
@@ -72,6 +76,21 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
 
 function columnsById(columns: readonly ColumnDescriptor[]): ReadonlyMap<ColumnId, ColumnDescriptor> {
   return new Map(columns.map((column) => [column.id, column]))
+}
+
+/** A column is masked if it is in any branch. Of two different masks, either could reveal what the other hides. */
+function withUnionMasks(
+  table: TableDescriptor,
+  union: ViewUnion,
+  branches: readonly TableDescriptor[],
+): TableDescriptor {
+  const maskedColumns = branches.flatMap(({ columns }) => columns).filter(({ mask }) => mask !== undefined)
+  const columns = union.columns.map(({ mask: _, ...column }) => {
+    const [mask, ...others] = maskedColumns.flatMap((each) => (each.name === column.name ? (each.mask ?? []) : []))
+    if (mask === undefined) return column
+    return { ...column, mask: others.every((other) => canonicalJson(other) === canonicalJson(mask)) ? mask : MASK_NULL }
+  })
+  return { ...table, view: { ...(table.view as ViewDescriptor), union: { ...union, columns } } }
 }
 
 function masksIn({ columns }: TableDescriptor): MaskOf {

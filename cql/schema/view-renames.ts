@@ -31,7 +31,9 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
       column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column,
     )
     if (view === null) return { ...table, columns }
-    const { written, groups, ranking } = view
+    const { written } = view
+    // The query around a union refers to the columns of the union, which keep their names.
+    const { groups, ranking } = written?.outer === undefined ? view : {}
     if (written !== undefined && !idsWithTableNames.includes(written.from)) return table
     if (groups !== undefined) checkGroups(groups, rename)
     const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean =>

@@ -194,12 +194,17 @@ export function baseWithElements(base: TableSchema, unnest: Pick<ViewUnnest, "co
   )
 }
 
-/** Returns the names of the columns of a table or view that hold the base table's primary key or an element's path. */
+/**
+ * Returns the names of the columns of a table or view that hold the base table's primary key or an element's path. The
+ * rows of a union are identified by its whole key.
+ */
 export function rowKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
   const isAdded = (held: ColumnId): boolean =>
     held >= FIRST_COMPUTED_ID || held === ELEMENT_VALUE || view?.newKeyColumns.includes(held) === true
   return [...partitionKey, ...clustering]
-    .filter(({ hidden }, index) => hidden !== "source" && !isAdded(view?.keyColumns[index] ?? 0))
+    .filter(
+      ({ hidden }, index) => hidden !== "source" && (view?.isBranch === true || !isAdded(view?.keyColumns[index] ?? 0)),
+    )
     .map(({ name }) => name)
 }
 

@@ -103,7 +103,11 @@ export function viewWhere(
   }
   const unrestricted = underOwnNames(selection, keyNames).filter((name) => !restricted.has(name))
   if (isExtended && !mustOmitImpliedConditions(relations, selection, source, keyNames)) {
-    for (const name of unrestricted) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
+    for (const column of unrestricted) {
+      // A predicate does not count as a restriction, so each view created from DESCRIBE would repeat it.
+      if (!needsPredicate({ kind: "isNotNull", column }, source, selection, scope))
+        texts.push(`${quoteIdentifier(column)} IS NOT NULL`)
+    }
   }
   if (!isExtended) checkCassandraRules(unrestricted, [...illegal])
   const key = keyColumnsOf(keyNames, source, selection)

@@ -53,6 +53,7 @@ import { type RankDefinition, rankInputs, withRanking } from "./rank-columns.ts"
 import { flatView } from "./ranked-view.ts"
 import { unnestedView } from "./unnested-view.ts"
 import { withDerivedJoinKey, withoutJoinStar } from "./join-shorthands.ts"
+import { type CompiledView, type UnionContext, involvesUnion, unionView } from "./union-view.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -101,41 +102,64 @@ export function createView(
       )
     }
     const scope = { schema, nowMicros, functions }
-    const { join } = statement
-    const listed =
-      join === undefined ? statement : withoutJoinStar(statement, joinScopeOf(table, join, keyspace, functions))
-    const { statement: query, from: base, unnesting } = unnestedView(listed, table, schema)
-    const { definition, rank } = needsFlattening(query)
-      ? flatView(query, resolveTable(base))
-      : { definition: normalized(query, base, keyspace, functions), rank: null }
-    const input = {
-      statement: withoutMaintenance(definition, functions),
-      rank,
-      unnesting,
-      base,
-      scope,
-      id: descriptor.nextTableId,
-      newUuid,
-    }
-    const built = statement.join === undefined ? buildWithoutJoin(input) : buildJoin(input, statement.join, keyspace)
-    const maintained = withFeatureLevel(built, definition, base, schema).map((view) =>
-      withSqlNotNull(withMaintenance(view, statement.properties, nowMicros), base),
-    )
-    const draft = withTables(keyspace, maintained)
-    const created = maintained[0] as TableDescriptor
-    const warnings = [
-      ...checkRules(draft, created),
-      ...viewWarnings(definition, base, created, schema),
-      ...unnestWarnings(created, schema),
-    ]
-    const views = withCurrentRules(draft, created)
+    const id = descriptor.nextTableId
+    const compile: UnionContext["compile"] = (query, from, within, firstId) =>
+      compiledView(query, from, within, { scope, id: firstId, newUuid })
+    const { views, warnings } =
+      functions.hasViewExtensions === true && involvesUnion(statement, keyspace)
+        ? unionView(statement, {
+            keyspace,
+            schema,
+            id,
+            compile,
+            selectedFrom: (from) => selectedFrom(keyspace, from, functions),
+          })
+        : compile(statement, table, keyspace, id)
     const next = {
       ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))),
-      nextTableId: input.id + views.length,
+      nextTableId: id + views.length,
     }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     return views.some(({ view }) => view?.rules !== undefined) ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
   }
+}
+
+/** `table` is the first table or view in the innermost FROM. */
+function compiledView(
+  statement: CreateViewStatement,
+  table: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  { scope, id, newUuid }: Pick<ViewInput, "scope" | "id" | "newUuid">,
+): CompiledView {
+  const { schema, nowMicros, functions } = scope
+  const { join } = statement
+  const listed =
+    join === undefined ? statement : withoutJoinStar(statement, joinScopeOf(table, join, keyspace, functions))
+  const { statement: query, from: base, unnesting } = unnestedView(listed, table, schema)
+  const { definition, rank } = needsFlattening(query)
+    ? flatView(query, resolveTable(base))
+    : { definition: normalized(query, base, keyspace, functions), rank: null }
+  const input = {
+    statement: withoutMaintenance(definition, functions),
+    rank,
+    unnesting,
+    base,
+    scope,
+    id,
+    newUuid,
+  }
+  const built = statement.join === undefined ? buildWithoutJoin(input) : buildJoin(input, statement.join, keyspace)
+  const maintained = withFeatureLevel(built, definition, base, schema).map((view) =>
+    withSqlNotNull(withMaintenance(view, statement.properties, nowMicros), base),
+  )
+  const draft = withTables(keyspace, maintained)
+  const created = maintained[0] as TableDescriptor
+  const warnings = [
+    ...checkRules(draft, created),
+    ...viewWarnings(definition, base, created, schema),
+    ...unnestWarnings(created, schema),
+  ]
+  return { views: withCurrentRules(draft, created), warnings }
 }
 
 /**

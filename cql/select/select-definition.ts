@@ -35,6 +35,8 @@ export interface SelectDefinition {
   readonly table: TableSchema
   /** Set if `table` is a joined view, whose rows are not stored but joined from these tables. */
   readonly join: JoinTables | null
+  /** The views that store the branches, if the table is a union. */
+  readonly branches: readonly TableSchema[] | null
   readonly where: WhereClause
   /**
    * A fast serializer for the key of the one partition to read. Set if the partition key is restricted only by `=` and

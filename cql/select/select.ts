@@ -3,7 +3,7 @@
 import { maxOf } from "../../data/arrays.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
-import { shownTable } from "../../data/shown-table.ts"
+import { rowsTable, shownTable } from "../../data/shown-table.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
@@ -30,6 +30,7 @@ import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts
 import { joinTables } from "./joined-row.ts"
 import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
+import { branchTables } from "./union-branch.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -72,6 +73,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
     {
       table,
       join,
+      branches: branchTables(table, context.schema),
       where,
       selection,
       reversed,
@@ -116,7 +118,7 @@ function compileSqlClauses(written: SelectStatement, context: CompileContext): C
 function compileClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
   const stored = findTable(written.table, context)
   const join = joinTables(stored, context.schema)
-  const table = join === null ? stored : shownTable(stored)
+  const table = rowsTable(stored)
   const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
   const statement = groups?.statement ?? selectOfRanked(written, table)
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.

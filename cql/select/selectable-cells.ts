@@ -47,7 +47,11 @@ export function cellAttributeExpression(
   if (column.kind === "partition_key" || column.kind === "clustering") {
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on PRIMARY KEY part ${column.name}`)
   }
-  if (column.computed !== undefined || column.id === table.view?.ranking?.column)
+  if (
+    column.computed !== undefined ||
+    column.id === table.view?.ranking?.column ||
+    table.view?.union?.withoutCells.includes(column.id) === true
+  )
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
   const expression = attributeExpression(column, node, compiler)
   // The cells of a masked collection would reveal which elements it has, and how many. Its latest write time reveals

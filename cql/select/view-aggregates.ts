@@ -139,6 +139,8 @@ export function aggregateIndexes(
   querySelection: Selection,
   { schema, hidesMasked }: CompileContext,
 ): readonly number[] | null {
+  // Replicas could aggregate only single branches.
+  if (view.view?.union !== undefined) return null
   const depth = groupDepth(view)
   if (!hasPartialAggregates(view)) return null
   // The group shows the key of its first row that meets the read condition, which only reading its rows can find.

@@ -1,0 +1,176 @@
+import { beforeEach, expect, test } from "vitest"
+import { rowsTable } from "../../data/shown-table.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { tableElement } from "../describe/describe-elements.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
+
+const BOTH = "SELECT x FROM a UNION ALL SELECT x FROM b"
+const JOINED = "SELECT a.k, b.x FROM a JOIN b ON a.k = b.x"
+const TAGGED = "SELECT x, 'a' AS kind FROM a UNION ALL SELECT x, 'b' FROM b"
+const TOP = `SELECT *, rank() OVER (ORDER BY x) AS n FROM (${TAGGED}) QUALIFY n <= 3`
+
+let sandbox: SchemaSandbox
+beforeEach(() => {
+  sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TYPE point (x int)")
+  sandbox.run(
+    "CREATE TABLE a (k int, c timeuuid, x int, d decimal, t text, s set<int>, l list<int>, p point, PRIMARY KEY (k, c))",
+  )
+  sandbox.run("CREATE TABLE b (id decimal PRIMARY KEY, x int, y bigint, u uuid, t ascii, s frozen<set<int>>, day date)")
+})
+
+const create = (query: string, name = "v"): unknown => sandbox.run(`CREATE MATERIALIZED VIEW ${name} AS ${query}`)
+
+function described(name: string): string {
+  const keyspace = sandbox.schema.keyspaces.get("ks")!
+  return tableElement(keyspace, keyspace.tables.get(name)!).text(false)
+}
+
+function errorOf(query: string): string {
+  try {
+    create(query)
+  } catch (error) {
+    return (error as Error).message
+  }
+  return "accepted"
+}
+
+test.each([
+  BOTH,
+  `${TOP} AND x > n`,
+  `${BOTH} ORDER BY x DESC LIMIT 3`,
+  "(SELECT * FROM a) UNION ALL ((SELECT * FROM a q WHERE q.k > 1) UNION ALL SELECT * FROM a)",
+  "SELECT k, p, s FROM a UNION ALL SELECT y + 1 AS z, NULL, NULL FROM b WHERE z > 2 OR id = 1",
+  "SELECT e FROM a, UNNEST(s) AS e UNION ALL SELECT z FROM (SELECT x * 2 AS z FROM b WHERE id > 0)",
+  `SELECT u.k, count(*) FROM (${BOTH}) u WHERE u.x > 0 GROUP BY u.k HAVING sum(x) > 1`,
+  `SELECT sum(x) FROM (${BOTH})`,
+])("DESCRIBE recreates the view, also after renames: %s", (query) => {
+  create(query)
+  for (const change of ["a ADD other int", "a RENAME k TO k2", "b RENAME id TO id2"]) {
+    sandbox.run(`ALTER TABLE ${change}`)
+    const text = described("v").replace("ks.v", "ks.twin")
+    sandbox.run(text)
+    expect(described("twin")).toBe(text)
+    sandbox.run("DROP MATERIALIZED VIEW twin")
+  }
+})
+
+test.each([
+  ["x", "y", "bigint"],
+  ["x", "1.5", "double"],
+  ["1", "y", "bigint"],
+  ["d", "-y", "decimal"],
+  ["t", "t", "text"],
+  ["c", "u", "uuid"],
+  ["'2024-01-01'", "day", "date"],
+  ["to_timestamp(c)", "day", "timestamp"],
+  ["NULL", "NULL", "text"],
+  ["s", "NULL", "set<int>"],
+  ["s", "{}", "frozen<set<int>>"],
+  ["s", "s", "frozen<set<int>>"],
+  ["p", "NULL", "point"],
+])("%s and %s make a %s", (first, second, type) => {
+  create(`SELECT ${first} AS z FROM a UNION ALL SELECT ${second} FROM b`)
+  expect(typeName(rowsTable(sandbox.schema.table("ks", "v")!).columnByName.get("z")!.type)).toBe(type)
+})
+
+test.each([
+  "text",
+  "blob",
+  "boolean",
+  "date",
+  "time",
+  "timestamp",
+  "inet",
+  "uuid",
+  "double",
+  "tuple<int, text>",
+  "frozen<list<int>>",
+  "frozen<map<int, int>>",
+  "vector<float, 2>",
+])("a key column of type %s gets a placeholder in other branches", (type) => {
+  sandbox.run(`CREATE TABLE other (z ${type} PRIMARY KEY, x int)`)
+  create("SELECT x FROM a UNION ALL SELECT x FROM other")
+  expect(described("v")).toContain("PRIMARY KEY ((k, z), branch, c)")
+})
+
+test.each([
+  "SELECT * FROM a UNION ALL SELECT * FROM a PRIMARY KEY (k, c)",
+  "SELECT id, (decimal) 1.5 AS z FROM b UNION ALL SELECT id, 1.50 FROM b PRIMARY KEY (id, z)",
+  `${TAGGED} UNION ALL SELECT x, 'a' FROM b PRIMARY KEY (kind, x) WITH CLUSTERING ORDER BY (x DESC)`,
+  "SELECT x, k, c, id FROM tagged PRIMARY KEY (x, k, c, id)",
+])("a key that rows could share is corrected: %s", (query) => {
+  create(TAGGED, "tagged")
+  const [, corrected = ""] = errorOf(query).split(". Try: ")
+  sandbox.run(corrected)
+  expect(sandbox.table("v").view?.union).toBeDefined()
+})
+
+test.each(["UNION", "UNION DISTINCT", "INTERSECT", "EXCEPT"])("%s has an alternative", (operator) => {
+  const [refusal, alternative = ""] = errorOf(BOTH.replace("UNION ALL", operator)).split(": write ")
+  expect(refusal).toContain(`cannot have ${operator.split(" ")[0]}`)
+  create(alternative)
+})
+
+test.each([
+  [`${BOTH} UNION ALL SELECT x, y FROM b`, "(got 1, 1, 2)", BOTH],
+  [
+    `${BOTH} UNION ALL SELECT t FROM a`,
+    "int and text in column x",
+    "SELECT CAST(x AS text) FROM a UNION ALL SELECT t FROM a",
+  ],
+  [`${BOTH} UNION ALL SELECT 'one' FROM a`, "one", BOTH],
+  [`${BOTH} UNION ALL SELECT ? FROM a`, "Bind variables", BOTH],
+  [`${BOTH} UNION ALL SELECT x FROM other.a`, "different keyspace", BOTH],
+  [`${BOTH} UNION ALL SELECT NULL FROM a PRIMARY KEY (x)`, "null in branch 3", BOTH],
+  [`${BOTH} GROUP BY x`, "cannot have aggregates", `SELECT x FROM (${BOTH}) GROUP BY x`],
+  [`(SELECT x FROM a ORDER BY x LIMIT 1) UNION ALL ${BOTH}`, "cannot have a ranking", TOP],
+  [`${JOINED} UNION ALL ${TAGGED}`, "cannot have a join", JOINED],
+  ["SELECT a.k FROM a JOIN tagged u ON a.k = u.x", "cannot join a UNION ALL", JOINED],
+  [`${BOTH} UNION ALL SELECT x FROM tagged`, "list all branches", `${BOTH} UNION ALL ${BOTH}`],
+  ["SELECT 1 AS z, * FROM a UNION ALL SELECT *, 2 FROM a", "list the columns", TAGGED],
+  [`${BOTH} UNION ALL SELECT e FROM a, UNNEST(l) e`, "use a set", `${BOTH} UNION ALL SELECT e FROM a, UNNEST(s) e`],
+  [
+    "SELECT d FROM (SELECT d FROM a UNION ALL SELECT id FROM b) GROUP BY d",
+    "wrap it in CAST",
+    "SELECT d FROM (SELECT d FROM a UNION ALL SELECT CAST(id AS decimal) FROM b) GROUP BY d",
+  ],
+  [`${TOP} AND kind = 'a'`, "do so when reading", TOP],
+  [
+    "SELECT kind, count(DISTINCT x) FROM tagged GROUP BY kind",
+    "count(DISTINCT)",
+    "SELECT kind, x FROM tagged GROUP BY kind, x",
+  ],
+  [
+    `SELECT * FROM (${BOTH}) PRIMARY KEY (x)`,
+    "key (k, id, branch, c)",
+    `SELECT * FROM (${BOTH}) PRIMARY KEY (x, k, id, branch, c)`,
+  ],
+  [`${BOTH} WITH refresh = 'on_demand'`, "UNION ALL is combined", `${BOTH} WITH synchronous_updates = true`],
+  [`${BOTH} WITH query_rewrite = true`, "name the view", BOTH],
+  [new Array(9).fill(BOTH).join(" UNION ALL "), "more than 16", new Array(8).fill(BOTH).join(" UNION ALL ")],
+])("%s is refused", (query, message, alternative) => {
+  create(TAGGED, "tagged")
+  expect(errorOf(query)).toContain(message)
+  create(alternative)
+})
+
+test("every branch keeps what it selects from", () => {
+  create("SELECT x, y FROM b", "parent")
+  create("SELECT x FROM (SELECT x, y FROM parent UNION ALL SELECT x, d FROM a) GROUP BY x")
+  for (const statement of ["DROP TABLE a", "DROP MATERIALIZED VIEW parent", "ALTER TABLE a DROP d"])
+    expect(() => sandbox.run(statement)).toThrow(/materialized view/)
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  expect([...sandbox.schema.keyspaces.get("ks")!.tables.keys()]).toEqual(["a", "b", "parent"])
+})
+
+test("ALTER TYPE reaches a column that only a later branch stores", () => {
+  create("SELECT NULL AS p FROM b UNION ALL SELECT p FROM a")
+  sandbox.run("ALTER TYPE point ADD y int")
+  const { schema } = sandbox
+  expect(rowsTable(schema.table("ks", "v")!).columnByName.get("p")!.type).toEqual(
+    schema.table("ks", "a")!.columnByName.get("p")!.type,
+  )
+})
