@@ -118,9 +118,9 @@ function nonNullColumns(relation: CreateViewStatement["where"][number]): string[
 /** Returns true if the column can be null. A view's column cannot be null if that view's WHERE clause restricts it. */
 function mayBeNull({ kind, id, computed }: ColumnSchema, { view }: TableSchema): boolean {
   if (kind !== "regular" || isElement(id)) return false
-  if (view !== null && (computed?.sources ?? [id]).every((each) => isElement(baseColumnOf(view, each) ?? -1)))
-    return false
-  return view === null || !view.filters.some(({ column }) => column === baseColumnOf(view, id))
+  if (view === null) return true
+  const inputs = (computed?.sources ?? [id]).map((each) => baseColumnOf(view, each) ?? -1)
+  return !inputs.every((input) => isElement(input) || view.filters.some(({ column }) => column === input))
 }
 
 function nullWarning(view: string, column: string, detail: string): string {
