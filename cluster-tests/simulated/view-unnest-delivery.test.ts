@@ -2,6 +2,7 @@
 // @module-tag bulk
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { operate } from "./members.ts"
 import { SubscriberCopy } from "./subscriber-copy.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "./view-session.ts"
@@ -97,4 +98,28 @@ test("a subscriber follows the elements", async () => {
     copy.apply(await cluster.wait(page))
     expect(copy.rows).toEqual(rows)
   }
+})
+
+test("dirty ranges remove the elements that went away while a replica was down", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: 16 << 10, maxViewBacklogBytes: 32 << 10 }
+  const session = await ViewSession.start(0, { configure: () => ({ storage }) }, 2)
+  const { cluster } = session
+  await session.run("CREATE TABLE k.u (p int PRIMARY KEY, c set<int>, n int, body text)")
+  for (const text of [VIEW, WAIT, INSERT, WAIT]) await session.run(text)
+  const contents = await Promise.all([1, 2, 3].map((node) => cluster.contents(node, cluster.table("k", "u"))))
+  // This node has no base row from which it could derive the changes itself.
+  const absent = 1 + contents.findIndex(({ length }) => length === 0)
+  cluster.kill(absent)
+  for (let e = 100; e <= 110; e++) {
+    await session.run(`UPDATE k.u SET c = {${e}}, body = '${"x".repeat(7000)}' WHERE p = 1`)
+    await cluster.sleep(1000)
+  }
+  expect(cluster.running.map(({ views }) => views.dirty.views.length)).toEqual([1, 1])
+  await cluster.restart(absent)
+  await cluster.simulation.run(() => cluster.running.every(({ views }) => views.dirty.views.length === 0), {
+    maxMs: 60_000,
+  })
+  await session.run(WAIT)
+  expect(await session.rows("SELECT e FROM k.v", { consistency: CONSISTENCY.one }, absent)).toEqual([{ e: 110 }])
+  expect(await scrub(cluster, "v", false)).toMatchObject(NOTHING_FOUND)
 })
