@@ -1,6 +1,6 @@
 // Tests scans of join views, which read the right side ahead by token range, against a nested loop over the base rows.
 // @module-tag bulk
-import { expect, vi } from "vitest"
+import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
@@ -10,6 +10,20 @@ import { forSeeds } from "./seeds.ts"
 import { ViewSession } from "./view-session.ts"
 
 const FILE = "cluster-tests/simulated/join-scans.test.ts"
+
+test("a LEFT JOIN reads again between long runs of rows that fail ON, so that other requests can run", async () => {
+  const session = await ViewSession.start(0)
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT x.p, y.p AS q FROM k.t x LEFT JOIN k.t y ON x.a = y.a AND y.p > x.p + 147",
+  )
+  for (let p = 0; p < 150; p++) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, 1)`)
+  await session.run("WAIT FOR VIEW k.v")
+  const { cluster } = session
+  const read = vi.spyOn(cluster.node(1).store, "read")
+  const query = "SELECT CAST(count(*) AS int) AS n, sum(q) AS total FROM k.v WHERE a = 1"
+  expect(await intRows(cluster, query, { node: 1, consistency: CONSISTENCY.all })).toEqual([{ n: 151, total: 446 }])
+  expect(read.mock.calls.filter(([{ table }]) => table.name === "v$right").length).toBeGreaterThan(4)
+})
 
 forSeeds("a scan of a join is exact at QUORUM while one replica is stale", FILE, 3, async (seed) => {
   const limits = { joinCommandRows: 4 + (seed % 9), joinCommandBytes: seed % 2 === 0 ? 400 : 1 << 20 }

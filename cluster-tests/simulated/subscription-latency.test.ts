@@ -6,6 +6,7 @@ import { ViewSession, valuesOf } from "./view-session.ts"
 
 const view = (select: string): string => `CREATE MATERIALIZED VIEW k.v AS ${select}`
 const JOIN = view("SELECT t.a, t.p, u.n FROM k.t JOIN k.u ON t.a = u.a PRIMARY KEY (a, p)")
+const CHAIN = view("SELECT t.p, y.n FROM k.t LEFT JOIN k.u x ON x.n = t.a LEFT JOIN k.u y ON y.a - 1 = t.a")
 const SUM = view("SELECT a, max(b) AS n FROM k.t GROUP BY a")
 const WRITE = "UPDATE k.t SET b = 1000 WHERE p = 1"
 
@@ -16,6 +17,7 @@ test.each([
   ["a view", view("SELECT * FROM k.t PRIMARY KEY (a, p)"), "SELECT p, b AS n FROM k.v WHERE a = 1", WRITE],
   ["a large group", SUM, "SELECT n FROM k.v WHERE a = 1", WRITE],
   ["all groups", SUM, "SELECT a, n FROM k.v", WRITE],
+  ["a chain of joins", CHAIN, "SELECT * FROM k.v WHERE a = 1", "UPDATE k.u SET n = 1000 WHERE a = 2"],
   ["a join", JOIN, "SELECT p, n FROM k.v WHERE a = 1", "UPDATE k.u SET n = 1000 WHERE a = 1"],
 ])("a subscription to %s reads nothing while idle, and gets a change within 100 ms", async (_, ddl, query, write) => {
   const session = await ViewSession.start(100, {}, 1)

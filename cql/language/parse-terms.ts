@@ -192,6 +192,7 @@ export function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
       return "([{?".includes(stream.text(ahead)) || (stream.isSymbol(":", ahead) && stream.isIdentifier(ahead + 1))
     case TOKEN.word:
       if (stream.isSql && WORDS_AFTER_OPERANDS.has(stream.text(ahead))) return false
+      if (stream.isSql && startsJoin(stream, ahead)) return false
       // GROUP and PER are valid identifiers, but here they begin a clause, as in k = ('a') GROUP BY.
       if (stream.isWord("group", ahead) && stream.isWord("by", ahead + 1)) return false
       if (stream.isWord("per", ahead) && stream.isWord("partition", ahead + 1)) return false
@@ -295,4 +296,11 @@ export function parseIntegerOrMarker(stream: TokenStream): Term {
   if (stream.kind() !== TOKEN.integer && !(stream.isSymbol("-") && stream.kind(1) === TOKEN.integer))
     throw stream.noAlternative()
   return { kind: "constant", type: "integer", text: stream.integer() }
+}
+
+/** The next join may follow a condition in parentheses, as in ON (a.paid) LEFT JOIN. */
+function startsJoin(stream: TokenStream, ahead: number): boolean {
+  if (stream.isWord("join", ahead)) return stream.isIdentifier(ahead + 1) && !stream.isWord("as", ahead + 1)
+  const isKind = ["left", "inner", "cross"].some((word) => stream.isWord(word, ahead))
+  return isKind && (stream.isWord("join", ahead + 1) || stream.isWord("outer", ahead + 1))
 }

@@ -24,7 +24,8 @@ function viewsOf({ descriptor, schema }: SchemaSandbox): unknown {
     columns,
     view,
   }))
-  const isTable = (key: string): boolean => ["baseTable", "from", "right", "rightTable", "partOf"].includes(key)
+  const isTable = (key: string): boolean =>
+    ["baseTable", "from", "right", "rightTable", "partOf", "table"].includes(key)
   return JSON.parse(
     JSON.stringify(views, (key, value: unknown) =>
       isTable(key) && typeof value === "number" ? schema.tableById(value)!.name : value,
@@ -58,6 +59,22 @@ test("the output of DESCRIBE recreates the same views, in dependency order", () 
   first.run("ALTER TABLE z RENAME id TO seq")
   first.run("ALTER TABLE a RENAME seq TO id")
   expect(described(first).at(-1)).toContain(`ON left.id = "Z".v\n    WHERE left."Odd" = 'x' AND "Z".seq > 1 + 1`)
+  expect(described(schemaOf(described(first)))).toEqual(described(first))
+})
+
+test.each([
+  "t a JOIN t b ON a.k = b.k AND (a.ok) LEFT JOIN t c ON c.v = b.k AND (c.ok) JOIN t d ON d.k = c.v",
+  "t a, t b, t c WHERE a.k = c.k AND b.v + 1 = c.k AND a.v < b.v",
+  "t a LEFT JOIN t b ON (b.ok OR a.k > 1) AND b.k % 2 = a.k % 3 WHERE b.v = 1",
+  "t a LEFT JOIN t b USING (v, k) PRIMARY KEY (k)",
+])("the join %s survives DESCRIBE and a column rename", (from) => {
+  const first = schemaOf([
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE t (k int PRIMARY KEY, v int, ok boolean)",
+    `CREATE MATERIALIZED VIEW j AS SELECT b.ok FROM ${from}`,
+  ])
+  expect(viewsOf(schemaOf(described(first)))).toEqual(viewsOf(first))
+  first.run("ALTER TABLE t RENAME k TO id")
   expect(described(schemaOf(described(first)))).toEqual(described(first))
 })
 
