@@ -221,6 +221,19 @@ test("batches, timestamps and TTLs", async () => {
   expect(row["ttl"]).toBeGreaterThan(3500)
 })
 
+test("pages through a LEFT JOIN whose clustering column is null", async () => {
+  await client.execute("CREATE TABLE staff (id int PRIMARY KEY, boss int)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW reports AS SELECT a.id, b.id AS report FROM staff a LEFT JOIN staff b ON b.boss = a.id",
+  )
+  for (const id of [1, 2, 3]) await client.execute("INSERT INTO staff (id, boss) VALUES (?, 2)", [id], prepare)
+  await client.execute("WAIT FOR VIEW reports")
+  const result = await client.execute("SELECT * FROM reports WHERE id IN ?", [[1, 2, 3]], { ...prepare, fetchSize: 1 })
+  const reports: unknown[] = []
+  for await (const row of result) reports.push(row["report"])
+  expect(reports).toEqual([null, 1, 2, 3, null])
+})
+
 test("metadata and rows of views of every kind", async () => {
   for (const statement of everyView("js")) await client.execute(statement)
   for (const [name, row] of Object.entries(ROW_OF_VIEW)) {

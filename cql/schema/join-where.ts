@@ -34,7 +34,8 @@ export interface JoinWhere {
 export function joinWhere(statement: CreateViewStatement, { keys, on, where }: JoinKeys, scope: JoinScope): JoinWhere {
   const sides = on.map((): Relation[] => [])
   const implied = keys.flatMap(({ equalities }) => equalities.filter(({ isImplied }) => isImplied))
-  const tested = on.map((all) => all.filter((node) => !implied.some(({ conjunct }) => conjunct === node)))
+  const normalized = on.map((conjuncts) => withKeysFirst(conjuncts, keys))
+  const tested = normalized.map((all) => all.filter((node) => !implied.some(({ ordered }) => ordered === node)))
   const predicates = tested.flatMap((all, side) => (scope.isOuter(side) ? [] : all))
   const restricted = new Set<JoinColumn>()
   const keyInputs = keys.flatMap(({ expressions }) => expressions.flatMap(columnsIn))
@@ -73,7 +74,7 @@ export function joinWhere(statement: CreateViewStatement, { keys, on, where }: J
   }
   return {
     text: texts.join(" AND "),
-    onTexts: on.map((conjuncts) => onCql(conjuncts, keys)),
+    onTexts: normalized.map((conjuncts) => qualifiedCql(allOf(conjuncts))),
     readCondition: place(predicates, (side) => !scope.isOuter(side)),
     matches: tested.map((all, own) => (scope.isOuter(own) ? place(all, (side) => side === own) : null)),
     sides,
@@ -84,11 +85,11 @@ export function joinWhere(statement: CreateViewStatement, { keys, on, where }: J
   }
 }
 
-/** Prints the equalities of the keys first. */
-function onCql(conjuncts: readonly Selectable[], keys: readonly JoinKey[]): string {
+/** Returns the conjuncts of an ON as DESCRIBE prints them. */
+function withKeysFirst(conjuncts: readonly Selectable[], keys: readonly JoinKey[]): Selectable[] {
   const ofKeys = keys.flatMap(({ equalities }) => equalities.filter(({ conjunct }) => conjuncts.includes(conjunct)))
   const others = conjuncts.filter((node) => !ofKeys.some(({ conjunct }) => conjunct === node))
-  return qualifiedCql(allOf([...ofKeys.map(({ ordered }) => ordered), ...others]))
+  return [...ofKeys.map(({ ordered }) => ordered), ...others]
 }
 
 function comparesElements(relation: Relation, scope: JoinScope): boolean {

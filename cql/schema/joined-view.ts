@@ -53,7 +53,8 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   const sides = builtSides(input, definition)
   const { rows: left, base } = sides[0] as BuiltSide
   const hasNullKeys = definition.clustering.some(({ side }) => scope.isOuter(side))
-  const level = hasNullKeys ? { needsSqlViews: true as const } : {}
+  const hasMatches = definition.where.matches.some((match) => match !== null)
+  const level = hasNullKeys || hasMatches ? { needsSqlViews: true as const } : {}
   const view: ViewDescriptor = {
     ...(left.view as ViewDescriptor),
     ...level,

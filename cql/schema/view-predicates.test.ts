@@ -68,6 +68,9 @@ test.each([
   ["SELECT * FROM t WHERE a != 1 PRIMARY KEY (k, c)", true],
   ["SELECT * FROM t WHERE m = {1: 1} PRIMARY KEY (k, c)", true],
   ["SELECT * FROM t WHERE a > 1.5 PRIMARY KEY (k, c)", true],
+  ["SELECT t.a FROM t LEFT JOIN t u ON t.k = u.k AND t.c = u.c AND t.a = u.a PRIMARY KEY ((t.k, t.c))", true],
+  ["SELECT t.a FROM t LEFT JOIN t u ON t.k = u.k AND t.c = u.c WHERE u.a = 1 PRIMARY KEY ((t.k, t.c))", true],
+  ["SELECT t.a FROM t JOIN t u ON t.k = u.k AND t.c = u.c AND u.a = u.k PRIMARY KEY ((t.k, t.c))", true],
   ["SELECT t.a FROM t JOIN t u ON t.k = u.k AND t.c = u.c WHERE u.a > 1.5 PRIMARY KEY ((t.k, t.c))", true],
   ["SELECT * FROM t WHERE a = abs(CAST(1 AS int)) PRIMARY KEY (k, c)", undefined],
   // The call is evaluated once, and stored as a literal.
