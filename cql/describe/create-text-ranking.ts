@@ -12,7 +12,7 @@ export interface RankingText {
 
 /** Returns null unless `view` is a top-N view. `from` is the table or view that it selects from. */
 export function rankingText(from: TableSchema, view: TableSchema): RankingText | null {
-  const { ranking, written } = view.view ?? {}
+  const { ranking, written, join } = view.view ?? {}
   if (ranking === undefined || written === undefined) return null
   const texts = new Map(written.selectors.map(({ name, text }) => [name, text]))
   const expressionOf = ({ name }: ColumnSchema): Selectable => parseExpression(texts.get(name) as string)
@@ -24,9 +24,10 @@ export function rankingText(from: TableSchema, view: TableSchema): RankingText |
   }
   const call: Selectable = { kind: "function", name: { keyspace: null, name: ranking.function }, arguments: [], over }
   const rank = view.columnById[ranking.column] as ColumnSchema
-  // In QUALIFY, a column of FROM takes precedence over an alias.
+  // In QUALIFY, a column of FROM takes precedence over an alias. `from` is only the first table of a join.
   const isShadowed = from.columnByName.has(rank.name) || written.unnest?.names.includes(rank.name) === true
-  const reference = rank.hidden === null && !isShadowed && view.view?.union === undefined ? columnNode(rank.name) : call
+  const reference =
+    rank.hidden === null && !isShadowed && (join ?? view.view?.union) === undefined ? columnNode(rank.name) : call
   const generated = ranking.isWhole === true ? view.partitionKey[0]?.name : null
   const conditions = [`${ranking.function}() <= ${ranking.limit}`, ranking.filterText ?? []].flat()
   return {

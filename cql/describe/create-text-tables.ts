@@ -15,6 +15,7 @@ import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../writes/compact.ts"
 import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
+import { writtenGroups } from "./create-text-grouped-join.ts"
 import { rankingText } from "./create-text-ranking.ts"
 import { fromText, selectorText } from "../schema/from-text.ts"
 import { joinCql } from "../../data/join-sides.ts"
@@ -96,9 +97,10 @@ export function createViewText(
   withInternals: boolean,
   source = tableName(base),
 ): string {
-  const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
+  const { includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
+  const groups = writtenGroups(view.view as ViewDescriptor)
   const clientSchema = shownTable(view)
-  const ranking = rankingText(base, view)
+  const ranking = rankingText(base, clientSchema)
   const selectors =
     (ranking ?? written)?.selectors.map(selectorText) ??
     clientSchema.columns.map((column) => quoteIdentifier(column.name))

@@ -13,21 +13,15 @@ export function needsFlattening(query: ViewQuery): boolean {
 export function checkFlattenable(query: ViewQuery): void {
   const levels = levelsOf(query)
   for (const level of levels) checkOrderAndLimit(level)
-  const hasJoin = levels.some(({ join }) => join !== undefined)
-  if (!hasJoin && !levels.some(aggregates)) return
-  const what = hasJoin ? "a join" : "aggregates"
-  if (levels.some(ranks)) {
-    const read = hasJoin
-      ? "give it a clustering order, and read it with PER PARTITION LIMIT"
-      : "and read it with ORDER BY and LIMIT"
+  if (!levels.some(aggregates)) return
+  if (levels.some(ranks))
     throw new InvalidRequestError(
-      `A materialized view cannot combine a ranking with ${what}: create it without the ranking, ${read}`,
+      "A materialized view cannot combine a ranking with aggregates: create it without the ranking, and read it with ORDER BY and LIMIT",
     )
-  }
   throw new InvalidRequestError(
     levels.length > 1
-      ? `A materialized view cannot combine a subquery with ${what}: write one SELECT`
-      : `A materialized view with ${what} cannot select both * and other columns: list the columns`,
+      ? "A materialized view cannot combine a subquery with aggregates: write one SELECT"
+      : "A materialized view with aggregates cannot select both * and other columns: list the columns",
   )
 }
 

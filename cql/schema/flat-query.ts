@@ -1,4 +1,4 @@
-// Merges a view's query and its subqueries into one level over the table or view in the innermost FROM. DISTINCT ON,
+// Merges a view's query and its subqueries into one level over the table, view or join in the innermost FROM. DISTINCT ON,
 // LIMIT and ranking functions all become one ranking, with conditions before and after it.
 //
 // In the result, a call of the ranking function without OVER stands for the rank.
@@ -23,6 +23,9 @@ import {
   withoutQualifier,
 } from "../select/expression-tree.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
+import type { JoinScope } from "./join-scope.ts"
+import { withoutJoinStar } from "./join-shorthands.ts"
+import { defaultName, qualifyWith } from "./over-join.ts"
 import { twoColumns } from "./view-selection.ts"
 import { asOperand } from "./view-source.ts"
 
@@ -39,14 +42,16 @@ export interface FlatQuery {
   readonly qualify: readonly Selectable[]
 }
 
-/** Throws InvalidRequestError. REQUIRES: `checkFlattenable` accepts the query. */
-export function flatQuery(query: ViewQuery, from: TableSchema, view: string): FlatQuery {
-  const columns = new Map(from.columns.map(({ name }) => [name, columnNode(name)]))
+/** For a join, `from` is `join.both`. Throws InvalidRequestError. REQUIRES: `checkFlattenable` accepts the query. */
+export function flatQuery(query: ViewQuery, from: TableSchema, view: string, join?: JoinScope): FlatQuery {
+  const names = join?.columns.map(({ fullName }) => fullName) ?? from.columns.map(({ name }) => name)
+  const columns = new Map(names.map((name) => [name, columnNode(name)]))
   const input =
     query.subquery === undefined
       ? { columns, where: [], ranking: null, qualify: [] }
-      : flatQuery(query.subquery, from, view)
-  return new QueryLevel(query, input, from).flatten(view)
+      : flatQuery(query.subquery, from, view, join)
+  if (join === undefined || query.subquery !== undefined) return new QueryLevel(query, input, from).flatten(view)
+  return new QueryLevel(withoutJoinStar(query, join), input, from, join).flatten(view)
 }
 
 export function usesRank(node: Selectable): boolean {
@@ -58,11 +63,14 @@ class QueryLevel {
   readonly #query: ViewQuery
   readonly #input: FlatQuery
   readonly #from: TableSchema
+  /** Set if this level selects from a join. */
+  readonly #join: JoinScope | undefined
   readonly #columns = new Map<string, Selectable>()
   readonly #usedNames = new Set<string>()
   #ranking: Ranking | null = null
 
-  constructor(query: ViewQuery, input: FlatQuery, from: TableSchema) {
+  constructor(query: ViewQuery, input: FlatQuery, from: TableSchema, join?: JoinScope) {
+    this.#join = join
     this.#query = query
     this.#input = input
     this.#from = from
@@ -70,11 +78,16 @@ class QueryLevel {
 
   flatten(view: string): FlatQuery {
     const [query, input, columns] = [this.#query, this.#input, this.#columns]
+    const join = this.#join
     if (query.selectors === null || query.hasStar === true)
       for (const [name, node] of input.columns) columns.set(name, node)
     for (const { selectable, alias } of query.selectors ?? []) {
       const plain = this.#unqualified(selectable)
-      const name = selectorName({ selectable: plain, alias, text: expressionCql(plain) })
+      const name =
+        alias ??
+        (join === undefined
+          ? selectorName({ selectable: plain, alias, text: expressionCql(plain) })
+          : defaultName(plain, join))
       const node = this.#resolved(selectable)
       if (expressionCql(columns.get(name) ?? node) !== expressionCql(node)) throw twoColumns(view, name)
       columns.set(name, node)
@@ -158,6 +171,12 @@ class QueryLevel {
   }
 
   #unqualified(node: Selectable): Selectable {
+    const join = this.#join
+    if (join !== undefined) {
+      const isAlias = (name: string): boolean =>
+        this.#columns.has(name) && !join.tables.some((table) => table.columnByName.has(name))
+      return qualifyWith(node, join, (each) => (each.kind === "column" && isAlias(each.name) ? each : null))
+    }
     const { alias, subquery } = this.#query
     const { name, columnByName } = this.#from
     // If a column is named like its table, `t.f` is a field of that column.

@@ -101,10 +101,12 @@ export function withGroups(
     ...computed.map(({ selectable }) => selectable),
     ...having.flatMap(({ operand, values }) => [operand, ...values]),
   ]
+  // Over a join, the key may determine further columns. grouped-join.ts has checked those.
+  const isJoin = statement.join !== undefined
   for (const node of expressions) {
     checkDeterministic(node, userFunctions)
     const bare = bareColumns(node).find((name) => !keys.has(name))
-    if (bare !== undefined) throw notAggregated(bare, table)
+    if (bare !== undefined && !isJoin) throw notAggregated(bare, table)
   }
   const context = {
     schema,
@@ -116,20 +118,12 @@ export function withGroups(
   }
   const compiler = new SelectableCompiler(table, context)
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
-  const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => ({
-    id,
-    name,
-    type,
-    kind,
-    position,
-    reversed,
-    hidden: null,
-  }))
+  const columns = key.map(shownKeyColumn)
   const names = new Set(columns.map(({ name }) => name))
   for (const selector of computed) {
     const name = selectorName(selector)
     const { type } = compiler.compile(selector.selectable)
-    if (!hasAggregate(selector.selectable)) throw notAggregated(selector.text, table)
+    if (!hasAggregate(selector.selectable) && !isJoin) throw notAggregated(selector.text, table)
     if (names.has(name)) throw twoColumns(table.name, name)
     names.add(name)
     checkColumnName(name)
@@ -217,6 +211,10 @@ function keyOfGroups(
   throw new InvalidRequestError(
     `The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`,
   )
+}
+
+function shownKeyColumn({ name, type, kind, position, reversed }: ColumnDescriptor, id: number): ColumnDescriptor {
+  return { id, name, type, kind, position, reversed, hidden: null }
 }
 
 function operandsOf(statement: CreateViewStatement, computed: readonly Selector[]): Selectable[] {

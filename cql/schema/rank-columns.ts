@@ -4,6 +4,7 @@ import { isMultiCell } from "../../data/cql-type.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type {
   ColumnDescriptor,
+  ColumnId,
   Schema,
   TableDescriptor,
   TableSchema,
@@ -35,6 +36,14 @@ export interface RankDefinition {
   readonly conditions: readonly Selectable[]
 }
 
+interface RankScope {
+  /** The columns of the rows to rank, by their names in resolved expressions. */
+  readonly sources: ReadonlyMap<string, ColumnId>
+  readonly resolve?: (node: Selectable) => Selectable
+  /** Formats an expression for DESCRIBE. */
+  readonly textOf: (node: Selectable) => string
+}
+
 type Content = Pick<ColumnDescriptor, "type" | "computed">
 
 /** Returns the columns of FROM that the view must store for `withRanking`. */
@@ -53,6 +62,30 @@ export function withRanking(
   const base = baseWithElements(schema.tableById(baseTable) as TableSchema, unnest)
   const rankedBy = resolveTable(rows).partitionKey.length + rank.ranking.orderColumns
   const table = withKeyPrefixByValue(rows, base.descriptor, rankedBy, "source")
+  const view = table.view as ViewDescriptor
+  const sources = new Map<string, ColumnId>()
+  for (const { id } of table.columns) {
+    const name = base.columnById[baseColumnOf(view, id) ?? -1]?.name
+    if (name !== undefined && !sources.has(name)) sources.set(name, id)
+  }
+  const scope: RankScope = { sources, resolve: (node) => overBase(node, from, base), textOf: expressionCql }
+  const { columns, ranking, selectors } = rankColumns(table, rank, scope, schema)
+  const written = view.written as WrittenView
+  return withMasksOf(base.descriptor, {
+    ...table,
+    columns,
+    nextColumnId: columns.length,
+    view: { ...view, written: { ...written, selectors: [...written.selectors, ...selectors] }, ranking },
+  })
+}
+
+/** Returns the columns of `table` followed by the new ones, and the selectors of the latter. Throws InvalidRequestError. */
+export function rankColumns(
+  table: TableDescriptor,
+  rank: RankDefinition,
+  { sources, resolve = (node) => node, textOf }: RankScope,
+  schema: Schema,
+): { columns: ColumnDescriptor[]; ranking: ViewRanking; selectors: WrittenView["selectors"] } {
   const columns = [...table.columns]
   const add = (name: string | null, content: Content): ColumnDescriptor => {
     const id = columns.length
@@ -64,44 +97,31 @@ export function withRanking(
   }
   const [rankName = null] = [...rank.columns].find(([, node]) => isRankingCall(node)) ?? []
   const column = add(rankName, { type: nativeType("bigint") })
-  const compile = compilerFor(table, column, base, schema)
-  for (const [name, node] of rank.columns) if (name !== rankName) add(name, compile(overBase(node, from, base)))
+  const compile = compilerFor(table, column, sources, schema)
+  for (const [name, node] of rank.columns) if (name !== rankName) add(name, compile(resolve(node)))
   let ranking: ViewRanking = { ...rank.ranking, column: column.id }
   if (rank.conditions.length > 0) {
     const condition = allOf(rank.conditions.map(asConjunct))
-    const filter = add(null, compile(overBase(condition, from, base)))
-    checkBoolean(filter.type, expressionCql(condition))
-    ranking = { ...ranking, filter: filter.id, filterText: expressionCql(condition) }
+    const filter = add(null, compile(resolve(condition)))
+    checkBoolean(filter.type, textOf(condition))
+    ranking = { ...ranking, filter: filter.id, filterText: textOf(condition) }
   }
-  const view = table.view as ViewDescriptor
-  const written = view.written as WrittenView
-  const selectors = [
-    ...written.selectors,
-    ...[...rank.columns].map(([name, node]) => ({ name, text: expressionCql(node) })),
-  ]
-  return withMasksOf(base.descriptor, {
-    ...table,
-    columns,
-    nextColumnId: columns.length,
-    view: { ...view, written: { ...written, selectors }, ranking },
-  })
+  return { columns, ranking, selectors: [...rank.columns].map(([name, node]) => ({ name, text: textOf(node) })) }
 }
 
-/** Returns a function that compiles an expression over base columns and the rank into a computed column of `table`. */
+/** Returns a function that compiles an expression over `sources` and the rank into a computed column of `table`. */
 function compilerFor(
   table: TableDescriptor,
   rank: ColumnDescriptor,
-  base: TableSchema,
+  sources: RankScope["sources"],
   schema: Schema,
 ): (node: Selectable) => Content {
   let rankName = rank.hidden === null ? rank.name : "rank"
-  while (base.columnByName.has(rankName)) rankName += "_"
+  while (sources.has(rankName)) rankName += "_"
   const columnByName = new Map<string, ColumnDescriptor>([[rankName, { ...rank, name: rankName, hidden: null }]])
-  for (const column of table.columns) {
-    const name = base.columnById[baseColumnOf(table.view as ViewDescriptor, column.id) ?? -1]?.name
-    if (name !== undefined && !columnByName.has(name)) columnByName.set(name, { ...column, name, hidden: null })
-  }
   const scope = { ...resolveTable(table), columnByName }
+  for (const [name, id] of sources)
+    columnByName.set(name, { ...(scope.columnById[id] as ColumnDescriptor), name, hidden: null })
   return (expression) => {
     const named = replaceNodes(expression, (node) => (isRankingCall(node) ? columnNode(rankName) : null))
     // Nodes evaluate the stored text, so it must fit the parser's limits.

@@ -82,7 +82,6 @@ test.each([
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
   [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
   [`${GROUPED} ORDER BY n LIMIT 3`, "ranking with aggregates", GROUPED],
-  [`${JOINED} ORDER BY y.b LIMIT 3`, "ranking with a join", JOINED],
   [`SELECT * FROM (${GROUPED}) WHERE n > 1`, "write one SELECT", `${GROUPED} HAVING n > 1`],
   ["SELECT *, count(*) FROM t GROUP BY a", "list the columns", GROUPED],
   ["SELECT * FROM (SELECT * FROM t) x JOIN t y ON x.a = y.a", "must be all of FROM", JOINED],

@@ -25,7 +25,7 @@ export interface FlatView {
   readonly rank: RankDefinition | null
 }
 
-type Key = Pick<CreateViewStatement, "primaryKey" | "clusteringOrder">
+export type Key = Pick<CreateViewStatement, "primaryKey" | "clusteringOrder">
 
 /** `from` is the table or view in the innermost FROM. Throws InvalidRequestError. */
 export function flatView(statement: CreateViewStatement, from: TableSchema): FlatView {
@@ -95,7 +95,7 @@ function addKey(columns: Map<string, Selectable>, ranking: Ranking, from: TableS
 }
 
 /** DESCRIBE prints the key, so a statement may repeat it. */
-function checkWrittenKey(written: Key, derived: Key): void {
+export function checkWrittenKey(written: Key, derived: Key): void {
   const keyText = ({ primaryKey: { partitionKey, clustering } }: Key): string =>
     [`(${partitionKey.map(quoteIdentifier).join(", ")})`, ...clustering.map(quoteIdentifier)].join(", ")
   const orderText = ({ clusteringOrder }: Key): string =>

@@ -2,7 +2,7 @@
 // cluster-wide operation on one view (docs/operations/view-jobs.md). Its scope is the token ranges and clustering
 // slices that WHERE limits it to.
 import type { TableSchema } from "../../data/schema.ts"
-import { shownTable } from "../../data/shown-table.ts"
+import { rowsTable } from "../../data/shown-table.ts"
 import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../data/token.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { viewScope } from "../../data/view-scope.ts"
@@ -101,7 +101,7 @@ function compileScope(
   )
   const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
   const isCombined = hasParts(view.view)
-  const table = isCombined ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
+  const table = isCombined ? rowsTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
   const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
   // The partition key is all that a view's parts are sure to share.
   if (isCombined && where.clustering.length + where.filters.length + where.conditions.length > 0) {

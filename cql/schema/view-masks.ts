@@ -8,6 +8,7 @@ import type {
   MaskDescriptor,
   TableDescriptor,
   ViewDescriptor,
+  ViewRanking,
   ViewUnion,
 } from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
@@ -29,20 +30,8 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
     const sources = view.unnest !== undefined && isElement(id) ? [view.unnest.source] : computedById.get(id)?.sources
     return sources === undefined ? ofStored(id) : maskOfComputed(sources, ofBase)
   }
-  const maskOf: MaskOf = (id) => {
-    if (id === view.ranking?.column) {
-      const { orderColumns } = view.ranking
-      const rankedBy = table.columns.filter(
-        ({ kind, position }) => kind === "partition_key" || (kind === "clustering" && position < orderColumns),
-      )
-      return maskOfComputed(
-        rankedBy.map((column) => column.id),
-        maskOf,
-      )
-    }
-    return ofBase(baseColumnOf(view, id) as ColumnId)
-  }
-  return { ...table, columns: masked(table.columns, maskOf) }
+  const maskOf: MaskOf = (id) => ofBase(baseColumnOf(view, id) as ColumnId)
+  return { ...table, columns: masked(table.columns, maskOf, view.join === undefined ? view.ranking : undefined) }
 }
 
 /**
@@ -68,7 +57,10 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
     )
     return {
       ...table,
-      view: { ...table.view, join: { ...join, columns: masked(join.columns, (id) => masks.get(id)) } },
+      view: {
+        ...table.view,
+        join: { ...join, columns: masked(join.columns, (id) => masks.get(id), table.view.ranking) },
+      },
     }
   })
   return { ...keyspace, tables }
@@ -103,9 +95,13 @@ function maskOfComputed(sources: readonly ColumnId[], maskOf: MaskOf): MaskDescr
 }
 
 /**
- * Sets the mask of each visible column. `maskOf` returns the mask of a stored column; computed columns derive theirs.
+ * Sets the mask of each visible column. Computed columns and the rank derive theirs from the stored columns.
  */
-function masked(columns: readonly ColumnDescriptor[], maskOf: MaskOf): ColumnDescriptor[] {
+function masked(columns: readonly ColumnDescriptor[], ofStored: MaskOf, ranking?: ViewRanking): ColumnDescriptor[] {
+  const rankedBy = columns.flatMap(({ id, kind, position }) =>
+    kind === "partition_key" || (kind === "clustering" && position < (ranking?.orderColumns ?? 0)) ? [id] : [],
+  )
+  const maskOf: MaskOf = (id) => (id === ranking?.column ? maskOfComputed(rankedBy, ofStored) : ofStored(id))
   return columns.map(({ mask: _, ...column }) => {
     if (column.hidden !== null) return column
     const mask = column.computed === undefined ? maskOf(column.id) : maskOfComputed(column.computed.sources, maskOf)

@@ -113,6 +113,9 @@ function renamedInJoin(
   return {
     ...view,
     whereClause: renamed(view.whereClause),
+    ...(view.ranking?.filterText === undefined
+      ? {}
+      : { ranking: { ...view.ranking, filterText: renamed(view.ranking.filterText) } }),
     written: { ...written, selectors: written.selectors.map(({ name, text }) => ({ name, text: renamed(text) })) },
     join: {
       ...join,

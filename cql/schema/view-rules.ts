@@ -16,7 +16,7 @@ import { joinSides } from "../../data/join-sides.ts"
  * Types for which a join that compares bytes gets no warning. Their only equal values with different bytes are NaNs and
  * boolean bytes above 1, which are rare.
  */
-const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
+export const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
  * Returns the view and its hidden parts under the current rules. Parts that

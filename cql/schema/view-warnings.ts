@@ -13,7 +13,9 @@ import { groupsDefinition } from "../select/view-aggregates.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import { DETERMINISTIC_CONTEXT } from "../select/computation.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression, selectorName } from "../select/expression-tree.ts"
-import { JoinScope } from "./join-scope.ts"
+import { rowsTable } from "../../data/shown-table.ts"
+import { overJoinedTables } from "./over-join.ts"
+import { JoinScope, qualifiedCql } from "./join-scope.ts"
 import { rejectsNull } from "./null-inputs.ts"
 import { isElement } from "./element-columns.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -47,7 +49,11 @@ export function viewWarnings(
   const { join } = statement
   if (join !== undefined) {
     const tables = joinSides(view).map(({ base }) => (schema.tableById(base) as TableSchema).descriptor)
-    return joinWarnings(statement, new JoinScope(tables, join))
+    const scope = new JoinScope(tables, join)
+    return [
+      ...joinWarnings(statement, scope),
+      ...overJoinWarnings(statement, scope, rowsTable(resolveTable(view)), schema),
+    ]
   }
   if (view.view?.ranking !== undefined)
     return rankingWarnings(statement, resolveTable(from), resolveTable(view), schema)
@@ -87,6 +93,31 @@ function joinWarnings(statement: CreateViewStatement, scope: JoinScope): string[
     ? ", although it is a LEFT JOIN"
     : ""
   return nullable.map(({ fullName }) => nullWarning(statement.view.name, fullName, despite))
+}
+
+/** Warns about the groups or ranking of a join. `view` is the schema of the joined rows. */
+function overJoinWarnings(
+  statement: CreateViewStatement,
+  scope: JoinScope,
+  view: TableSchema,
+  schema: Schema,
+): string[] {
+  if (view.view === null || (view.view.groups ?? view.view.ranking) === undefined) return []
+  const isRanked = view.view.groups === undefined
+  const { clustering, where } = joinDefinition(statement, scope)
+  const keys = new Map(clustering.map(({ name, expression }) => [name, expression]))
+  const grouped = { statement, from: scope.both, keys, view, schema }
+  const nullable = [...keys.values()].flatMap(columnsIn).filter((name) => !where.excludesNull(scope.named(name)))
+  const overTables = overJoinedTables(view.view)
+  return [
+    ...new Set([
+      ...nullable.map((name) =>
+        nullWarning(view.name, name, isRanked ? ": they have no rank" : ": null forms no group"),
+      ),
+      ...floorWarnings(grouped, qualifiedCql),
+      ...(isRanked ? [] : sumWarnings(grouped, (node) => expressionCql(overTables(node)))),
+    ]),
+  ]
 }
 
 function rankingWarnings(
@@ -134,19 +165,19 @@ function nullWarning(view: string, column: string, detail: string): string {
  * Warns about floor() of a date without a third argument. It counts from 1970 and fails for earlier values, which are
  * common among dates.
  */
-function floorWarnings({ statement, from, keys, schema }: GroupedView): string[] {
+function floorWarnings({ statement, from, keys, schema }: GroupedView, textOf = expressionCql): string[] {
   return [...keys.values()].flatMap(nodesIn).flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "floor" || node.arguments.length !== 2) return []
     if (typeOf(node, from, schema) !== "date") return []
-    const started = `floor(${node.arguments.map(expressionCql).join(", ")}, '1900-01-01')`
+    const started = `floor(${node.arguments.map(textOf).join(", ")}, '1900-01-01')`
     return [
       `Materialized view '${statement.view.name}' leaves out dates before 1970, ` +
-        `for which ${expressionCql(node)} fails. Write an earlier start: ${started}`,
+        `for which ${textOf(node)} fails. Write an earlier start: ${started}`,
     ]
   })
 }
 
-function sumWarnings({ view, schema }: GroupedView): string[] {
+function sumWarnings({ view, schema }: GroupedView, textOf = expressionCql): string[] {
   const isNarrow = (node: Selectable): boolean => NARROW_INTEGERS.has(typeOf(node, view, schema))
   return [...groupsDefinition(view).nodes].flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "sum" || !isNativeAggregate(node)) return []
@@ -159,8 +190,8 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
     const typed = isUntyped ? withTypeHint(argument, type) : argument
     const wider = type === "bigint" || isComputed(typed) ? "varint" : "bigint"
     return [
-      `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. ` +
-        `Write ${expressionCql({ ...node, arguments: [widened(typed, wider)] })} instead`,
+      `${textOf(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. ` +
+        `Write ${textOf({ ...node, arguments: [widened(typed, wider)] })} instead`,
     ]
   })
 }

@@ -48,9 +48,12 @@ import { withSqlNotNull } from "./not-null-conditions.ts"
 import { withFeatureLevel } from "./sql-features.ts"
 import { withoutShorthands } from "./view-shorthands.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
-import { needsFlattening } from "./flat-query-checks.ts"
+import { levelsOf, needsFlattening } from "./flat-query-checks.ts"
 import { type RankDefinition, rankInputs, withRanking } from "./rank-columns.ts"
-import { flatView } from "./ranked-view.ts"
+import { groupedJoin } from "./grouped-join.ts"
+import type { OverJoin } from "./over-join.ts"
+import { flatJoin } from "./ranked-join.ts"
+import { type FlatView, flatView } from "./ranked-view.ts"
 import { unnestedView } from "./unnested-view.ts"
 import { withDerivedJoinKey, withoutJoinStar } from "./join-shorthands.ts"
 import { type CompiledView, type UnionContext, involvesUnion, unionView } from "./union-view.ts"
@@ -136,9 +139,7 @@ function compiledView(
   const listed =
     join === undefined ? statement : withoutJoinStar(statement, joinScopeOf(table, join, keyspace, functions))
   const { statement: query, from: base, unnesting } = unnestedView(listed, table, schema)
-  const { definition, rank } = needsFlattening(query)
-    ? flatView(query, resolveTable(base))
-    : { definition: normalized(query, base, keyspace, functions), rank: null }
+  const { definition, rank = null, finish } = rowsDefinition(query, base, keyspace, scope)
   const input = {
     statement: withoutMaintenance(definition, functions),
     rank,
@@ -148,7 +149,8 @@ function compiledView(
     id,
     newUuid,
   }
-  const built = statement.join === undefined ? buildWithoutJoin(input) : buildJoin(input, statement.join, keyspace)
+  const built = definition.join === undefined ? buildWithoutJoin(input) : buildJoin(input, definition.join, keyspace)
+  if (finish !== undefined) built[0] = finish(built[0] as TableDescriptor)
   const maintained = withFeatureLevel(built, definition, base, schema).map((view) =>
     withSqlNotNull(withMaintenance(view, statement.properties, nowMicros), base),
   )
@@ -184,6 +186,26 @@ function selectedFrom(
   throw new InvalidRequestError(
     `Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`,
   )
+}
+
+/** Returns the statement that defines the view's rows, and what has to be added to the view that is built from it. */
+function rowsDefinition(
+  query: CreateViewStatement,
+  base: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  scope: WhereScope,
+): Pick<FlatView, "definition"> & Partial<FlatView & OverJoin> {
+  const plain = (each: CreateViewStatement): CreateViewStatement => normalized(each, base, keyspace, scope.functions)
+  const join = levelsOf(query).at(-1)?.join
+  if (join === undefined)
+    return needsFlattening(query) ? flatView(query, resolveTable(base)) : { definition: plain(query) }
+  const tables = joinScopeOf(base, join, keyspace, scope.functions)
+  if (needsFlattening(query)) {
+    const flat = flatJoin(query, join, tables, scope.schema)
+    return { ...flat, definition: plain(flat.definition) }
+  }
+  const definition = plain(query)
+  return isGrouped(definition) ? groupedJoin(definition, tables, scope) : { definition }
 }
 
 /** Returns the statement without shorthands, and with a PRIMARY KEY unless it has aggregates. */

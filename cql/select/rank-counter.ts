@@ -41,6 +41,11 @@ export class RankCounter {
     return ranking.function === "row_number" && this.ranksLeft <= 0
   }
 
+  /** Ends the count before the limit. */
+  stop(): void {
+    this.#isPastLimit = true
+  }
+
   get ranksLeft(): number {
     return this.#plan.ranking.limit - (this.#last?.rank ?? 0)
   }

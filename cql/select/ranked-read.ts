@@ -6,6 +6,7 @@
 //   happens often, the depth grows.
 // - A reversed read keeps the last rows of a forward pass, as many as fit in memory, and repeats that for earlier rows.
 import { partitionPoint } from "../../data/arrays.ts"
+import { componentCount, componentEnd } from "../../data/comparator.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { compareToBound, sliceEnd } from "../../data/range-tombstones.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand, isInSlice } from "../../data/read-command.ts"
@@ -108,12 +109,18 @@ export class RankedRead {
 
   *#backwards(partition: Partition, from: Uint8Array | null): Reads {
     const output = this.#output
+    const { table } = this.#command
     for (let end = from; ;) {
-      if (end !== null) this.#head = [{ ...FROM_HEAD, end, endInclusive: false }]
+      // A joined row's clustering is not a valid bound: it may have nulls, or a component that belongs to no side.
+      if (end !== null && table.view?.join === undefined) this.#head = [{ ...FROM_HEAD, end, endInclusive: false }]
       // The last rows, by their index in this pass.
       const kept = new Map<number, Parameters<Visitor>>()
       let [dropped, keptBytes] = [0, 0]
-      yield* this.#finish(this.#enter(partition, null), (position, bytes) => {
+      const counter = this.#enter(partition, null)
+      yield* this.#finish(counter, (position, bytes) => {
+        const { clustering } = position
+        if (end !== null && table.compareClustering(clustering, 0, clustering.length, end, 0, end.length) >= 0)
+          return counter.stop()
         kept.set(dropped + kept.size, [position, bytes])
         keptBytes += bytes.length
         while (kept.size > output.room || (kept.size > 1 && keptBytes > this.#plan.sizes.rankCommandBytes)) {
@@ -196,5 +203,12 @@ function isInSlices({ table, slices }: ReadCommand, clustering: Buffer): boolean
   const endsBefore = (slice: ClusteringSlice): boolean =>
     compareToBound(clustering, 0, clustering.length, slice.end, sliceEnd(slice).side, table.compareClustering) > 0
   const slice = slices[partitionPoint(slices, endsBefore)]
-  return slice !== undefined && isInSlice(table, clustering, slice)
+  if (slice === undefined || !isInSlice(table, clustering, slice)) return false
+  // The null of a LEFT JOIN sorts first, but satisfies no bound.
+  let at = 0
+  while (at < clustering.length && clustering.readInt32BE(at) >= 0) at = componentEnd(clustering, at)
+  const testsNull = (bound: Uint8Array): boolean =>
+    componentCount(bound, 0, bound.length) > componentCount(clustering, 0, at) &&
+    table.compareClustering(clustering, 0, at, bound, 0, bound.length) === 0
+  return at === clustering.length || !(testsNull(slice.start) || testsNull(slice.end))
 }

@@ -83,7 +83,8 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
       filters,
       filterColumns,
       groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
-      aggregateIndexes: groups === null || distinct ? null : aggregateIndexes(table, selection, context),
+      aggregateIndexes:
+        groups === null || join !== null || distinct ? null : aggregateIndexes(table, selection, context),
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
       distinctParts: groups === null ? [] : distinctParts(table, selection, context.schema),
