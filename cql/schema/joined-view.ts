@@ -16,6 +16,7 @@ import type {
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
+import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { isGrouped } from "./grouped-view.ts"
@@ -124,9 +125,7 @@ function partOf({ rows, base, isStored }: BuiltSide): ViewPart {
 }
 
 function checkTables({ statement, scope }: JoinInput): void {
-  if (isGrouped(statement)) {
-    throw new InvalidRequestError("A materialized view with JOIN cannot have groups: aggregate when the view is read")
-  }
+  assert(!isGrouped(statement), "groups are added after the join is built")
   for (const { name, view, compact } of scope.tables.map(({ descriptor }) => descriptor)) {
     if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
     if (compact === true) {
