@@ -3,6 +3,8 @@ import { rowsTable } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { tableElement } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
+import { renumbered, withSwitchedView } from "./view-copies.ts"
+import { storedParts } from "./view-dependencies.ts"
 
 const BOTH = "SELECT x FROM a UNION ALL SELECT x FROM b"
 const JOINED = "SELECT a.k, b.x FROM a JOIN b ON a.k = b.x"
@@ -137,6 +139,7 @@ test.each([
     "wrap it in CAST",
     "SELECT d FROM (SELECT d FROM a UNION ALL SELECT CAST(id AS decimal) FROM b) GROUP BY d",
   ],
+  [`SELECT DISTINCT * FROM (${BOTH})`, "DISTINCT", `SELECT DISTINCT x FROM (${BOTH})`],
   [`${TOP} AND kind = 'a'`, "do so when reading", TOP],
   [
     "SELECT kind, count(DISTINCT x) FROM tagged GROUP BY kind",
@@ -173,4 +176,32 @@ test("ALTER TYPE reaches a column that only a later branch stores", () => {
   expect(rowsTable(schema.table("ks", "v")!).columnByName.get("p")!.type).toEqual(
     schema.table("ks", "a")!.columnByName.get("p")!.type,
   )
+})
+
+test("a mask in any branch covers the column, also in views on the union", () => {
+  sandbox.functions = { ...sandbox.functions, hasColumnMasks: true }
+  create(BOTH)
+  create("SELECT sum(x) FROM v", "total")
+  for (const [table, change, mask] of [
+    ["b", "MASKED WITH mask_replace(1)", "mask_replace"],
+    ["a", "MASKED WITH mask_replace(2)", "mask_null"],
+    ["b", "DROP MASKED", "mask_replace"],
+    ["a", "DROP MASKED", undefined],
+  ]) {
+    sandbox.run(`ALTER TABLE ${table} ALTER x ${change}`)
+    for (const name of ["v", "total"])
+      expect(rowsTable(sandbox.schema.table("ks", name)!).columnByName.get("x")!.mask?.name).toBe(mask)
+  }
+})
+
+test("a rebuild redirects the parts, and the views on them", () => {
+  create(`${BOTH} UNION ALL SELECT x FROM a`)
+  create("SELECT * FROM v", "child")
+  const keyspace = sandbox.descriptor.keyspaces[0]!
+  const current = storedParts(keyspace, sandbox.table("v"))
+  const ids = [2000, 2001, 2002]
+  const switched = withSwitchedView(keyspace, current, renumbered(current, ids))
+  sandbox.descriptor = { keyspaces: [switched], nextTableId: 2003 }
+  expect(storedParts(switched, sandbox.table("v")).map(({ id }) => id)).toEqual(ids)
+  expect(storedParts(switched, sandbox.table("child")).map(({ view }) => view?.written?.from)).toEqual(ids)
 })

@@ -70,6 +70,10 @@ function checkedArgument({ argument, names }: UnnestClause, source: ViewSource):
   }
   const column = source.resolve(argument, "")
   const inputs = source.sourcesOf(column.id)
+  if (inputs.length === 0 && from.view?.isBranch === true)
+    throw new InvalidRequestError(
+      `UNNEST and windows cannot use ${expressionCql(argument)}, which is a constant in a branch of UNION ALL: use them inside the other branches`,
+    )
   if (inputs.length === 0 || inputs.some(({ kind }) => kind === "static"))
     throw new InvalidRequestError(
       `UNNEST and windows cannot use a constant or a static column (got ${expressionCql(argument)}): use a regular column`,
