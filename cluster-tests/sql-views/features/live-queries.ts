@@ -9,11 +9,12 @@ import { expectRows } from "../harness/rows.ts"
 import { type Session, isCausedByFault } from "../harness/session.ts"
 import type { Sqlite } from "../harness/sqlite.ts"
 import { FEATURE as BASIC } from "./basic.ts"
+import { FEATURE as DISTINCT } from "./distinct.ts"
 import { FEATURE as EXPRESSIONS } from "./expressions.ts"
 import { FEATURE as OVER_JOINS } from "./over-joins.ts"
 import { FEATURE as TOP_N } from "./top-n.ts"
 
-const KINDS = [BASIC, EXPRESSIONS, TOP_N, OVER_JOINS]
+const KINDS = [BASIC, DISTINCT, EXPRESSIONS, TOP_N, OVER_JOINS]
 const CONVERGENCE_MS = 10_000
 const POLL_MS = 50
 
