@@ -25,7 +25,7 @@ test("the guide's statements work in order", async () => {
   const script = [...GUIDE.matchAll(/```sql\n(.*?)```/gs)].map(([, block]) => block).join("")
   const { statements } = splitStatements(script)
   const keyspace = "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
-  await cluster.wait(session.run([keyspace, ...statements]))
+  for (const text of [keyspace, ...statements]) await cluster.wait(session.send(text, { pageSize: 100 }))
   const views = [...script.matchAll(/CREATE MATERIALIZED VIEW (\w+)/g)].map(([, name]) => name)
   expect(views).toEqual(Object.keys(EXPECTED))
   for (const [view, rows] of Object.entries(EXPECTED)) {
