@@ -111,7 +111,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
 function compileChecked(statement: SelectStatement, context: CompileContext): Plan {
   const { view } = findTable(statement.table, context)
   const base =
-    view === null || (view.groups ?? view.join ?? view.parts) !== undefined
+    view === null || (view.groups ?? view.join ?? view.parts ?? view.isStaged) !== undefined
       ? null
       : context.schema.tableById(view.baseTable)
   if (base === null)

@@ -63,12 +63,10 @@ export function viewEqualForms(
   columns: readonly ColumnDescriptor[],
   baseColumns: readonly ColumnDescriptor[],
 ): Pick<ViewDescriptor, "equalForms"> {
+  const baseKinds = baseColumns.map(({ kind, isKeyForm }) => (isKeyForm === true ? "clustering" : kind))
   const find = (viewKind: ColumnKind, baseKind: ColumnKind): ColumnId[] =>
     columns
-      .filter(
-        ({ kind, type }, index) =>
-          kind === viewKind && baseColumns[index]?.kind === baseKind && keyFormOf(type) !== null,
-      )
+      .filter(({ kind, type }, index) => kind === viewKind && baseKinds[index] === baseKind && keyFormOf(type) !== null)
       .map(({ id }) => id)
   const equalForms = { joined: find("partition_key", "clustering"), apart: find("clustering", "partition_key") }
   return equalForms.joined.length + equalForms.apart.length === 0 ? {} : { equalForms }

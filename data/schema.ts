@@ -58,6 +58,8 @@ export interface ColumnDescriptor {
    * Set on a regular view column that stores no cells, and is instead computed from other view columns at read time.
    */
   readonly computed?: Computation
+  /** Set on a partition key column of a result table that holds key forms, and that views therefore compare by value. */
+  readonly isKeyForm?: true
 }
 
 /** A deterministic function of columns of one row. */
@@ -181,6 +183,10 @@ export interface ViewDescriptor {
    * that it is a `copy` of. Operators see hidden views, but clients do not.
    */
   readonly partOf?: TableId
+  /** Set on a hidden view that computes an intermediate result for this visible view. It may have parts of its own. */
+  readonly innerOf?: TableId
+  /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
+  readonly isStaged?: true
   /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/schema/view-copies.ts). */
   readonly copy?: ViewCopy
   /**
@@ -384,6 +390,8 @@ export interface TableDescriptor {
   readonly indexes?: readonly IndexDescriptor[]
   /** Set on the hidden table of an index, to the id of the indexed table. */
   readonly indexOf?: TableId
+  /** Set on the hidden table that stores the result of the view `source` (stages.ts). */
+  readonly stage?: { readonly source: TableId }
   /** Epoch of the last change of this table. */
   readonly epoch: Epoch
   /** Increases with every TRUNCATE of the table or, for a view, of its base table. */
@@ -564,21 +572,6 @@ export interface KeyspaceSchema {
   readonly aggregates: readonly AggregateDescriptor[]
   /** Virtual keyspaces hold no data: system_views, system_virtual_schema. */
   readonly virtual: boolean
-}
-
-const BUILT_IN_KEYSPACES: ReadonlySet<string> = new Set([
-  "system",
-  "system_auth",
-  "system_distributed",
-  "system_schema",
-  "system_traces",
-  "system_views",
-  "system_virtual_schema",
-])
-
-/** Whether the release defines this keyspace. The prefix does not decide it: users may create `system_events`. */
-export function isBuiltInKeyspace(name: string): boolean {
-  return BUILT_IN_KEYSPACES.has(name)
 }
 
 export interface Schema {

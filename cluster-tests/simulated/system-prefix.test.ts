@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { maxAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
-import { isBuiltInKeyspace } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { membersOf } from "../../node/admin/member-operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"

@@ -2,6 +2,7 @@
 // uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
 // therefore not join the cluster, open its data directories or restore its backups.
 import type { SchemaDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { shownName } from "../../data/stages.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 
 export interface RequiredRelease {
@@ -17,7 +18,7 @@ export function requiredRelease({ keyspaces }: SchemaDescriptor): RequiredReleas
     for (const table of tables) {
       const level = levelOf(table.view)
       if (level <= required.level) continue
-      required = { level, view: `${name}.${(tables.find(({ id }) => id === table.view?.partOf) ?? table).name}` }
+      required = { level, view: `${name}.${shownName(table)}` }
     }
   }
   return required

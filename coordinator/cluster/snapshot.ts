@@ -3,6 +3,7 @@
 // apply the same entries of the metadata log in the same order hold equal states. An epoch is a position in that log,
 // and a move is a range movement (moves.ts). For other terms, see docs/reference/glossary.md.
 import { evaluatorOf } from "../../cql/select/computation.ts"
+import { resultsFedBy } from "../../data/stages.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type {
   Epoch,
@@ -360,8 +361,11 @@ function ringSignature(node: NodeDescriptor | undefined): string {
 
 function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): MetadataState {
   let found = false
+  // Stages refill their results with whatever derives from other tables.
+  const results = state.schema.keyspaces.flatMap(({ tables }) => resultsFedBy(tables, id))
+  const emptied = new Set([id, ...results.map((result) => result.id)])
   const stamp = (table: TableDescriptor): TableDescriptor => {
-    if (table.id !== id && table.view?.baseTable !== id) return table
+    if (table.id !== id && !emptied.has(table.view?.baseTable ?? table.id)) return table
     found = true
     return { ...table, truncationEpoch: epoch }
   }

@@ -14,7 +14,8 @@
 //
 // Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped.
 import { maxOf } from "../../data/arrays.ts"
-import { type TableId, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"

@@ -1,6 +1,7 @@
 // Formats the CREATE statements of tables and views as DESCRIBE prints them. Executing the output recreates the same
 // schema, except for virtual and COMPACT STORAGE tables, which are printed inside a comment.
 import { isMultiCell } from "../../data/cql-type.ts"
+import { shownName } from "../../data/stages.ts"
 import type {
   ColumnSchema,
   DroppedColumn,
@@ -26,7 +27,7 @@ const OMITTED =
   "omitted because it has constructs not compatible with CQL (was created via legacy API).\nApproximate structure, for reference:\n(this should not be used to reproduce this schema)"
 
 export function tableName(table: TableSchema): string {
-  return `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)}`
+  return `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(shownName(table))}`
 }
 
 /**

@@ -14,7 +14,7 @@ import { createIndexText } from "../schema/create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText, createViewText } from "./create-text-tables.ts"
 import { referencesUserType } from "../values/types.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { isHiddenView, isHidden } from "../../data/shown-table.ts"
 import { hasParts } from "../../data/view-parts.ts"
 import { createUnionText } from "./create-text-union.ts"
 
@@ -123,7 +123,7 @@ function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchem
 }
 
 export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
-  return byName([...keyspace.tables.values()].filter((table) => table.view === null))
+  return byName([...keyspace.tables.values()].filter((table) => table.view === null && !isHidden(table.descriptor)))
 }
 
 /**
@@ -132,9 +132,14 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
  */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
   const all = [...keyspace.tables.values()]
-  const combined = all.filter((each) => hasParts(each.view) && !isHiddenView(each))
+  const combined = all.filter((each) => hasParts(each.view) && !isHiddenView(each) && each.view?.isStaged !== true)
   const roots = combined.filter(({ view }) => !combined.some(({ id }) => id === view?.written?.from))
-  const last = roots.flatMap((view) => [view, ...viewsOn(view, all)])
+  // Ids give the order of creation.
+  const staged = all.filter((each) => each.view?.isStaged === true && !isHiddenView(each)).sort((a, b) => a.id - b.id)
+  const last = roots
+    .flatMap((view) => [view, ...viewsOn(view, all)])
+    .filter((view) => !staged.includes(view))
+    .concat(staged)
   return [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),

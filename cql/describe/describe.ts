@@ -3,7 +3,8 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { type KeyspaceSchema, type Schema, isBuiltInKeyspace } from "../../data/schema.ts"
+import type { KeyspaceSchema, Schema } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { nativeType, quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -26,7 +27,7 @@ import {
   typeElement,
 } from "./describe-elements.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { isHidden } from "../../data/shown-table.ts"
 
 const TEXT = nativeType("text")
 const LIST_COLUMNS = ["keyspace_name", "type", "name"].map((name) => column(name, TEXT))
@@ -149,7 +150,7 @@ type NamedTarget = Extract<DescribeTarget, { name: string }>
 /** Returns the element that the statement names. A table is followed by its indexes and views. */
 function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
   const stored = keyspace.tables.get(name)
-  const table = stored !== undefined && isHiddenView(stored) ? undefined : stored
+  const table = stored !== undefined && isHidden(stored.descriptor) ? undefined : stored
   switch (kind) {
     case "table":
       if (table === undefined || table.view !== null)

@@ -1,6 +1,7 @@
 // Finds a way to run a query without ALLOW FILTERING: an existing view, else a new view, else storage-attached indexes.
 import { isMultiCell } from "../../data/cql-type.ts"
-import { type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"

@@ -119,7 +119,7 @@ export function schemaResources({ keyspaces }: SchemaDescriptor): Map<string, bo
       .set(keyspaceResource(keyspace), true)
       .set(allTablesResource(keyspace), false)
       .set(allFunctionsResource(keyspace), true)
-    for (const { name, view } of tables) resources.set(tableResource(keyspace, name), view === null)
+    for (const { name, view, stage } of tables) resources.set(tableResource(keyspace, name), (stage ?? view) === null)
     for (const { name, argumentTypes } of [...functions, ...aggregates])
       resources.set(functionResource(keyspace, name, argumentTypes), true)
   }

@@ -1,6 +1,7 @@
 // Determines the permissions that a data statement requires. They are computed once, when the statement is compiled,
 // and checked each time it is executed.
 import type { Schema, TableSchema } from "../../data/schema.ts"
+import { lookupIn, ownerOf, rootsOf } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
 import type { Plan, WritePlan } from "../plan.ts"
@@ -9,7 +10,6 @@ import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
-import { baseTablesOf } from "../../data/view-shape.ts"
 import { columnsTestedBy } from "../select/expression-tree.ts"
 
 /**
@@ -50,7 +50,7 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
   // Check the base tables too, because a view may store masked values in hidden columns, which CQL cannot name and
   // which have no mask of their own.
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
-  if (masked.length === 0 && !basesOf(plan.table, schema).some(hasMasks)) return null
+  if (masked.length === 0 && !rootsOf(plan.table, schema).some(hasMasks)) return null
   const tested = new Set(testedColumns(statement))
   return masked.filter((name) => tested.has(name))
 }
@@ -73,10 +73,10 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
     case "read": {
       const { keyspace, name } = plan.table
       const isReadable = READABLE_KEYSPACES.has(keyspace) || (keyspace === "system" && READABLE_TABLES.has(name))
-      return isReadable ? [] : basesOf(plan.table, schema).map((table) => ({ permission: "SELECT", table }))
+      return isReadable ? [] : rootsOf(plan.table, schema).map((table) => ({ permission: "SELECT", table }))
     }
     case "viewJob":
-      return basesOf(plan.view, schema).flatMap((table) => {
+      return rootsOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.action === "wait" || plan.settings.isDryRun
         // The row counts that REPAIR, PRUNE and REFRESH return reveal information about the rows, including masked
         // values.
@@ -103,21 +103,16 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
   }
 }
 
-/**
- * Returns the tables on which reading `table` requires permission: the table itself or, for a view, its base tables.
- */
-function basesOf(table: TableSchema, schema: Schema): TableSchema[] {
-  return table.view === null ? [table] : baseTablesOf(table.view).map((id) => schema.tableById(id) as TableSchema)
-}
-
 function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   const { table } = plan
   const needs: TableNeed[] = [{ permission: "MODIFY", table }]
   // SELECT is required because a conditional update returns existing values, and view updates read the existing row.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
   if (isConditional || table.views.length > 0) needs.push({ permission: "SELECT", table })
-  // An internal view, such as the right side of a join, is authorized as the visible view that it is `partOf`.
-  const views = table.views.map(({ id, view }) => schema.tableById(view?.partOf ?? id) as TableSchema)
+  // An internal view, such as the right side of a join, is authorized as the visible view that it belongs to.
+  const views = table.views.map(
+    ({ descriptor }) => schema.tableById(ownerOf(descriptor, lookupIn(schema)).id) as TableSchema,
+  )
   return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
 }
 

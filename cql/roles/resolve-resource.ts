@@ -88,8 +88,10 @@ function exists(named: Resource, resource: string, { roles, schema, keyspace: se
     case "keyspace":
     case "allTables":
       return schema.keyspaces.has(named.keyspace)
-    case "table":
-      return schema.table(named.keyspace ?? sessionKeyspace(session), named.name) !== null
+    case "table": {
+      const table = schema.table(named.keyspace ?? sessionKeyspace(session), named.name)
+      return table !== null && table.descriptor.stage === undefined
+    }
     case "allFunctions":
       return named.keyspace === null || schema.keyspaces.has(named.keyspace)
     case "function": {

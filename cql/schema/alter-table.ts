@@ -11,6 +11,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from "../../data/schema.ts"
+import { checkInnerRenames, withCurrentResults } from "./stage-changes.ts"
 import { type CqlType, type NativeTypeName, isMultiCell } from "../../data/cql-type.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -30,7 +31,7 @@ import {
   changed,
   checkModifiable,
   findKeyspace,
-  findTable,
+  findVisibleTable,
   keyspaceOf,
   typeScope,
   unchanged,
@@ -46,7 +47,7 @@ import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { checkNoAlias, dependentViews, storedParts } from "./view-dependencies.ts"
+import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "./view-dependencies.ts"
 import { withJoinMasks, withMasksOf } from "./view-masks.ts"
 import { withRenamedColumn } from "./view-renames.ts"
 import { WINDOW_END } from "./element-columns.ts"
@@ -72,7 +73,7 @@ export function alterTable(
   return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
-    const table = findTable(keyspace, name)
+    const table = findVisibleTable(keyspace, name)
     if (keyspace === null || table === null) {
       if (statement.ifExists) return unchanged(descriptor)
       throw new InvalidRequestError(`Table '${keyspaceName}.${name}' doesn't exist`)
@@ -81,19 +82,21 @@ export function alterTable(
       throw new InvalidRequestError(
         "Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead",
       )
-    const next = altered(
-      statement.alteration,
-      { keyspace, table, views: viewsOf(keyspace, table), masks: { schema, keyspace: keyspaceName, functions } },
-      nowMicros,
-    )
-    return changed(
-      withKeyspace(descriptor, withJoinMasks(withTables(keyspace, next))),
-      "UPDATED",
-      "TABLE",
-      keyspaceName,
-      name,
-    )
+    const masks = { schema, keyspace: keyspaceName, functions }
+    let next = keyspace
+    for (const step of stepsOf(statement.alteration, keyspace)) {
+      const target = { keyspace: next, table: tableWithId(next, table.id), views: viewsOf(next, table), masks }
+      next = withCurrentResults(withJoinMasks(withTables(next, altered(step, target, nowMicros))), table.id)
+      if (step.kind === "rename") checkInnerRenames(target.keyspace, next, quoteIdentifier(step.columns[0]?.from ?? ""))
+    }
+    return changed(withKeyspace(descriptor, next), "UPDATED", "TABLE", keyspaceName, name)
   }
+}
+
+/** Result tables follow renames one at a time, because several renames may swap names. */
+function stepsOf(alteration: TableAlteration, { tables }: KeyspaceDescriptor): TableAlteration[] {
+  if (alteration.kind !== "rename" || tables.every(({ stage }) => stage === undefined)) return [alteration]
+  return alteration.columns.map((column) => ({ ...alteration, columns: [column] }))
 }
 
 function altered(alteration: TableAlteration, target: AlterTarget, nowMicros: number): TableDescriptor[] {
@@ -301,7 +304,7 @@ function checkDroppable(
     throw new InvalidRequestError(`Cannot drop column ${name} because it has dependent secondary indexes (${indexes})`)
   const using = dependentViews(keyspace, table, hasViewExtensions ? column : undefined)
   if (using.length > 0) {
-    const which = hasViewExtensions ? ` that use it (${using.map((view) => view.name).join(", ")})` : ""
+    const which = hasViewExtensions ? ` that use it (${listedNames(using)})` : ""
     throw new InvalidRequestError(
       `Cannot drop column ${name} on base table ${table.name} with materialized views${which}`,
     )
@@ -310,11 +313,8 @@ function checkDroppable(
 
 function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: AlterTarget): TableDescriptor[] {
   const byName = visibleByName(table)
-  const withTexts = dependentViews(keyspace, table).flatMap((each) =>
-    storedParts(keyspace, each).filter((part) => part === each || part.view?.written !== undefined),
-  )
   // Rename the table's own columns in `byName`, to avoid copying all of them for each rename.
-  let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...withTexts]
+  let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...viewsWithTexts(keyspace, table)]
   for (const { from, to } of alteration.columns) {
     const column = byName.get(from)
     // An unknown column is an error even with IF EXISTS.
@@ -369,7 +369,7 @@ export function dropTable(statement: DropTableStatement, sessionKeyspace: string
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `DROP <table ${keyspaceName}.${name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
-    const table = findTable(keyspace, name)
+    const table = findVisibleTable(keyspace, name)
     if (keyspace === null || table === null) {
       if (statement.ifExists) return unchanged(descriptor)
       throw new InvalidRequestError(`Table '${keyspaceName}.${name}' doesn't exist`)
@@ -381,7 +381,7 @@ export function dropTable(statement: DropTableStatement, sessionKeyspace: string
     const views = dependentViews(keyspace, table)
     if (views.length > 0) {
       throw new InvalidRequestError(
-        `Cannot drop a table when materialized views still depend on it (${views.map((view) => view.name).join(", ")})`,
+        `Cannot drop a table when materialized views still depend on it (${listedNames(views)})`,
       )
     }
     return changed(withKeyspace(descriptor, withoutTable(keyspace, name)), "DROPPED", "TABLE", keyspaceName, name)

@@ -1,5 +1,7 @@
 // ALTER and DROP MATERIALIZED VIEW.
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { checkStageOptions } from "./stage-checks.ts"
+import { withInnerOptions, withoutUnusedStages } from "./stage-changes.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -48,8 +50,10 @@ export function alterView(
     const parts = storedParts(found.keyspace, found.view).map((part) =>
       withMaintenance({ ...part, options }, statement.properties, nowMicros),
     )
-    const warnings = checkAlteredRules(found.keyspace, found.view, parts[0] as TableDescriptor)
-    const next = withKeyspace(descriptor, withTables(found.keyspace, parts))
+    const view = parts[0] as TableDescriptor
+    checkStageOptions(found.keyspace, view)
+    const warnings = checkAlteredRules(found.keyspace, found.view, view)
+    const next = withKeyspace(descriptor, withInnerOptions(withTables(found.keyspace, parts), view))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)
   }
 }
@@ -66,7 +70,13 @@ export function dropView(statement: DropViewStatement, sessionKeyspace: string |
       (keyspace, { name }) => withoutTable(keyspace, name),
       found.keyspace,
     )
-    return changed(withKeyspace(descriptor, rest), "DROPPED", "TABLE", keyspaceName, found.view.name)
+    return changed(
+      withKeyspace(descriptor, withoutUnusedStages(rest)),
+      "DROPPED",
+      "TABLE",
+      keyspaceName,
+      found.view.name,
+    )
   }
 }
 

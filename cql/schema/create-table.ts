@@ -15,7 +15,7 @@ import {
   checkModifiable,
   checkTableName,
   findKeyspace,
-  findTable,
+  findVisibleTable,
   keyspaceOf,
   typeScope,
   unchanged,
@@ -43,7 +43,7 @@ export function createTable(
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
     const given = newOptions(statement.properties)
-    if (findTable(keyspace, name) !== null) {
+    if (findVisibleTable(keyspace, name) !== null) {
       if (statement.ifNotExists) return unchanged(descriptor)
       throw new AlreadyExistsError(
         keyspaceName,

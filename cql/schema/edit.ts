@@ -8,6 +8,7 @@ import type {
   TableDescriptor,
   TypeDescriptor,
 } from "../../data/schema.ts"
+import { isHidden } from "../../data/shown-table.ts"
 import { AlreadyExistsError, ConfigurationError, ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { SchemaOutcome } from "../plan.ts"
@@ -110,6 +111,12 @@ export function findKeyspace(descriptor: SchemaDescriptor, name: string): Keyspa
 
 export function findTable(keyspace: KeyspaceDescriptor | null, name: string): TableDescriptor | null {
   return keyspace?.tables.find((table) => table.name === name) ?? null
+}
+
+/** Like `findTable`, for a name that a client gave. Clients cannot name hidden tables. */
+export function findVisibleTable(keyspace: KeyspaceDescriptor | null, name: string): TableDescriptor | null {
+  const table = findTable(keyspace, name)
+  return table === null || isHidden(table) ? null : table
 }
 
 /** Returns the views that have `table` as their base table, sorted by name. */

@@ -14,7 +14,7 @@ import {
   checkModifiable,
   findKeyspace,
   isSystemKeyspace,
-  findTable,
+  findVisibleTable,
   keyspaceOf,
   unchanged,
   withKeyspace,
@@ -46,7 +46,7 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const table = findTable(keyspace, statement.table.name)
+    const table = findVisibleTable(keyspace, statement.table.name)
     if (table === null) throw new InvalidRequestError(`Table '${statement.table.name}' doesn't exist`)
     const givenName = statement.index?.name ?? null
     if (givenName !== null && indexNames(keyspace).has(givenName)) {

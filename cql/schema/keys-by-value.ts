@@ -90,15 +90,13 @@ export function withPartitionKeyByValue(table: TableDescriptor, ids: readonly Co
 
 /**
  * Returns true if the key column `id` of `rows` comes from the base table's partition key. That is always the case for
- * a right side that is the table itself, since it is joined by its own partition key.
+ * a right side that is the table itself, since it is joined by its own partition key. Key forms do not count.
  */
 export function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
-  const held = rows.view?.keyColumns[id]
-  return (
-    rows.view === null ||
-    [...base.columns, ...(rows.view.unnest?.columns ?? [])].some(
-      (column) => column.id === held && column.kind === "partition_key",
-    )
+  if (rows.view === null) return rows.columns[id]?.isKeyForm !== true
+  const held = rows.view.keyColumns[id]
+  return [...base.columns, ...(rows.view.unnest?.columns ?? [])].some(
+    (column) => column.id === held && column.kind === "partition_key" && column.isKeyForm !== true,
   )
 }
 

@@ -24,7 +24,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 
 /** Returns true if Cassandra would accept the view, that is, it uses none of Belvedere's view extensions. */
 export function isCassandraView(table: TableDescriptor, base: TableDescriptor): boolean {
-  if (hasExpressions(table)) return false
+  if (hasExpressions(table) || base.stage !== undefined) return false
   const { view, columns } = table
   const { groups, join, partOf, maintenance, newKeyColumns, filters, whereClause } = view as ViewDescriptor
   if ((groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false

@@ -1,6 +1,7 @@
 // Determines the permissions that a schema statement requires. They depend on the current schema, so they are computed
 // on every attempt to execute the statement.
 import type { Permission } from "../../data/roles.ts"
+import { rootsOf } from "../../data/stages.ts"
 import type { AggregateDescriptor, FunctionDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { SchemaStatement } from "../language/ast-schema.ts"
@@ -15,7 +16,6 @@ import {
   keyspaceResource,
   tableResource,
 } from "../permissions/resources.ts"
-import { baseTablesOf } from "../../data/view-shape.ts"
 import { findKeyspace, isReplicatedSystem } from "./edit.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
 
@@ -130,8 +130,8 @@ function indexedTable(schema: Schema, keyspace: string, index: string): string |
 
 /** Returns the names of the view's base tables, or null if there is no such view. */
 function baseTables(schema: Schema, keyspace: string, view: string): string[] | null {
-  const found = schema.table(keyspace, view)?.view ?? null
-  return found === null ? null : baseTablesOf(found).flatMap((id) => schema.tableById(id)?.name ?? [])
+  const found = schema.table(keyspace, view)
+  return found?.kind === "view" ? rootsOf(found, schema).map(({ name }) => name) : null
 }
 
 type UserFunction = FunctionDescriptor | AggregateDescriptor

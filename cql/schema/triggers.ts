@@ -3,7 +3,7 @@
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateTriggerStatement, DropTriggerStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged } from "./edit.ts"
+import { checkModifiable, findKeyspace, findVisibleTable, keyspaceOf, unchanged } from "./edit.ts"
 
 export function createTrigger(
   statement: CreateTriggerStatement,
@@ -14,7 +14,7 @@ export function createTrigger(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const table = findTable(keyspace, statement.table.name)
+    const table = findVisibleTable(keyspace, statement.table.name)
     if (table === null) throw new InvalidRequestError(`Table '${statement.table.name}' doesn't exist`)
     if (table.view !== null) throw new InvalidRequestError("Cannot CREATE TRIGGER for a materialized view")
     throw new InvalidRequestError(`Trigger class '${statement.className}' couldn't be loaded`)

@@ -13,7 +13,6 @@ import type {
   ViewCopy,
   ViewDescriptor,
 } from "../../data/schema.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { storedParts } from "./view-dependencies.ts"
 import { withCurrentRules } from "./view-rules.ts"
 
@@ -22,8 +21,9 @@ export type Parts = readonly TableDescriptor[]
 
 const SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$new", predecessor: "$old" }
 
-export function visibleViews({ tables }: KeyspaceDescriptor): TableDescriptor[] {
-  return tables.filter((table) => table.view !== null && !isHiddenView(table))
+/** Returns the views that are rebuilt as a unit. They include inner views, but not parts or copies. */
+export function wholeViews({ tables }: KeyspaceDescriptor): TableDescriptor[] {
+  return tables.filter((table) => table.view !== null && table.view.partOf === undefined)
 }
 
 /** Returns the parts of the view's successor or predecessor, or an empty array if it has no such copy. */
@@ -71,9 +71,12 @@ export function withReplaced(keyspace: KeyspaceDescriptor, removed: Parts, added
  * predecessor. Views that select from `current` are redirected to `next`.
  */
 export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, next: Parts): KeyspaceDescriptor {
-  const added = [...next, ...asCopy(current, next[0]?.id as TableId, "predecessor")]
+  const [oldId, newId] = [current[0]?.id, next[0]?.id] as [TableId, TableId]
+  const added = [...next, ...asCopy(current, newId, "predecessor")]
   const tables = withReplaced(keyspace, [...current, ...next], added).tables.map((table) => {
-    const { view } = table
+    const { view, stage } = table
+    if (stage?.source === oldId) return { ...table, stage: { source: newId } }
+    if (view?.innerOf === oldId) return { ...table, view: { ...view, innerOf: newId } }
     const to = next[current.findIndex(({ id }) => id === view?.written?.from)]?.id
     if (view?.written === undefined || to === undefined) return table
     return { ...table, view: { ...view, written: { ...view.written, from: to } } }
@@ -113,7 +116,7 @@ export function withAllViewsCurrent(schema: SchemaDescriptor): SchemaDescriptor 
     return withReplaced(
       keyspace,
       views,
-      visibleViews(keyspace).flatMap((view) => withCurrentRules(keyspace, view)),
+      wholeViews(keyspace).flatMap((view) => withCurrentRules(keyspace, view)),
     )
   })
   return { ...schema, keyspaces }

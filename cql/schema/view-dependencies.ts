@@ -9,6 +9,7 @@ import type {
   TypeDescriptor,
   ViewDescriptor,
 } from "../../data/schema.ts"
+import { shownName } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -21,8 +22,8 @@ import { baseTablesOf } from "../../data/view-shape.ts"
 import { joinSides, sideIndex } from "../../data/join-sides.ts"
 
 /**
- * Returns the views that read the table or, if `column` is given, that column. A view that is hidden from clients, such
- * as the right side of a join, is reported as the visible view that it belongs to.
+ * Returns the views that read the table or, if `column` is given, that column. A part, such
+ * as the right side of a join, is reported as the view that it belongs to.
  */
 export function dependentViews(
   keyspace: KeyspaceDescriptor,
@@ -69,9 +70,22 @@ export function asPart(part: TableDescriptor, owner: TableDescriptor, suffix: st
   return { ...part, name: `${owner.name}$${suffix}`, view: { ...(part.view as ViewDescriptor), partOf: owner.id } }
 }
 
-/** Returns the name under which clients know a view or a hidden part. */
-function shownName(name: string): string {
-  return name.split("$")[0] as string
+/** Returns the views and parts whose CQL texts may name columns of the table. */
+export function viewsWithTexts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  return dependentViews(keyspace, table).flatMap((each) =>
+    storedParts(keyspace, each).filter((part) => part === each || part.view?.written !== undefined),
+  )
+}
+
+/** Returns the views that read the stored result of the view `source`. */
+export function readersOfResult(keyspace: KeyspaceDescriptor, source: TableId): TableDescriptor[] {
+  const result = keyspace.tables.find(({ stage }) => stage?.source === source)
+  return result === undefined ? [] : dependentViews(keyspace, result)
+}
+
+/** Lists tables and views for a message, under the names that clients know. */
+export function listedNames(tables: readonly TableDescriptor[]): string {
+  return [...new Set(tables.map(shownName))].join(", ")
 }
 
 /**
@@ -83,12 +97,12 @@ export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): 
 
 /** Throws InvalidRequestError if other views select from this view, which therefore cannot be dropped. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
-  const names = keyspace.tables
+  const views = keyspace.tables
     .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
-    .map(({ name }) => shownName(name))
-  if (names.length === 0) return
+    .concat(readersOfResult(keyspace, id))
+  if (views.length === 0) return
   throw new InvalidRequestError(
-    `Cannot drop a materialized view when materialized views still depend on it (${[...new Set(names)].join(", ")})`,
+    `Cannot drop a materialized view when materialized views still depend on it (${listedNames(views)})`,
   )
 }
 
@@ -102,7 +116,7 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
   for (const { name, view } of views) {
     if (view?.written?.unnest?.names.includes(column) === true && hasTableColumnNames(view.written.from))
       throw new InvalidRequestError(
-        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${shownName(name)} adds a column of that name`,
+        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${shownName({ name })} adds a column of that name`,
       )
     if (
       view?.written === undefined ||
@@ -113,7 +127,7 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
       continue
     if (!namesInWhere(view).includes(column)) continue
     throw new InvalidRequestError(
-      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${shownName(name)} has a condition on an alias of that name`,
+      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${shownName({ name })} has a condition on an alias of that name`,
     )
   }
 }
@@ -159,7 +173,7 @@ export function checkTypeChange(
     const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
     if (losesField || showsFields || keys.some(uses)) {
       throw new InvalidRequestError(
-        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${shownName(name)} computes a column from its fields`,
+        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${shownName({ name })} computes a column from its fields`,
       )
     }
   }

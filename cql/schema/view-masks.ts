@@ -17,7 +17,7 @@ import { joinSides, sideIndex } from "../../data/join-sides.ts"
 import { storedParts } from "./view-dependencies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 
-const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
+export const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
 
 type MaskOf = (id: ColumnId) => MaskDescriptor | undefined
 

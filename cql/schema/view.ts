@@ -6,6 +6,7 @@
 //
 // Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
 import { isMultiCell } from "../../data/cql-type.ts"
+import { ViewDraft } from "./view-draft.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnId, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
@@ -15,7 +16,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { joinedView } from "./joined-view.ts"
-import { withJoinMasks, withMasksOf } from "./view-masks.ts"
+import { withMasksOf } from "./view-masks.ts"
 import { checkRules, withCurrentRules } from "./view-rules.ts"
 import { type ViewSelection, viewSelection } from "./view-selection.ts"
 import { type Unnesting, ViewSource } from "./view-source.ts"
@@ -90,7 +91,7 @@ export function createView(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.baseTable.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const table = selectedFrom(keyspace, statement.baseTable.name, functions)
+    selectedFrom(keyspace, statement.baseTable.name, functions)
     const existing = findTable(keyspace, name)
     if (existing !== null) {
       if (existing.view === null)
@@ -104,27 +105,41 @@ export function createView(
         `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`,
       )
     }
-    const scope = { schema, nowMicros, functions }
-    const id = descriptor.nextTableId
-    const compile: UnionContext["compile"] = (query, from, within, firstId) =>
-      compiledView(query, from, within, { scope, id: firstId, newUuid })
-    const { views, warnings } =
-      functions.hasViewExtensions === true && involvesUnion(statement, keyspace)
-        ? unionView(statement, {
-            keyspace,
-            schema,
-            id,
-            compile,
-            selectedFrom: (from) => selectedFrom(keyspace, from, functions),
-          })
-        : compile(statement, table, keyspace, id)
-    const next = {
-      ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))),
-      nextTableId: id + views.length,
-    }
-    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
-    return views.some(({ view }) => view?.rules !== undefined) ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
+    const firstId = descriptor.nextTableId
+    const draft = new ViewDraft({
+      schema,
+      keyspace,
+      firstId,
+      newUuid,
+      compile: (query, within) =>
+        compiledStep(query, within.keyspace, {
+          scope: { schema: within.schema, nowMicros, functions },
+          id: within.nextId,
+          newUuid,
+        }),
+    })
+    if (functions.hasViewExtensions === true) for (const table of tablesIn(statement)) draft.source(table.name)
+    draft.add(statement)
+    const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
+    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
+    const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
+    return hasNewRules ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
   }
+}
+
+/** Compiles one view of a draft. */
+function compiledStep(
+  statement: CreateViewStatement,
+  keyspace: KeyspaceDescriptor,
+  input: Pick<ViewInput, "scope" | "id" | "newUuid">,
+): CompiledView {
+  const { schema, functions } = input.scope
+  const named = (name: string): TableDescriptor => selectedFrom(keyspace, name, functions)
+  const compile: UnionContext["compile"] = (query, from, within, id) =>
+    compiledView(query, from, within, { ...input, id })
+  return functions.hasViewExtensions === true && involvesUnion(statement, keyspace)
+    ? unionView(statement, { keyspace, schema, id: input.id, compile, selectedFrom: named })
+    : compile(statement, named(statement.baseTable.name), keyspace, input.id)
 }
 
 /** `table` is the first table or view in the innermost FROM. */
@@ -164,28 +179,17 @@ function compiledView(
   return { views: withCurrentRules(draft, created), warnings }
 }
 
-/**
- * Looks up the table or view to select from. A view qualifies only if each of its rows corresponds to one base row,
- * that is, it has no aggregates, join or ranking.
- */
+/** Looks up the table or view to select from. Throws InvalidRequestError. */
 function selectedFrom(
   keyspace: KeyspaceDescriptor,
   name: string,
   { hasViewExtensions }: FunctionContext,
 ): TableDescriptor {
   const from = findTable(keyspace, name)
-  if (from === null || isHiddenView(from) || (from.view !== null && hasViewExtensions !== true)) {
+  if (from === null || isHiddenView(from) || ((from.stage ?? from.view) !== null && hasViewExtensions !== true)) {
     throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
   }
-  if (from.view?.ranking !== undefined)
-    throw new InvalidRequestError(
-      `Cannot create a materialized view on '${name}', which has a ranking: write its query as a subquery in FROM, or aggregate it when reading`,
-    )
-  if (from.view?.groups === undefined && from.view?.join === undefined) return from
-  const what = from.view.join === undefined ? "aggregates" : "a join"
-  throw new InvalidRequestError(
-    `Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`,
-  )
+  return from
 }
 
 /** Returns the statement that defines the view's rows, and what has to be added to the view that is built from it. */

@@ -38,6 +38,7 @@ export function cellAttributeExpression(
   compiler: TermCompiler,
   hidesMasked = false,
 ): Expression {
+  if (table.view?.isStaged === true) throw stagedCellAttribute(node)
   const { attribute, operand } = node
   const source =
     operand.kind === "element" || operand.kind === "field" || operand.kind === "slice" ? operand.operand : operand
@@ -59,6 +60,13 @@ export function cellAttributeExpression(
   const isLatestTime = attribute === "maxwritetime" && operand.kind === "column"
   const isHidden = hidesMasked && column.mask !== undefined && isMultiCell(column.type) && !isLatestTime
   return isHidden ? { ...expression, evaluate: () => null } : expression
+}
+
+/** The cells of a stored result have the timestamps of the stage that wrote them, and no TTL. */
+export function stagedCellAttribute({ attribute }: CellAttributeNode): InvalidRequestError {
+  return new InvalidRequestError(
+    `Cannot use selection function ${attribute} on a materialized view that is updated in stages: select it from the table`,
+  )
 }
 
 function attributeExpression(column: ColumnSchema, node: CellAttributeNode, compiler: TermCompiler): Expression {

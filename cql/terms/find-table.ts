@@ -1,5 +1,5 @@
 import type { TableSchema } from "../../data/schema.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { isHidden } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
@@ -27,7 +27,7 @@ export function findTable(name: TableName, context: Pick<CompileContext, "schema
   if (name.name === "") throw new InvalidRequestError("non-empty table is required")
   if (!context.schema.keyspaces.has(keyspace)) throw new InvalidRequestError(`keyspace ${keyspace} does not exist`)
   const table = context.schema.table(keyspace, name.name)
-  if (table === null || isHiddenView(table)) throw new InvalidRequestError(`table ${name.name} does not exist`)
+  if (table === null || isHidden(table.descriptor)) throw new InvalidRequestError(`table ${name.name} does not exist`)
   return table
 }
 

@@ -1,10 +1,10 @@
 // Looks up the table that a statement writes to, and rejects tables that clients may not write.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { rootsOf } from "../../data/stages.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import { findTable, undefinedColumn } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { baseTablesOf } from "../../data/view-shape.ts"
 
 /** The keyspaces that only the node itself writes to. */
 const READ_ONLY_KEYSPACES: ReadonlySet<string> = new Set(["system", "system_schema"])
@@ -14,7 +14,7 @@ export function findWritableTable(name: TableName, context: CompileContext): Tab
   const table = findTable(name, context)
   if (table.view !== null) {
     const { written, groups } = table.view
-    const bases = baseTablesOf(table.view).map((id) => context.schema.tableById(id)?.name)
+    const bases = rootsOf(table, context.schema).map((base) => base.name)
     // Add the advice only for views with aliases, expressions, aggregates, a join or a parent view. Others get
     // Cassandra's exact message.
     const advice = written === undefined && groups === undefined ? "" : `: write to table ${bases.join(" or ")}`

@@ -45,7 +45,9 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
-    const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
+    const stored = schema.keyspaces
+      .flatMap(({ tables }) => tables)
+      .filter(({ view, stage }) => view === null && stage === undefined)
     const damaged = stored.find(({ id }) => (node.store.scrub?.quarantinedFiles(id) ?? 0) > 0)
     if (damaged !== undefined) {
       throw new OperationError(

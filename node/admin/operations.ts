@@ -1,7 +1,8 @@
 // The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
 // verbs are named after nodetool's commands, and `belvedere nodetool` is the client. Verbs that are not listed here are
 // looked up in controls.ts.
-import { type KeyspaceSchema, type TableId, type TableSchema, isBuiltInKeyspace } from "../../data/schema.ts"
+import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"

@@ -1,9 +1,9 @@
 // The node's side of `nodetool repair`. A repair may take hours, so one request starts it and later requests poll its
 // progress.
 import type { RepairCommands } from "../../coordinator/repair/repair-commands.ts"
+import { upstreamOf } from "../../data/stages.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
 import { parseToken } from "../../data/token.ts"
-import { baseTablesOf } from "../../data/view-shape.ts"
 import type { NodeDescriptor, Token, TokenRange } from "../../data/topology.ts"
 import { type MemberParts, OperationError, UsageError } from "./member-operations.ts"
 import { namesEndpoint } from "../../runtime/endpoint.ts"
@@ -74,8 +74,12 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
     const named = keyspace.tables.get(name)
     if (named?.kind !== "table" && named?.kind !== "view")
       throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
-    const { view } = named
-    return view === null ? [named] : all.filter(({ id }) => baseTablesOf(view).includes(id))
+    if (named.view === null) return [named]
+    const upstream = upstreamOf(
+      named.descriptor,
+      (id) => (all.find((each) => each.id === id) as TableSchema).descriptor,
+    )
+    return all.filter(({ view, descriptor }) => view === null && upstream.includes(descriptor))
   })
   return [...new Set(chosen)]
 }

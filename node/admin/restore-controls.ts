@@ -164,7 +164,7 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
   const keyspaces = schema.keyspaces.map((keyspace) => ({
     ...keyspace,
     tables: keyspace.tables
-      .filter(({ view }) => view === null)
+      .filter(({ view, stage }) => view === null && stage === undefined)
       .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
   }))
   return { ...schema, keyspaces }

@@ -8,13 +8,8 @@ import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts
 import { copyTombstone } from "../../data/range-tombstones.ts"
 import { decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import {
-  type ColumnId,
-  type TableDescriptor,
-  type TableId,
-  type TableSchema,
-  isBuiltInKeyspace,
-} from "../../data/schema.ts"
+import type { ColumnId, TableDescriptor, TableId, TableSchema } from "../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
@@ -79,7 +74,8 @@ export async function readStoredRows(node: NodeParts, request: StoredRowsRequest
   const client = await logIn(node, request.credentials, remote)
   const { schema, epoch } = node.metadata.current()
   const table = schema.table(request.keyspace, request.table)
-  if (table === null) throw new Error(`table ${request.keyspace}.${request.table} does not exist`)
+  if (table === null || table.descriptor.stage !== undefined)
+    throw new Error(`table ${request.keyspace}.${request.table} does not exist`)
   if (table.kind !== "table" || isBuiltInKeyspace(table.keyspace))
     throw new Error(`${table.keyspace}.${table.name} is a view or a system table: choose one of your own tables`)
   const masked = authorizeRead(node, client, table)

@@ -5,7 +5,7 @@ import { pushAll } from "../../data/arrays.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { isHidden } from "../../data/shown-table.ts"
 
 export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
   if (before.schema === after.schema) return []
@@ -99,7 +99,7 @@ function definitionText(descriptor: object): string {
  */
 function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
   const changedTables = [...(keyspace?.tables.values() ?? [])].filter(
-    (table) => other?.tables.get(table.name) !== table && !isHiddenView(table),
+    (table) => other?.tables.get(table.name) !== table && !isHidden(table.descriptor),
   )
   return new Map(changedTables.map(({ name, descriptor }) => [name, descriptor]))
 }

@@ -3,14 +3,15 @@
 // rebuild's copy) are not listed. Nor are hidden columns (stored columns that CQL cannot name), except those of COMPACT
 // STORAGE tables.
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
+import { rootTables } from "../../data/stages.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import { maskArguments } from "../../cql/terms/masks.ts"
 import { indexTargetText } from "../../cql/schema/create-text-indexes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
-import type { ColumnSchema, KeyspaceSchema, TableOptions, TableSchema } from "../../data/schema.ts"
-import { isHiddenView, shownTable } from "../../data/shown-table.ts"
+import type { ColumnSchema, KeyspaceSchema, TableOptions, TableDescriptor, TableSchema } from "../../data/schema.ts"
+import { isHidden, shownTable } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { SystemRow } from "./virtual-rows.ts"
@@ -38,17 +39,20 @@ export const tablesRows: SchemaRows = (keyspaces) =>
 export const viewsRows: SchemaRows = (keyspaces) =>
   keyspaces.flatMap((keyspace) => {
     const rows: SystemRow[] = []
+    const byId = new Map([...keyspace.tables.values()].map(({ id, descriptor }) => [id, descriptor]))
     for (const base of keyspace.tables.values()) {
       for (const table of base.views) {
         const view = table.view
-        if (view === null || isHiddenView(table)) continue
+        if (view === null || isHidden(table.descriptor)) continue
+        // Drivers look the base table up in system_schema.tables, which omits result tables.
+        const [root] = rootTables(base.descriptor, (id) => byId.get(id) as TableDescriptor) as [TableDescriptor]
         rows.push({
           keyspace_name: keyspace.name,
           view_name: table.name,
-          base_table_id: base.descriptor.uuid,
-          base_table_name: base.name,
+          base_table_id: root.uuid,
+          base_table_name: root.name,
           id: table.descriptor.uuid,
-          include_all_columns: view.includeAllColumns,
+          include_all_columns: view.includeAllColumns && root.id === base.id,
           where_clause: view.whereClause,
           ...optionColumns(table.options),
         })
@@ -174,7 +178,7 @@ export const virtualTablesRows: SchemaRows = (keyspaces) =>
 
 function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
   return keyspaces.flatMap((keyspace) =>
-    [...keyspace.tables.values()].filter((table) => !isHiddenView(table)).map(shownTable),
+    [...keyspace.tables.values()].filter((table) => !isHidden(table.descriptor)).map(shownTable),
   )
 }
 

@@ -9,7 +9,7 @@ import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { isHidden } from "../../data/shown-table.ts"
 
 /**
  * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. A failed snapshot is only
@@ -68,6 +68,7 @@ export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable
   const keyspace = schema.keyspaces.get(table.keyspace)
   return {
     id: table.id,
-    createStatement: keyspace === undefined || isHiddenView(table) ? null : tableElement(keyspace, table).text(true),
+    createStatement:
+      keyspace === undefined || isHidden(table.descriptor) ? null : tableElement(keyspace, table).text(true),
   }
 }

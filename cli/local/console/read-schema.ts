@@ -1,6 +1,6 @@
 // Reads what the panels suggest to the user: keyspaces, tables, columns, and a key that exists.
 import { jsonText } from "../../../cql/values/value-text.ts"
-import { isBuiltInKeyspace } from "../../../data/schema.ts"
+import { isBuiltInKeyspace } from "../../../data/built-in-keyspaces.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import type { Row } from "../../client/response.ts"
 import { ControlError, type RouteContext } from "../control/route.ts"

@@ -15,7 +15,7 @@ import {
   asCopy,
   copyOf,
   renumbered,
-  visibleViews,
+  wholeViews,
   withReplaced,
   withSwitchedView,
 } from "../../../cql/schema/view-copies.ts"
@@ -66,7 +66,7 @@ export interface Rebuild {
 export function openRebuilds({ keyspaces }: SchemaDescriptor): Rebuild[] {
   return keyspaces.flatMap((keyspace) => {
     const owners = new Set(keyspace.tables.flatMap(({ view }) => (view?.copy === undefined ? [] : [view.partOf])))
-    return visibleViews(keyspace).flatMap((view) => {
+    return wholeViews(keyspace).flatMap((view) => {
       const rebuild = { keyspace, current: storedParts(keyspace, view), wanted: withCurrentRules(keyspace, view) }
       return owners.has(view.id) || isOutdated(rebuild) ? [rebuild] : []
     })

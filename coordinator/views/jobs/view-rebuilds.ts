@@ -3,7 +3,7 @@
 // change came first. A rebuild fills a hidden copy of the view, the successor, and then switches to it. The old view is
 // kept for a while as the predecessor.
 import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
-import { visibleViews } from "../../../cql/schema/view-copies.ts"
+import { wholeViews } from "../../../cql/schema/view-copies.ts"
 import { unappliedConditions } from "../../../cql/schema/view-rules.ts"
 import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
@@ -76,7 +76,7 @@ export class ViewRebuilds {
 
   #logUnappliedConditions({ keyspaces }: SchemaDescriptor): void {
     for (const keyspace of keyspaces) {
-      for (const view of visibleViews(keyspace)) {
+      for (const view of wholeViews(keyspace)) {
         const line = unappliedConditions(keyspace, view)
         if (line !== null) this.#deps.log(line)
       }

@@ -1,0 +1,55 @@
+// Follows chains of views. A stage stores the result of a view, its source, in a hidden table, and other views have that
+// result table as a base table (docs/internals/stages.md). Clients know only the views and the tables at the start.
+import type { Schema, TableDescriptor, TableId, TableSchema } from "./schema.ts"
+import { baseTablesOf } from "./view-shape.ts"
+
+export type TableLookup = (id: TableId) => TableDescriptor
+
+export function lookupIn(schema: Schema): TableLookup {
+  return (id) => (schema.tableById(id) as TableSchema).descriptor
+}
+
+/** Returns the table, followed by every table, source and result table that its rows derive from. */
+export function upstreamOf(table: TableDescriptor, byId: TableLookup): TableDescriptor[] {
+  const found = new Set<TableDescriptor>()
+  const visit = (each: TableDescriptor): void => {
+    if (found.has(each)) return
+    found.add(each)
+    const { view, stage } = each
+    if (stage !== undefined) visit(byId(stage.source))
+    else if (view !== null) for (const id of baseTablesOf(view)) visit(byId(id))
+  }
+  visit(table)
+  return [...found]
+}
+
+/** Returns the users' tables behind a view, in the order of FROM. For such a table, returns the table itself. */
+export function rootTables(table: TableDescriptor, byId: TableLookup): TableDescriptor[] {
+  return upstreamOf(table, byId).filter(({ view, stage }) => view === null && stage === undefined)
+}
+
+/** Like `rootTables`, for a resolved table. */
+export function rootsOf(table: TableSchema, schema: Schema): TableSchema[] {
+  if (table.view === null && table.descriptor.stage === undefined) return [table]
+  return rootTables(table.descriptor, lookupIn(schema)).map(({ id }) => schema.tableById(id) as TableSchema)
+}
+
+/** Returns the visible view that a hidden view or result table belongs to, and any other table itself. */
+export function ownerOf(table: TableDescriptor, byId: TableLookup): TableDescriptor {
+  const id = table.stage?.source ?? table.view?.partOf ?? table.view?.innerOf
+  return id === undefined ? table : ownerOf(byId(id), byId)
+}
+
+/** Returns the name of `ownerOf(table)`. Hidden names extend it after a dollar sign, which users' names lack. */
+export function shownName({ name }: { readonly name: string }): string {
+  return name.split("$")[0] as string
+}
+
+/** Returns the result tables whose rows derive from the table `id`. `tables` are those of one keyspace. */
+export function resultsFedBy(tables: readonly TableDescriptor[], id: TableId): TableDescriptor[] {
+  const results = tables.filter(({ stage }) => stage !== undefined)
+  if (results.length === 0) return results
+  const byId = new Map(tables.map((table) => [table.id, table]))
+  const lookup: TableLookup = (each) => byId.get(each) as TableDescriptor
+  return results.filter((result) => upstreamOf(result, lookup).some((each) => each.id === id))
+}
