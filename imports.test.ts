@@ -15,8 +15,19 @@ const SOURCES = execFileSync("git", ["ls-files", "--cached", "--others", "--excl
 
 /** Folders from top to bottom. A folder may import itself and what its entry lists. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  "cluster-tests": ["cli", "simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "bench"],
-  bench: ["cli", "simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests"],
+  "cluster-tests": [
+    "cli",
+    "simulation",
+    "node",
+    "coordinator",
+    "cql",
+    "storage",
+    "data",
+    "runtime",
+    "bench",
+    "examples",
+  ],
+  bench: ["cli", "simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests", "examples"],
   // The console runs in a browser. It can import only files that use nothing of Node.js, such as the types of responses.
   console: ["cli", "cql", "data"],
   cli: ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime"],
