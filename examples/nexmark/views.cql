@@ -98,7 +98,7 @@ CREATE MATERIALIZED VIEW q17 AS
     count(*) FILTER (WHERE price < 10000) AS low_bids,
     count(*) FILTER (WHERE price BETWEEN 10000 AND 999999) AS middle_bids,
     count(*) FILTER (WHERE price >= 1000000) AS high_bids,
-    min(price) AS lowest, max(price) AS highest, avg(price) AS average, sum(price) AS total
+    min(price) AS lowest, max(price) AS highest, avg(price) AS average, sum(CAST(price AS varint)) AS total
   FROM bids WHERE auction IS NOT NULL AND at IS NOT NULL GROUP BY auction, day;
 
 -- Each bidder's last bid on each auction.
