@@ -8,7 +8,7 @@ import type { RowSink } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { ReportBug } from "../runtime/bugs.ts"
-import type { Epoch, TableId } from "../data/schema.ts"
+import type { Epoch, TableId, TableSchema } from "../data/schema.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { NodeId } from "../runtime/network.ts"
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
@@ -47,6 +47,7 @@ import { WriteTimestamps } from "./requests/write-timestamps.ts"
 import { Watches } from "./subscriptions/watches.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
+import { isIncompleteHere } from "./reads/incomplete-views.ts"
 
 /**
  * A copy of rows from other nodes into this node's store. It remembers the metadata epoch (the version of the cluster
@@ -211,8 +212,18 @@ export class NodeCoordinator implements Coordinator {
   /** Reads from exactly these nodes; see ReadPath.readFrom. Rejects with a RequestError. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#reads.readFrom(command, nodes, sink, { done: (error) => (error === null ? resolve() : reject(error)) })
+      const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)) }
+      if (command.aggregateLevel === undefined) return this.#reads.readFrom(command, nodes, sink, completion)
+      const Read = command.aggregateLevel === SCAN_LEVEL ? GroupScan : GroupRead
+      new Read({ ...this.#groupReads, nodes }, command, CONSISTENCY.all).start(
+        sink as RowSink & AggregatesSink,
+        completion,
+      )
     })
+  }
+
+  isIncompleteHere(table: TableSchema): boolean {
+    return isIncompleteHere(this.#groupReads.deps, table)
   }
 
   /** Whether this node's batch log contains unfinished batches. */

@@ -110,6 +110,12 @@ export const DEFAULT_SIZES = {
    */
   refreshWindowBytes: 32 << 20,
   refreshStepEntries: 2000,
+  /** The rows that a stage compares at once, and the marked groups that it takes as one batch. */
+  stagePageRows: 1000,
+  stagePageBytes: 256 << 10,
+  stageBatchGroups: 1000,
+  /** The memory for a stage's marks. Its expiry timers and its back-offs may each take as much again. */
+  stageMarkBytes: 8 << 20,
   scrubPageRows: 100,
   /** The byte limit for a page of base rows in a view scrub, and for a message that carries their entries. */
   scrubPageBytes: 1 << 20,

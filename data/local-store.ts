@@ -294,6 +294,8 @@ export interface ScrubStore {
    * table's views may differ from the table.
    */
   lateRanges(table: TableId): readonly TokenRange[]
+  /** Returns the highest timestamp that was purged from a table with views, or null if there is none. */
+  purgedUpTo(table: TableId): bigint | null
   /**
    * Removes a range from `lateRanges`. It is called once a view scrub that began after all writes in the range has
    * repaired its views.

@@ -1,15 +1,17 @@
-// The build status of a materialized view as reads see it. A view counts as built only when its hidden parts are too.
+// The build status of a materialized view as reads see it. A view counts as built only when its hidden parts and the
+// stages below it are too.
 import type { TableSchema } from "../../data/schema.ts"
+import { hasParts } from "../../data/view-parts.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
-import { hasParts, hiddenPartIds } from "../../data/view-parts.ts"
+import { chainOf } from "./view-chain.ts"
 
 /** The status of the view's build on `node`, or null if that node has not started the build. */
 export function buildStatus(
-  { viewBuilds }: Pick<Snapshot, "viewBuilds">,
-  { id, view }: TableSchema,
+  { schema, viewBuilds }: Pick<Snapshot, "schema" | "viewBuilds">,
+  table: TableSchema,
   node: number,
 ): "STARTED" | "SUCCESS" | null {
-  const status = viewBuilds.get(id)?.get(node) ?? null
-  if (status !== "SUCCESS" || !hasParts(view)) return status
-  return hiddenPartIds(view).every((part) => viewBuilds.get(part)?.get(node) === "SUCCESS") ? "SUCCESS" : "STARTED"
+  const status = viewBuilds.get(table.id)?.get(node) ?? null
+  if (status !== "SUCCESS" || !(hasParts(table.view) || table.view?.isStaged === true)) return status
+  return chainOf(schema, table).every(({ id }) => viewBuilds.get(id)?.get(node) === "SUCCESS") ? "SUCCESS" : "STARTED"
 }

@@ -217,7 +217,10 @@ function revertReplications(state: MetadataState, epoch: Epoch): Partial<Metadat
  * because the move streams the view's rows to it.
  */
 function buildsOfMembers(state: MetadataState, members: readonly number[]): ViewBuild[] {
-  const built = [...viewsOf(state.schema).keys()].filter((view) => isBuilt(view, state))
+  const results = state.schema.keyspaces.flatMap(({ tables }) =>
+    tables.flatMap(({ id, stage }) => (stage === undefined ? [] : id)),
+  )
+  const built = [...viewsOf(state.schema).keys(), ...results].filter((view) => isBuilt(view, state))
   const newMembers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
   const inherited = newMembers.flatMap((node) => built.map((view): ViewBuild => ({ view, node, status: "SUCCESS" })))
   return [...state.viewBuilds.filter(({ node }) => members.includes(node)), ...inherited]

@@ -8,7 +8,7 @@ import type { BindVariables } from "../terms/bind-variables.ts"
 import { orderValues } from "../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
-import { SelectRun } from "./select-run.ts"
+import { type FixedTarget, SelectRun } from "./select-run.ts"
 import { type RowSource, SourcedSelect } from "./row-source.ts"
 import { sourceOf } from "./select-source.ts"
 
@@ -43,12 +43,12 @@ export class SelectPlan implements ReadPlan {
     this.#variables = variables
   }
 
-  bind(options: QueryOptions, nowSeconds: number): Select {
+  bind(options: QueryOptions, nowSeconds: number, fixed?: FixedTarget): Select {
     const values = orderValues(options.values, this.#variables.specifications())
     const pooled = this.#pool.pop()
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
-    run.start(values, options, nowSeconds)
+    run.start(values, options, nowSeconds, fixed)
     const { selection, filterColumns } = this.definition
     if (this.#source !== null) return new SourcedSelect(this.table.id, run, this.#source(), options.pagingState)
     return options.observer?.selecting(run, [...selection.fetched, ...filterColumns], nowSeconds) ?? run

@@ -52,6 +52,12 @@ export type Target =
   | { readonly kind: "key"; readonly key: Buffer }
   | { readonly kind: "range"; readonly range: TokenRange }
 
+/** What a stage reads, in place of a WHERE clause (stage-select.ts). */
+export interface FixedTarget {
+  readonly target: Target
+  readonly slices: readonly ClusteringSlice[] | null
+}
+
 export class SelectRun implements Select, AggregatesSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
@@ -128,7 +134,7 @@ export class SelectRun implements Select, AggregatesSink {
     return this.#targets
   }
 
-  start(values: BoundValues, options: QueryOptions, nowSeconds: number): void {
+  start(values: BoundValues, options: QueryOptions, nowSeconds: number, fixed?: FixedTarget): void {
     const definition = this.#definition
     // A recording needs every cell that keeps a table's row alive, to tell whether the read was stale.
     const isRecorded = options.observer !== undefined && definition.table.kind === "table"
@@ -156,12 +162,12 @@ export class SelectRun implements Select, AggregatesSink {
         ? definition.warnings
         : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
     try {
-      this.#targets = this.#bindTargets(values)
+      this.#targets = fixed === undefined ? this.#bindTargets(values) : [fixed.target]
     } catch (error) {
       if (!(error instanceof EmptyKeyError && this.#readsNothing(values))) throw error
       this.#targets = []
     }
-    this.#slices = this.#bindSlices(values)
+    this.#slices = fixed === undefined ? this.#bindSlices(values) : fixed.slices
     if (this.#slices?.length === 0) this.#targets = []
     this.#aggregatePlanner =
       definition.aggregateIndexes === null

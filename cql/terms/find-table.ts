@@ -18,7 +18,10 @@ export function undefinedColumn(
  * Looks up the table or view that a statement names. An unqualified name uses the session's keyspace. Hidden views (a
  * join's right side, or a rebuild's copy) count as nonexistent. Throws InvalidRequestError.
  */
-export function findTable(name: TableName, context: Pick<CompileContext, "schema" | "keyspace">): TableSchema {
+export function findTable(
+  name: TableName,
+  context: Pick<CompileContext, "schema" | "keyspace" | "seesHidden">,
+): TableSchema {
   const keyspace = name.keyspace ?? context.keyspace
   if (keyspace === null)
     throw new InvalidRequestError(
@@ -27,6 +30,7 @@ export function findTable(name: TableName, context: Pick<CompileContext, "schema
   if (name.name === "") throw new InvalidRequestError("non-empty table is required")
   if (!context.schema.keyspaces.has(keyspace)) throw new InvalidRequestError(`keyspace ${keyspace} does not exist`)
   const table = context.schema.table(keyspace, name.name)
+  if (table !== null && context.seesHidden === true) return table
   if (table === null || isHidden(table.descriptor)) throw new InvalidRequestError(`table ${name.name} does not exist`)
   return table
 }

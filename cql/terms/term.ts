@@ -34,6 +34,8 @@ export interface CompileContext {
   readonly functions: FunctionContext
   /** True if masked columns must return their masked values. The default is false. */
   readonly hidesMasked?: boolean
+  /** True for the SELECT of a stage, which may name a hidden view. */
+  readonly seesHidden?: boolean
   /** True where views extend CQL: it enables coalesce(), nullif(), untyped constants and mixed comparisons. */
   readonly allowsSql?: boolean
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */

@@ -49,7 +49,7 @@ export const NODE_REPORTS: Readonly<Record<string, ReportHandler>> = {
     const name = parameters.get("view") ?? ""
     const view = schema.keyspaces.get(keyspace)?.tables.get(name)
     const statusOf = (node: number): string | null =>
-      view?.kind === "view" ? buildStatus({ viewBuilds }, view, node) : null
+      view?.kind === "view" ? buildStatus({ schema, viewBuilds }, view, node) : null
     const hosts = [...nodes.values()].map((node) => ({
       address: node.listenAddress,
       status: statusOf(node.node) ?? "UNKNOWN",

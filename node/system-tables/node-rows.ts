@@ -131,7 +131,11 @@ function viewsOfNode(source: SystemSource, status: "STARTED" | "SUCCESS"): Table
   const views: TableSchema[] = []
   for (const id of viewBuilds.keys()) {
     const view = schema.tableById(id)
-    if (view?.kind === "view" && !isHiddenView(view) && buildStatus({ viewBuilds }, view, source.self) === status)
+    if (
+      view?.kind === "view" &&
+      !isHiddenView(view) &&
+      buildStatus({ schema, viewBuilds }, view, source.self) === status
+    )
       views.push(view)
   }
   return views
@@ -144,7 +148,7 @@ export function viewBuildStatusRows(source: SystemSource): SystemRow[] {
     const view = schema.tableById(id)
     if (view?.kind !== "view" || isHiddenView(view)) continue
     for (const nodeId of statuses.keys()) {
-      const status = buildStatus({ viewBuilds }, view, nodeId)
+      const status = buildStatus({ schema, viewBuilds }, view, nodeId)
       const node = nodes.get(nodeId)
       if (node !== undefined)
         rows.push({ keyspace_name: view.keyspace, view_name: view.name, host_id: node.hostId, status })

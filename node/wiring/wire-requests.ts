@@ -86,8 +86,8 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     log: (line) => base.log.info(line),
   })
   const mover = wireMover(base, cluster, storage, coordinator)
-  const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator)
   const functions = functionContext(base)
+  const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
   const logins = wireLogins(base, cluster)
   const executor = wireExecutor(base, cluster, { coordinator, viewParts, functions, logins })
   const { handler, protocol } = wireProtocol(base, cluster, { executor, store, functions, logins })

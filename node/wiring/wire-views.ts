@@ -3,12 +3,15 @@
 // - view scrubs, which compare views with their base tables and repair the differences;
 // - the repair of dirty ranges, the token ranges in which a view may be wrong although no update is pending;
 // - view jobs, which are cluster-wide operations such as a verification or refresh;
+// - stages, which store the results of views that other views read;
 // - back-pressure, which throttles writes while views are behind.
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
+import { Stages } from "../../coordinator/views/stages/stages.ts"
+import type { FunctionContext } from "../../cql/functions/context.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { readStateFile, stateFile, writeStateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
@@ -22,6 +25,7 @@ const SCRUB_FILE = "scrub"
 export interface ViewWorkParts {
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyRangeRepair
+  readonly stages: Stages
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
 }
@@ -31,6 +35,7 @@ export function wireViewWork(
   cluster: ClusterParts,
   { local, views, rateLimiter }: StorageParts,
   coordinator: NodeCoordinator,
+  functions: FunctionContext,
 ): ViewWorkParts {
   const { self, router, metadata, truncationBarrier, heartbeats } = cluster
   const {
@@ -62,10 +67,20 @@ export function wireViewWork(
   })
   const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
+  const stages = new Stages({
+    ...shared,
+    store: local,
+    sizes: base.sizes,
+    functions,
+    coordinator,
+    messages: scrubber.messages,
+    backlog: () => views.liveBacklog,
+  })
   return {
     scrubber,
+    stages,
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
-    viewJobs: new ViewJobs({ ...shared, store: local, scrubber, file, isLeader: () => metadata.isLeader }),
+    viewJobs: new ViewJobs({ ...shared, store: local, scrubber, stages, file, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({
       ...shared,
       messages: scrubber.messages,

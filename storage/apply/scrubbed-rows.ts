@@ -109,6 +109,10 @@ export class ScrubbedRows implements ScrubStore {
     return (this.#table(table).marks ??= new WriteMarks()).since(mark)
   }
 
+  purgedUpTo(table: TableId): bigint | null {
+    return this.#state.tables.get(table)?.late.horizon ?? null
+  }
+
   lateRanges(table: TableId): readonly TokenRange[] {
     return this.#table(table).late.ranges.map(([first, last]) => ({
       start: tokenFromBigInt(first - 1n),

@@ -47,6 +47,8 @@ export interface GroupReadParts {
   readonly exchanges: Exchanges
   readonly latency: ReplicaLatency
   readonly reads: ReadPath
+  /** If set, exactly these replicas are read, whatever the consistency level. */
+  readonly nodes?: readonly number[]
 }
 
 interface SpanRequest extends EntryRange {
@@ -150,7 +152,7 @@ export class GroupRead {
    * Reads one page of the range's entries through the normal read path, adds them to the total, and queues the rest.
    */
   async #merge(request: SpanRequest): Promise<void> {
-    const { deps, reads } = this.#parts
+    const { deps, reads, nodes } = this.#parts
     this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
     const aggregate = this.#aggregator.empty()
     let { end } = request
@@ -164,7 +166,9 @@ export class GroupRead {
     await new Promise<void>((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
       deps.router.tracing.run(this.#trace, () =>
-        reads.read(this.#commandFor(request), this.#consistency, sink, completion),
+        nodes === undefined
+          ? reads.read(this.#commandFor(request), this.#consistency, sink, completion)
+          : reads.readFrom(this.#commandFor(request), nodes, sink, completion),
       )
     })
     this.#total.add({ start: request.start, end, aggregate })
@@ -194,7 +198,7 @@ export class GroupRead {
  * with null once this node has caught up, and the caller must retry. REQUIRES: the target has one set of live replicas.
  */
 export async function askReplicas(
-  { deps, view, exchanges, latency }: GroupReadParts,
+  { deps, view, exchanges, latency, nodes }: GroupReadParts,
   command: ReadCommand,
   consistency: Consistency,
   trace: Trace | null,
@@ -203,7 +207,10 @@ export async function askReplicas(
   const { high, low } = command.target.kind === "partition" ? command.target.token : command.target.range.end
   const snapshot = view.snapshot()
   const owners = snapshot.placement(keyspace, high, low).read
-  const replicas = chooseReplicas(view, latency, keyspace, owners, consistency)
+  const replicas =
+    nodes === undefined
+      ? chooseReplicas(view, latency, keyspace, owners, consistency)
+      : { required: nodes.length, contacts: [...nodes], spares: [] }
   if (replicas instanceof UnavailableError) throw replicas
   const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
     deps.router.tracing.run(trace, () => {
@@ -211,7 +218,7 @@ export async function askReplicas(
     })
   })
   if (error === null) return exchange.answers.map(({ bytes }) => bytes)
-  if (exchange.staleEpoch <= snapshot.epoch) throw error
+  if (exchange.staleEpoch <= snapshot.epoch || nodes !== undefined) throw error
   await caughtUpOr(deps, exchange.staleEpoch, error)
   return null
 }

@@ -11,6 +11,7 @@ import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
+import { buildStatus } from "../../cluster/build-status.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -54,7 +55,13 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
   const build = (view: TableSchema): JobStatus => {
     const id = jobId("build", view.id)
     const state = ({ deferred: "deferred", building: "running", built: "done" } as const)[buildState(snapshot, view)]
-    const tasks = tasksOf(id, (node) => (snapshot.viewBuilds.get(view.id)?.get(node) === "SUCCESS" ? FINISHED : null))
+    const tasks = tasksOf(id, (node) =>
+      (view.view?.isStaged === true
+        ? buildStatus(snapshot, view, node)
+        : snapshot.viewBuilds.get(view.id)?.get(node)) === "SUCCESS"
+        ? FINISHED
+        : null,
+    )
     return statusOf(snapshot, view, { id, kind: "build", state }, tasks)
   }
   const scrub = (view: TableSchema): JobStatus => {

@@ -30,7 +30,10 @@ import { mismatchIn } from "../scrub/scrub-finding.ts"
 import { rangesOf, scrubObstacle } from "../scrub/scrub-pass.ts"
 import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkParams, noCounts } from "../scrub/scrub-walk.ts"
 import type { Scrubber } from "../scrub/scrubber.ts"
-import { baseTableOf, isUnchanged, storedViews } from "../state/view-state.ts"
+import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
+import { isResult } from "../../cluster/view-chain.ts"
+import { checkStage } from "../stages/stage-check.ts"
+import type { Stages } from "../stages/stages.ts"
 
 const RETRY_MS = 250
 const AFTER_ERROR_MS = 1000
@@ -47,6 +50,7 @@ export interface TaskDeps {
   readonly clock: Clock
   readonly store: LocalStore
   readonly scrubber: Scrubber
+  readonly stages: Stages
   readonly reportBug: ReportBug
 }
 
@@ -85,7 +89,7 @@ interface Step extends TokenRange {
 
 /** The task's plan, which is valid until a table definition or range ownership changes. */
 interface TaskPlan {
-  /** The view itself, or for a join view the stored views of both sides. */
+  /** The view itself, its hidden parts, and the views and result tables of the stages below it. */
   readonly views: readonly TableSchema[]
   readonly within: Buckets
   readonly steps: readonly Step[]
@@ -155,7 +159,8 @@ export class JobTask {
     const { refresh } = this.#job
     const view = snapshot.schema.tableById(this.#job.view)
     if (view === null) return null
-    const views = storedViews(snapshot, view)
+    // A WHERE clause names keys of the view itself, which mean nothing in the stages below it.
+    const views = this.#job.scope === undefined ? storedChain(snapshot, view) : storedViews(snapshot, view)
     const bases = views.flatMap((each) => baseTableOf(snapshot, each) ?? [])
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
@@ -249,6 +254,10 @@ export class JobTask {
       })
     }
     if (range === null) return true
+    if (isResult(view)) {
+      const stage = this.#deps.stages.of(view.id)
+      return stage !== undefined && checkStage(stage, range, withKind)
+    }
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...params, only: "absent" })
     return walk.fromView(view, range, withKind)
   }
@@ -359,7 +368,7 @@ function beginning(ringEpoch: Epoch, steps: readonly Step[]): TaskPosition {
 function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
   const { kind, scope, isByRow } = job
   const { keyspace } = view
-  const base = baseTableOf(snapshot, view)
+  const base = isResult(view) ? view : baseTableOf(snapshot, view)
   if (within === 0n || base === null) return []
   const steps = (of: Step["of"], ranges: readonly TokenRange[]): Step[] => {
     const wanted =
@@ -377,7 +386,7 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
           "view",
           rangesOf(snapshot, keyspace, (owners) => owners.includes(self)),
         )
-  if (kind === "prune" && isByRow !== true) return ofView
+  if (isResult(view) || (kind === "prune" && isByRow !== true)) return ofView
   return [
     ...ofView,
     ...steps(

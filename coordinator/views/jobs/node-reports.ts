@@ -10,6 +10,7 @@ import type { ScrubRequestKind } from "../scrub/scrub-messages.ts"
 import type { ViewManager } from "../view-manager.ts"
 import { allViews } from "../state/view-state.ts"
 import type { TaskDeps, TaskReport } from "./job-task.ts"
+import type { StageReport } from "../stages/stages.ts"
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -39,6 +40,8 @@ export interface NodeReport {
   /** The latest version that the node's outbox has assigned to a pending view update (`Outbox.lastVersion`). */
   readonly lastVersion: number
   readonly views: Readonly<Record<TableId, ViewReport>>
+  /** By the id of the result table. Older releases omit it. */
+  readonly stages?: Readonly<Record<TableId, StageReport>>
   /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, TaskReport>>
 }
@@ -52,7 +55,7 @@ export interface ReportDeps extends TaskDeps {
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber }: ReportDeps,
+  { incarnation, metadata, views, scrubber, stages }: ReportDeps,
   tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
@@ -67,7 +70,8 @@ export function ownReport(
     incarnation,
     lastVersion: views.lastVersion,
     views: Object.fromEntries(reports),
-    shares: { ...views.buildProgress(), ...scrubber.progress(), ...tasks },
+    stages: stages.reports(),
+    shares: { ...stages.progress(), ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }
 }
 

@@ -12,7 +12,7 @@ import { ALL_BUCKETS, bucketsAt, bucketsText } from "../../cluster/ring-buckets.
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, type WriteMarks, jobId } from "../../cluster/view-jobs.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
-import { allViews } from "../state/view-state.ts"
+import { allViews, storedChain } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { type NodeReport, type ReportDeps, Broadcast, ownReport } from "./node-reports.ts"
@@ -21,6 +21,7 @@ import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
 import { deferredError, waitForView } from "./view-wait.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
+import type { WaitRequest, WaitResponse } from "../stages/stages.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
@@ -77,6 +78,7 @@ export class ViewJobs {
    * after the last of them was quarantined.
    */
   readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
+  readonly #stageWaits: Broadcast<WaitRequest, WaitResponse>
   readonly #schedule: RefreshSchedule
   readonly #rebuilds: ViewRebuilds
   #unsubscribe: Unsubscribe | null = null
@@ -93,6 +95,7 @@ export class ViewJobs {
       return lines.filter(({ length }, index) => (bytes += length) <= MAX_FINDINGS_BYTES_PER_RESPONSE || index === 0)
     })
     this.#written = new Broadcast(deps, SCRUB_REQUEST.written, (request) => this.#writtenSince(request))
+    this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.poll(request))
     this.#rebuilds = new ViewRebuilds(deps)
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
   }
@@ -170,6 +173,10 @@ export class ViewJobs {
         `A view with ${featureWithParts(owner)} cannot be deferred: pause its build, or drop the view`,
       )
     }
+    if (job.kind === "build" && isInChain(this.#deps.metadata.current(), id))
+      throw new InvalidRequestError(
+        "A view that reads or feeds a stage cannot be deferred: pause its build, or drop the view",
+      )
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
   }
 
@@ -217,7 +224,13 @@ export class ViewJobs {
       const rebuilt = this.#rebuilds.rebuilt(view, deadlineMs)
       return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs()))
     }
-    return waitForView(this.#deps, () => this.#reports.ask(null), view, timeoutMs)
+    return waitForView(
+      this.#deps,
+      () => this.#reports.ask(null),
+      (request) => this.#stageWaits.ask(request),
+      view,
+      timeoutMs,
+    )
   }
 
   async jobStatuses(): Promise<JobStatus[]> {
@@ -325,6 +338,11 @@ export class ViewJobs {
   #nowMs(): number {
     return Math.floor(this.#deps.clock.nowMicros() / 1000)
   }
+}
+
+function isInChain(snapshot: Snapshot, build: string): boolean {
+  const staged = allViews(snapshot).filter(({ view }) => view?.isStaged === true)
+  return staged.flatMap((view) => storedChain(snapshot, view)).some(({ id }) => jobId("build", id) === build)
 }
 
 function findJob(jobs: readonly JobStatus[], id: string): JobStatus {

@@ -6,8 +6,9 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
-import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from "../state/view-state.ts"
+import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
+import { isResult } from "../../cluster/view-chain.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since the Unix
@@ -19,17 +20,21 @@ export function viewStatus(
   answers: Responses<NodeReport>,
   nowMs: number,
 ): Record<string, string | number | null> {
-  const stored = storedViews(snapshot, view)
+  const chain = storedChain(snapshot, view)
+  const stored = chain.filter((each) => !isResult(each))
+  const stages = [...answers.values()].flatMap((answer) => chain.flatMap(({ id }) => answer?.stages?.[id] ?? []))
   const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
   const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number =>
     reports.reduce((all, report) => all + report[name], 0)
+  const rows = stages.reduce((all, { groups }) => all + groups, sum("rows"))
+  const dirtyRanges = stages.reduce((all, { dirtyBuckets }) => all + dirtyBuckets, sum("dirtyBuckets"))
   const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
   const unreachableNodes = answers.size - reports.length / stored.length
   const oldestMs = Math.ceil(
     maxOf(
-      reports.map(({ oldestAgeMs }) => oldestAgeMs),
+      [...reports, ...stages].map(({ oldestAgeMs }) => oldestAgeMs),
       0,
     ),
   )
@@ -38,7 +43,9 @@ export function viewStatus(
   const isBounded =
     state === "built" &&
     unreachableNodes === 0 &&
-    sum("held") + sum("dirtyBuckets") === 0 &&
+    sum("held") + dirtyRanges === 0 &&
+    // An update does not record how long it has spent in the earlier steps of a chain.
+    (stages.length === 0 || rows === 0) &&
     reports.every(({ isAgeKnown }) => isAgeKnown) &&
     !isCatchingUp(snapshot, view)
   const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
@@ -48,13 +55,13 @@ export function viewStatus(
   return {
     keyspace_name: view.keyspace,
     view_name: view.name,
-    base_table_name: baseTableOf(snapshot, view)?.name ?? null,
+    base_table_name: baseTableOf(snapshot, chain[0] ?? view)?.name ?? null,
     state,
     refresh: typeof refresh === "string" ? refresh : `every ${secondsText(refresh.everySeconds)}`,
-    backlog_rows: sum("rows"),
+    backlog_rows: rows,
     backlog_bytes: sum("bytes"),
     backlog_rows_in_log: sum("inLog"),
-    dirty_ranges: sum("dirtyBuckets"),
+    dirty_ranges: dirtyRanges,
     oldest_obligation_age_ms: oldestMs,
     last_full_scrub: Math.max(scrubbedMs, snapshot.viewJobs.repairedAtMs[view.id] ?? 0) || null,
     last_refresh: refreshed === null ? null : refreshed * 1000,

@@ -12,12 +12,17 @@ import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
-import { buildState, storedViews } from "../state/view-state.ts"
+import { buildState, storedChain } from "../state/view-state.ts"
 import type { TaskDeps } from "./job-task.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
+import { isResult } from "../../cluster/view-chain.ts"
+import { type PollStages, StageWait } from "./stage-wait.ts"
 
 const FIRST_PAUSE_MS = 5
 const MAX_PAUSE_MS = 500
+
+/** A view with stages is waited for in steps, in the order in which a write passes through its chain. */
+type WaitStep = Pick<StageWait, "missing">
 
 /**
  * Resolves when the view has caught up. Rejects with a ReadTimeoutError that names the cause of the delay, or with
@@ -26,18 +31,35 @@ const MAX_PAUSE_MS = 500
 export async function waitForView(
   { metadata, clock, scrubber }: Pick<TaskDeps, "metadata" | "clock" | "scrubber">,
   reports: () => Promise<Responses<NodeReport>>,
+  pollStages: PollStages,
   view: TableSchema,
   timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await metadata.catchUpToLatest()
-  const waits = storedViews(metadata.current(), view).map(
-    (each) => new ViewWait(each, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
-  )
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
-    const answers = await reports()
-    const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
-    if (missing === undefined) return
+  const viewsStep = (views: readonly TableSchema[]): WaitStep => {
+    const waits = views.map(
+      (each) => new ViewWait(each, view, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
+    )
+    return {
+      missing: async () => {
+        const answers = await reports()
+        return waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])[0] ?? null
+      },
+    }
+  }
+  const chain = storedChain(metadata.current(), view)
+  const steps = chain.some(isResult)
+    ? chain.map((each) => (isResult(each) ? new StageWait(each, pollStages) : viewsStep([each])))
+    : [viewsStep(chain)]
+  for (let pauseMs = FIRST_PAUSE_MS; steps[0] !== undefined;) {
+    const missing = await steps[0].missing(metadata.current())
+    if (metadata.current().schema.tableById(view.id) === null) throw droppedError(view)
+    if (missing === null) {
+      steps.shift()
+      pauseMs = FIRST_PAUSE_MS
+      continue
+    }
     const leftMs = deadlineMs - clock.monotonicMs()
     if (leftMs < 1)
       throw new ReadTimeoutError(
@@ -48,7 +70,12 @@ export async function waitForView(
         `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`,
       )
     await clock.sleep(Math.min(pauseMs, leftMs))
+    pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
   }
+}
+
+function droppedError({ keyspace, name }: TableSchema): InvalidRequestError {
+  return new InvalidRequestError(`Materialized view '${keyspace}.${name}' doesn't exist`)
 }
 
 export function deferredError({ keyspace, name }: TableSchema): InvalidRequestError {
@@ -60,6 +87,8 @@ export function deferredError({ keyspace, name }: TableSchema): InvalidRequestEr
 /** The state of one WAIT FOR VIEW statement for one stored view. A join view can have two of these. */
 class ViewWait {
   readonly #view: TableSchema
+  /** The view that the statement names. */
+  readonly #named: TableSchema
   /** The ids of the view's jobs, other than dry runs, that existed when the wait began. */
   readonly #jobs: readonly string[]
   /** For each node, the report whose `lastVersion` defines which obligations are waited for. */
@@ -69,8 +98,9 @@ class ViewWait {
   readonly #delivered = new Set<number>()
   readonly #hurry: (node: number) => void
 
-  constructor(view: TableSchema, { viewJobs }: Snapshot, hurry: (node: number) => void) {
+  constructor(view: TableSchema, named: TableSchema, { viewJobs }: Snapshot, hurry: (node: number) => void) {
     this.#view = view
+    this.#named = named
     this.#hurry = hurry
     this.#jobs = viewJobs.jobs.filter((job) => job.view === view.id && !job.isDryRun).map(({ id }) => id)
   }
@@ -78,8 +108,7 @@ class ViewWait {
   /** Returns a description of what is still being waited for, or null if the wait is over. */
   missing(reports: Responses<NodeReport>, snapshot: Snapshot): string | null {
     const view = snapshot.schema.tableById(this.#view.id)
-    if (view === null)
-      throw new InvalidRequestError(`Materialized view '${this.#view.keyspace}.${this.#view.name}' doesn't exist`)
+    if (view === null) throw droppedError(this.#named)
     const state = buildState(snapshot, view)
     if (state === "deferred") throw deferredError(view)
     for (const [node, report] of reports)

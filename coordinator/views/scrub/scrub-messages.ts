@@ -20,6 +20,8 @@
 //   locate      JSON (entry-locator.ts)                     keys of view entries
 //   fence       empty                                       f64: the node's clock in microseconds (dirty-scrubs.ts)
 //   hurry       u32: the view that WAIT FOR VIEW awaits     empty
+//   stage       JSON: the id of a result table              JSON (stages/stage-replicas.ts)
+//   stageWait   JSON                                        JSON (stages/stages.ts)
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
 // response.
@@ -44,6 +46,8 @@ export const SCRUB_REQUEST = {
   locate: 10,
   fence: 11,
   hurry: 12,
+  stage: 13,
+  stageWait: 14,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

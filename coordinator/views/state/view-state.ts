@@ -5,6 +5,7 @@ import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
+import { chainOf, isResult } from "../../cluster/view-chain.ts"
 
 export function allViews({ schema }: Snapshot): TableSchema[] {
   const all: TableSchema[] = []
@@ -22,13 +23,22 @@ export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchem
   return [view, ...hiddenPartIds(view.view).flatMap((id) => schema.tableById(id) ?? [])]
 }
 
+/** Like `storedViews`, preceded by the views and result tables of the stages below the view. */
+export function storedChain(snapshot: Snapshot, view: TableSchema): TableSchema[] {
+  const chain = chainOf(snapshot.schema, view)
+  return chain.some(isResult) ? chain : storedViews(snapshot, view)
+}
+
 /**
  * Returns the view's cluster-wide build state. Nodes that are joining or have no tokens are ignored, because they serve
  * no reads.
  */
-export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
+export function buildState(
+  { schema, nodes, viewBuilds }: Snapshot,
+  view: TableSchema,
+): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
-  const isBuiltOn = (node: number): boolean => buildStatus({ viewBuilds }, view, node) === "SUCCESS"
+  const isBuiltOn = (node: number): boolean => buildStatus({ schema, viewBuilds }, view, node) === "SUCCESS"
   const isBuilt = [...nodes.values()].every(
     ({ node, state, tokens }) => state === "joining" || tokens.length === 0 || isBuiltOn(node),
   )

@@ -1,4 +1,4 @@
-// Wraps one run of a live query, to learn what can change its result: writes to the data that it reads, and the first
+// Wraps one run of a live query or a stage, to learn what can change its result: writes to the data that it reads, and
 // expiry in that data. Replicas do not notify of expiry, since nothing is written.
 import type { Select } from "../../cql/plan.ts"
 import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/view-aggregates.ts"
@@ -7,21 +7,34 @@ import type { ReadCommand, ReadOmissions } from "../../data/read-command.ts"
 import { CELL_KIND, type Deletion, type RangeTombstone } from "../../data/row.ts"
 import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
-import type { QueryWatch } from "./query-watch.ts"
+import type { TableId } from "../../data/schema.ts"
+import { Buffer } from "../../runtime/pure.ts"
+
+const NO_BYTES = Buffer.alloc(0)
+
+export interface ReadTracker {
+  add?(command: ReadCommand): void
+  /** Reports a future expiry in a stored row, or in the group with this clustering prefix. */
+  expires?(table: TableId, key: Buffer, clustering: Buffer, seconds: number): void
+}
 
 export class TrackedSelect implements Select, AggregatesSink {
   readonly ignoresRangeTombstones: boolean
   readonly omissions: ReadOmissions | undefined
   /** The first expiry after the time of the read. */
   untilSeconds = Infinity
+  /** The number of stored rows that were read. */
+  rows = 0
+  #command: ReadCommand | null = null
+  #key: Uint8Array = NO_BYTES
   /** Only a SELECT that is an AggregatesSink requests aggregates. */
   readonly #select: Select & AggregatesSink
-  readonly #watch: QueryWatch
+  readonly #watch: ReadTracker
   readonly #nowSeconds: number
   readonly #mayAskExpiry: boolean
 
   /** `mayAskExpiry` is true if all replicas support `ReadCommand.wantsExpiry`. */
-  constructor(select: Select, watch: QueryWatch, nowSeconds: number, mayAskExpiry: boolean) {
+  constructor(select: Select, watch: ReadTracker, nowSeconds: number, mayAskExpiry: boolean) {
     this.ignoresRangeTombstones = select.ignoresRangeTombstones === true
     this.omissions = select.omissions
     this.#select = select as Select & AggregatesSink
@@ -33,10 +46,12 @@ export class TrackedSelect implements Select, AggregatesSink {
   next(): ReadCommand | null {
     const command = this.#select.next()
     if (command === null) return null
-    this.#watch.add(command)
+    this.#watch.add?.(command)
+    this.#command = command
+    if (command.target.kind === "partition") this.#key = command.target.key
     if (command.aggregateLevel === undefined) return command
     if (this.#mayAskExpiry) return { ...command, wantsExpiry: true }
-    this.#note(this.#nowSeconds + 1)
+    this.#note(this.#nowSeconds + 1, NO_BYTES)
     return command
   }
 
@@ -45,6 +60,7 @@ export class TrackedSelect implements Select, AggregatesSink {
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
+    if (this.#watch.expires !== undefined && this.#command?.target.kind === "range") this.#key = Buffer.from(key)
     this.#select.partition(token, key, deletion)
   }
   rangeTombstone(tombstone: RangeTombstone): void {
@@ -52,10 +68,11 @@ export class TrackedSelect implements Select, AggregatesSink {
   }
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
     const bytes = asBuffer(source)
+    this.rows++
     if (live && (itemFlags(bytes, from) & FLAG.simple) === 0) {
-      const { marker, cells } = decodeRow(new ByteReader(bytes, from, to))
-      if (marker !== null) this.#note(marker.expiresAt)
-      for (const cell of cells) if (cell.kind === CELL_KIND.expiring) this.#note(cell.expiresAt)
+      const { clustering, marker, cells } = decodeRow(new ByteReader(bytes, from, to))
+      if (marker !== null) this.#note(marker.expiresAt, clustering)
+      for (const cell of cells) if (cell.kind === CELL_KIND.expiring) this.#note(cell.expiresAt, clustering)
     }
     return this.#select.row(source, from, to, live)
   }
@@ -64,18 +81,20 @@ export class TrackedSelect implements Select, AggregatesSink {
   }
 
   aggregates(aggregates: GroupAggregates | null): void {
-    this.#note(aggregates?.untilSeconds ?? Infinity)
+    this.#note(aggregates?.untilSeconds ?? Infinity, this.#command?.slices?.[0]?.start ?? NO_BYTES)
     this.#select.aggregates(aggregates)
   }
   group(group: Group, aggregates: GroupAggregates): boolean {
-    this.#note(aggregates.untilSeconds ?? Infinity)
+    this.#note(aggregates.untilSeconds ?? Infinity, group.prefix, group.key)
     return this.#select.group(group, aggregates)
   }
   scanEnded(isComplete: boolean): void {
     this.#select.scanEnded(isComplete)
   }
 
-  #note(expirySeconds: number): void {
-    if (expirySeconds > this.#nowSeconds) this.untilSeconds = Math.min(this.untilSeconds, expirySeconds)
+  #note(expirySeconds: number, clustering: Uint8Array, key = this.#key): void {
+    if (expirySeconds <= this.#nowSeconds || expirySeconds === Infinity) return
+    this.untilSeconds = Math.min(this.untilSeconds, expirySeconds)
+    this.#watch.expires?.((this.#command as ReadCommand).table.id, asBuffer(key), asBuffer(clustering), expirySeconds)
   }
 }

@@ -1,0 +1,24 @@
+// The chain of a view: the stored views and result tables through which a write reaches it (docs/internals/stages.md).
+import type { Schema, TableId, TableSchema } from "../../data/schema.ts"
+import { viewParts } from "../../data/view-parts.ts"
+
+/** Returns the chain of a view or result table, which comes last. Each element follows those that it depends on. */
+export function chainOf(schema: Schema, last: TableSchema): TableSchema[] {
+  const chain = new Map<TableId, TableSchema>()
+  const visit = (table: TableSchema | null): void => {
+    if (table === null || chain.has(table.id) || (table.view === null && !isResult(table))) return
+    for (const id of dependenciesOf(table)) visit(schema.tableById(id))
+    chain.set(table.id, table)
+  }
+  visit(last)
+  return [...chain.values()]
+}
+
+export function isResult({ descriptor }: TableSchema): boolean {
+  return descriptor.stage !== undefined
+}
+
+function dependenciesOf({ view, descriptor: { stage } }: TableSchema): TableId[] {
+  if (view !== null) return [view.baseTable, ...viewParts(view).map(({ table }) => table)]
+  return stage === undefined ? [] : [stage.source]
+}

@@ -1,0 +1,220 @@
+// The groups and ring buckets of one stage that this replica has to compare, and when. Marks are numbered in the order
+// of their creation, and keep their number until a comparison that began later has succeeded.
+import { minOf } from "../../../data/arrays.ts"
+import { tokenOf } from "../../../data/token.ts"
+import type { Token } from "../../../data/topology.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { type Buckets, bucketIndex, bucketOf, bucketsAt } from "../../cluster/ring-buckets.ts"
+import { ENTRY_BYTES, type GroupId, keyIn } from "./group-id.ts"
+
+/** The delay of the first live replica. Each later one waits three times this much longer. */
+const DELAY_MS = 100
+/** Replaces DELAY_MS for marks that a WAIT FOR VIEW has asked about in the last AWAITED_MS. */
+const AWAITED_DELAY_MS = 5
+const AWAITED_MS = 2000
+/** Writes of the result restart a mark's delay only until it is this old. */
+const MAX_RESTART_MS = 2000
+const MAX_PAUSE_MS = 10_000
+export const RETRY_MS = 250
+
+export interface Mark {
+  readonly id: GroupId
+  readonly token: Token
+  /** This node's index among the live replicas. */
+  readonly rank: number
+  number: number
+  readonly createdMs: number
+  /** When the delay began. */
+  fromMs: number
+  pauseMs: number
+  notBeforeMs: number
+}
+
+export interface MarkedBuckets {
+  readonly buckets: Buckets
+  readonly number: number
+}
+
+export interface MarksOptions {
+  readonly clock: Clock
+  readonly maxBytes: number
+  rankAt(token: Token): number
+  onGroupDue(atMs: number): void
+  onBuckets(): void
+}
+
+const NO_BUCKETS: MarkedBuckets = { buckets: 0n, number: Infinity }
+
+export class DirtyMarks {
+  lastNumber = 0
+  readonly #options: MarksOptions
+  readonly #waiting = new Map<GroupId, Mark>()
+  readonly #taken = new Map<GroupId, Mark>()
+  /** The back-off of groups that have differed since their inputs last changed. It outlasts their marks. */
+  readonly #pauses = new Map<GroupId, number>()
+  #waitingBytes = 0
+  #pausesBytes = 0
+  #waitingBuckets = NO_BUCKETS
+  #takenBuckets = NO_BUCKETS
+  #awaited = { number: 0, untilMs: 0 }
+
+  constructor(options: MarksOptions) {
+    this.#options = options
+  }
+
+  get groups(): number {
+    return this.#waiting.size + this.#taken.size
+  }
+  get buckets(): Buckets {
+    return this.#waitingBuckets.buckets | this.#takenBuckets.buckets
+  }
+  get oldestAgeMs(): number {
+    const nowMs = this.#options.clock.monotonicMs()
+    return (
+      nowMs -
+      minOf(
+        this.#all().map(({ createdMs }) => createdMs),
+        nowMs,
+      )
+    )
+  }
+
+  has(id: GroupId, token: Token): boolean {
+    return this.#waiting.has(id) || this.#taken.has(id) || (this.buckets & bucketOf(token.high)) !== 0n
+  }
+
+  /** Whether the group has differed several times although its inputs have not changed. */
+  keepsDiffering(id: GroupId): boolean {
+    return (this.#pauses.get(id) ?? 0) > 4 * DELAY_MS
+  }
+
+  inputChanged(id: GroupId): void {
+    if (this.#pauses.delete(id)) this.#pausesBytes -= ENTRY_BYTES + id.length
+    this.#mark(id, (mark) => (mark.pauseMs = 0))
+  }
+
+  /** Another replica is probably at work, so all but the first restart their delay. */
+  resultChanged(id: GroupId): void {
+    this.#mark(id, (mark, nowMs) => {
+      if (mark.rank > 0 && nowMs - mark.createdMs < MAX_RESTART_MS) mark.fromMs = nowMs
+    })
+  }
+
+  /** Marks a group again after an update, and doubles its back-off. */
+  differed(id: GroupId): void {
+    this.#mark(id, () => {})
+    if (this.#pausesBytes > this.#options.maxBytes) {
+      this.#pauses.clear()
+      this.#pausesBytes = 0
+    }
+    if (!this.#pauses.has(id)) this.#pausesBytes += ENTRY_BYTES + id.length
+    this.#pauses.set(id, Math.min(2 * (this.#pauses.get(id) ?? 0) + DELAY_MS, MAX_PAUSE_MS))
+  }
+
+  markBuckets(buckets: Buckets, number = ++this.lastNumber): void {
+    const before = this.#waitingBuckets
+    this.#waitingBuckets = { buckets: before.buckets | buckets, number: Math.min(before.number, number) }
+    this.#options.onBuckets()
+  }
+
+  /** Clears and returns marks that are due, so that a change during their comparison marks them again. */
+  takeGroups(limit: number): Mark[] {
+    const nowMs = this.#options.clock.monotonicMs()
+    const due: Mark[] = []
+    let nextMs = Infinity
+    for (const mark of this.#waiting.values()) {
+      const dueMs = this.#dueMs(mark)
+      if (dueMs <= nowMs && due.length < limit) due.push(mark)
+      else nextMs = Math.min(nextMs, dueMs)
+      if (nextMs <= nowMs) break
+    }
+    for (const mark of due) {
+      this.#waiting.delete(mark.id)
+      this.#waitingBytes -= ENTRY_BYTES + mark.id.length
+      this.#taken.set(mark.id, mark)
+    }
+    this.#options.onGroupDue(nextMs)
+    return due
+  }
+
+  /** Ends a taken mark. If the group has been marked again, its next comparison waits at least `restMs`. */
+  finish({ id }: Mark, restMs: number): void {
+    this.#taken.delete(id)
+    const next = this.#waiting.get(id)
+    if (next !== undefined) next.notBeforeMs = this.#options.clock.monotonicMs() + restMs
+  }
+
+  retry(taken: Mark): void {
+    this.#mark(taken.id, (mark) => (mark.number = taken.number))
+    this.finish(taken, RETRY_MS)
+  }
+
+  /** REQUIRES: the buckets that were taken before are finished. */
+  takeBuckets(): MarkedBuckets {
+    this.#takenBuckets = this.#waitingBuckets
+    this.#waitingBuckets = NO_BUCKETS
+    return this.#takenBuckets
+  }
+
+  finishBuckets(): void {
+    this.#takenBuckets = NO_BUCKETS
+  }
+
+  /** Returns whether all marks up to this number have ended. If not, it shortens their delays. */
+  hurry(number: number): boolean {
+    if ([this.#waitingBuckets, this.#takenBuckets, ...this.#all()].every((each) => each.number > number)) return true
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#awaited = { number: Math.max(number, this.#awaited.number), untilMs: nowMs + AWAITED_MS }
+    this.#options.onGroupDue(nowMs)
+    this.#options.onBuckets()
+    return false
+  }
+
+  get areBucketsAwaited(): boolean {
+    return this.#isAwaited(this.#waitingBuckets.number)
+  }
+
+  delayMs(rank: number, number: number): number {
+    return (this.#isAwaited(number) ? AWAITED_DELAY_MS : DELAY_MS) * (1 + 3 * rank)
+  }
+
+  #isAwaited(number: number): boolean {
+    return number <= this.#awaited.number && this.#options.clock.monotonicMs() < this.#awaited.untilMs
+  }
+
+  #dueMs({ rank, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
+    return Math.max(notBeforeMs, this.delayMs(rank, number) + (this.#isAwaited(number) ? createdMs : fromMs + pauseMs))
+  }
+
+  #mark(id: GroupId, adjust: (mark: Mark, nowMs: number) => void): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    let mark = this.#waiting.get(id)
+    if (mark === undefined) {
+      const token = tokenOf(keyIn(id))
+      const rank = this.#options.rankAt(token)
+      if (rank < 0) return
+      if (this.#waitingBytes > this.#options.maxBytes) this.#overflow()
+      const pauseMs = this.#pauses.get(id) ?? 0
+      mark = { id, token, rank, number: ++this.lastNumber, createdMs: nowMs, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
+      this.#waiting.set(id, mark)
+      this.#waitingBytes += ENTRY_BYTES + id.length
+    }
+    adjust(mark, nowMs)
+    this.#options.onGroupDue(this.#dueMs(mark))
+  }
+
+  /** Leaves all waiting groups to a scan, which is cheaper for each, and lets new changes overtake them. */
+  #overflow(): void {
+    const marks = [...this.#waiting.values()]
+    this.markBuckets(
+      bucketsAt(new Set(marks.map(({ token }) => bucketIndex(token.high)))),
+      minOf(marks.map(({ number }) => number)),
+    )
+    this.#waiting.clear()
+    this.#waitingBytes = 0
+  }
+
+  #all(): Mark[] {
+    return [...this.#waiting.values(), ...this.#taken.values()]
+  }
+}

@@ -1,0 +1,85 @@
+// Compares a page of a result table with a page of its source, and encodes the writes that remove the differences.
+import { MutationWriter } from "../../../data/mutation.ts"
+import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { highOf, lowOf } from "../../../data/timestamp.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { type GroupPosition, comparePositions } from "../aggregates/group-position.ts"
+import type { PageEnd, ResultRow, RowPage, StageRows } from "./stage-rows.ts"
+
+export interface Difference {
+  readonly position: GroupPosition
+  readonly stored: ResultRow | null
+  readonly wanted: ResultRow | null
+}
+
+export interface Comparison {
+  readonly differences: readonly Difference[]
+  /** The number of keys that were compared. */
+  readonly rows: number
+  readonly end: PageEnd | null
+}
+
+/** Compares as far as both pages reach. */
+export function comparePages(table: TableSchema, result: RowPage, source: RowPage): Comparison {
+  const end = earlierEnd(table, result.end, source.end)
+  const differences: Difference[] = []
+  for (let rows = 0, resultAt = 0, sourceAt = 0; ; rows++) {
+    const [a, b] = [result.rows[resultAt] ?? null, source.rows[sourceAt] ?? null]
+    const order = a === null ? 1 : b === null ? -1 : comparePositions(table, a, b)
+    const [stored, wanted] = [order <= 0 ? a : null, order >= 0 ? b : null]
+    const position = wanted ?? stored
+    if (position === null || (end !== null && comparePositions(table, position, end) > 0))
+      return { differences, rows, end }
+    if (stored !== null) resultAt++
+    if (wanted !== null) sourceAt++
+    if (stored === null || wanted === null || !haveEqualValues(stored, wanted))
+      differences.push({ position, stored, wanted })
+  }
+}
+
+export function earlierEnd(table: TableSchema, a: PageEnd | null, b: PageEnd | null): PageEnd | null {
+  return a === null || (b !== null && comparePositions(table, b, a) < 0) ? b : a
+}
+
+/** Encodes whole rows, so that the newest write decides every column. A mutation ends once it has `maxBytes`. */
+export function mutationsOf(
+  rows: StageRows,
+  differences: readonly Difference[],
+  { timestamp, nowSeconds, maxBytes }: { timestamp: number; nowSeconds: number; maxBytes: number },
+): { readonly bytes: Buffer; readonly count: number } {
+  const time = { timestampHigh: highOf(timestamp), timestampLow: lowOf(timestamp), localDeletionTime: nowSeconds }
+  const writer = new MutationWriter()
+  let count = 0
+  for (let at = 0; at < differences.length; count++) {
+    const { key } = (differences[at] as Difference).position
+    const limit = writer.out.length + maxBytes
+    writer.begin(key, 0, key.length)
+    writer.beginUpdate(rows.result.id)
+    do writer.row(rowOf(rows, differences[at++] as Difference, time))
+    while (differences[at]?.position.key.equals(key) === true && writer.out.length < limit)
+    writer.endUpdate()
+    writer.finish()
+  }
+  return { bytes: writer.out.view(), count }
+}
+
+function rowOf({ columns }: StageRows, { position: { prefix: clustering }, wanted }: Difference, time: Deletion): Row {
+  if (wanted === null)
+    return { isStatic: false, clustering, marker: null, deletion: time, complexDeletions: [], cells: [] }
+  const { timestampHigh, timestampLow, localDeletionTime } = time
+  const cells = columns.map(({ id: column }, at): Cell => {
+    const value = wanted.values[at] ?? null
+    const [kind, expiresAt] = value === null ? [CELL_KIND.tombstone, localDeletionTime] : [CELL_KIND.plain, 0]
+    return { column, path: null, kind, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt, value }
+  })
+  const marker = { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 }
+  return { isStatic: false, clustering, marker, deletion: null, complexDeletions: [], cells }
+}
+
+function haveEqualValues(a: ResultRow, b: ResultRow): boolean {
+  return a.values.every((value, at) => {
+    const other = b.values[at] ?? null
+    return value === null || other === null ? value === other : Buffer.compare(value, other) === 0
+  })
+}

@@ -1,0 +1,39 @@
+// What the stages of one node use.
+import type { FunctionContext } from "../../../cql/functions/context.ts"
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
+import type { LocalStore, RowSink } from "../../../data/local-store.ts"
+import type { ReadCommand } from "../../../data/read-command.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import type { Coordinator } from "../../requests/coordinator.ts"
+import type { ScrubMessages } from "../scrub/scrub-messages.ts"
+
+export interface StageDeps {
+  readonly self: number
+  readonly incarnation: number
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly store: LocalStore
+  readonly sizes: InternalSizes
+  readonly functions: FunctionContext
+  readonly messages: ScrubMessages
+  readonly coordinator: Pick<Coordinator, "write"> & {
+    readonly maxMutationBytes: number
+    readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): Promise<void>
+    isIncompleteHere(table: TableSchema): boolean
+  }
+  /** Returns the number of this node's view updates that wait for live replicas. */
+  readonly backlog: () => number
+  readonly reportBug: ReportBug
+}
+
+export function isLive({ self, liveness }: StageDeps, node: number): boolean {
+  return node === self || liveness.isAlive(node)
+}
+
+export function secondsOf(micros: number): number {
+  return Math.floor(micros / 1e6)
+}

@@ -1,0 +1,39 @@
+// Determines which result rows a change of a stored row can affect.
+import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+import type { Schema, TableId, TableSchema, ViewDescriptor, ViewJoin } from "../../../data/schema.ts"
+import { rowsTable, shownTable } from "../../../data/shown-table.ts"
+import { viewParts } from "../../../data/view-parts.ts"
+
+export function sourceOf(schema: Schema, { descriptor }: TableSchema): TableSchema | null {
+  return descriptor.stage === undefined ? null : schema.tableById(descriptor.stage.source)
+}
+
+/**
+ * Returns the tables that a read of the view uses, each with its depth. A stored row affects only the result rows that
+ * have its partition key and its first `depth` clustering values.
+ */
+export function inputDepths(schema: Schema, source: TableSchema): Map<TableId, number> {
+  const view = source.view as ViewDescriptor
+  // Any row can change the ranks of all later ones.
+  const maxDepth = view.ranking === undefined ? shownTable(source).clustering.length : 0
+  const depths = new Map([source.id, ...viewParts(view).map(({ table }) => table)].map((id) => [id, maxDepth]))
+  for (const [side, { table, isOuter }] of joinSides(source).entries()) {
+    const depth = isOuter ? 0 : sharedPrefix(source, side, schema.tableById(table) as TableSchema)
+    depths.set(table, Math.min(depths.get(table) ?? 0, depth))
+  }
+  return depths
+}
+
+/** Counts the leading clustering columns of the joined rows that are the leading ones of this side. */
+function sharedPrefix(source: TableSchema, side: number, table: TableSchema): number {
+  const { origins } = (source.view as ViewDescriptor).join as ViewJoin
+  const { clustering } = rowsTable(source)
+  const other = clustering.findIndex(
+    ({ id }, at) =>
+      !origins.some(
+        (origin) =>
+          origin.shown === id && sideIndex(origin.side) === side && origin.stored === table.clustering[at]?.id,
+      ),
+  )
+  return other < 0 ? clustering.length : other
+}

@@ -1,0 +1,183 @@
+// Reads one page of a stage's result table or of its source view from given replicas, as rows of the same form.
+import type { Select } from "../../../cql/plan.ts"
+import { type Extent, StageSelect } from "../../../cql/select/stage-select.ts"
+import { ByteReader, asBuffer } from "../../../data/bytes.ts"
+import { normalizePartitionKey } from "../../../data/key-forms.ts"
+import type { RowSink } from "../../../data/local-store.ts"
+import { serializePartitionKey } from "../../../data/partition-key.ts"
+import type { Bound } from "../../../data/range-tombstones.ts"
+import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import { decodeRow, encodeClustering } from "../../../data/row-format.ts"
+import { visitTimes } from "../../../data/row-times.ts"
+import type { ColumnSchema, Schema, TableSchema } from "../../../data/schema.ts"
+import { toNumber } from "../../../data/timestamp.ts"
+import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
+import type { Token } from "../../../data/topology.ts"
+import type { ScanPosition } from "../../../data/view-groups.ts"
+import { turnEnd } from "../../../runtime/clock.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
+import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
+import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
+import type { StageDeps } from "./stage-deps.ts"
+import { sourceOf } from "./stage-inputs.ts"
+
+/** The first page is small, because the size of the rows is not known yet. */
+const FIRST_PAGE_ROWS = 16
+const INPUT_ROWS_PER_TURN = 1000
+
+/** A live row. Its `prefix` is its whole clustering, and its values are those of `StageRows.columns`. */
+export interface ResultRow extends GroupPosition {
+  readonly values: readonly (Uint8Array | null)[]
+}
+
+export type PageEnd = ScanPosition & { readonly key: Buffer }
+
+export interface RowPage {
+  readonly rows: readonly ResultRow[]
+  /** How far the page covers the extent, or null if it covers all of it. */
+  readonly end: PageEnd | null
+}
+
+export interface PageRequest {
+  readonly extent: Extent
+  readonly nodes: readonly number[]
+  readonly nowSeconds: number
+}
+
+export class StageRows {
+  readonly schema: Schema
+  readonly result: TableSchema
+  /** The regular columns of the result table, in the order of their ids. */
+  readonly columns: readonly ColumnSchema[]
+  readonly #deps: StageDeps
+  readonly #source: TableSchema
+  readonly #select: StageSelect
+  readonly #selectIndexes: readonly number[]
+  #pageRows: number
+
+  constructor(deps: StageDeps, schema: Schema, result: TableSchema) {
+    this.schema = schema
+    this.result = result
+    this.columns = result.regulars.toSorted((a, b) => a.id - b.id)
+    this.#deps = deps
+    this.#source = sourceOf(schema, result) as TableSchema
+    this.#select = new StageSelect(this.#source, schema, deps.functions)
+    this.#selectIndexes = this.columns.map(({ name }) => this.#select.names.indexOf(name))
+    assert(!this.#selectIndexes.includes(-1), "a view has every column of its result table")
+    this.#pageRows = Math.min(FIRST_PAGE_ROWS, deps.sizes.stagePageRows)
+  }
+
+  commandFor({ target, slices, after }: Extent, nowSeconds: number): ReadCommand {
+    const pageBytes = this.#deps.sizes.stagePageBytes
+    return {
+      table: this.result,
+      nowSeconds,
+      target,
+      slices,
+      after,
+      reversed: false,
+      limit: this.#pageRows,
+      perPartitionLimit: NO_LIMIT,
+      pageBytes,
+    }
+  }
+
+  /** Reads the result table, and repairs those of the replicas that lack rows. */
+  async stored({ extent, nodes, nowSeconds }: PageRequest): Promise<RowPage & { readonly maxTimestamp: number }> {
+    const command = this.commandFor(extent, nowSeconds)
+    const page = new StoredPage(this.columns)
+    await this.#deps.coordinator.readFrom(command, nodes, page)
+    if (page.rows.length >= command.limit) page.end = page.rows.at(-1) ?? null
+    return page
+  }
+
+  /** Runs the source's SELECT. `inputRows` is the number of stored rows that it took. */
+  async computed(
+    { extent, nodes, nowSeconds }: PageRequest,
+    tracker: ReadTracker,
+  ): Promise<RowPage & { readonly inputRows: number }> {
+    const { coordinator, sizes, clock } = this.#deps
+    const bound = this.#select.bind(extent, this.#pageRows, nowSeconds)
+    if (bound === null) return { rows: [], end: null, inputRows: 0 }
+    const select = new TrackedSelect(bound, tracker, nowSeconds, true)
+    for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
+      await coordinator.readFrom(command, nodes, select)
+      if (select.rows - yieldedAt < INPUT_ROWS_PER_TURN) continue
+      yieldedAt = select.rows
+      await turnEnd(clock)
+    }
+    const page = select.result()
+    const rows = this.#decode(page)
+    if (rows.length > 0)
+      this.#pageRows = Math.min(
+        4 * this.#pageRows,
+        sizes.stagePageRows,
+        Math.ceil((sizes.stagePageBytes * rows.length) / page.rows.length),
+      )
+    assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
+    return { rows, end: page.pagingState === null ? null : (rows.at(-1) as ResultRow), inputRows: select.rows }
+  }
+
+  #decode(page: ReturnType<Select["result"]>): ResultRow[] {
+    const { partitionKey, clustering } = this.result
+    const reader = new ByteReader(Buffer.from(page.rows))
+    const readValue = (): Buffer | null => {
+      const size = reader.int32("value size")
+      return size < 0 ? null : reader.bytes(size, "value")
+    }
+    const rows: ResultRow[] = []
+    while (rows.length < page.count) {
+      const all = this.#select.names.map(readValue)
+      const key = serializePartitionKey(
+        normalizePartitionKey(this.#source.keyForms.partition, all.slice(0, partitionKey.length) as Buffer[]),
+      )
+      const prefix = encodeClustering(
+        all.slice(partitionKey.length, partitionKey.length + clustering.length) as Buffer[],
+      )
+      rows.push({ token: tokenOf(key), key, prefix, side: 1, values: this.#selectIndexes.map((at) => all[at] ?? null) })
+    }
+    return rows
+  }
+}
+
+/** A stage deletes only single rows, so there are no other tombstones. */
+class StoredPage implements RowSink {
+  readonly rows: ResultRow[] = []
+  end: PageEnd | null = null
+  /** Includes the timestamps of deleted rows. */
+  maxTimestamp = 0
+  readonly #columns: readonly ColumnSchema[]
+  #token: Token = MIN_TOKEN
+  #key: Buffer = NO_PREFIX
+
+  constructor(columns: readonly ColumnSchema[]) {
+    this.#columns = columns
+  }
+
+  partition({ high, low }: Token, key: Uint8Array): void {
+    this.#token = { high, low }
+    this.#key = Buffer.from(key)
+  }
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    visitTimes(asBuffer(bytes), from, this.#noteTimestamp)
+    if (!live) return true
+    const { clustering, cells } = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
+    const values = this.#columns.map(({ id }) => cells.find(({ column }) => column === id)?.value ?? null)
+    this.rows.push({ token: this.#token, key: this.#key, prefix: asBuffer(clustering), side: 1, values })
+    return true
+  }
+  cut(bound: Bound | null): void {
+    this.end = {
+      token: this.#token,
+      key: this.#key,
+      prefix: Buffer.from(bound?.prefix ?? NO_PREFIX),
+      side: bound === null || bound.side > 0 ? 1 : -1,
+    }
+  }
+  rangeTombstone(): void {}
+  partitionEnd(): void {}
+
+  readonly #noteTimestamp = (high: number, low: number): void => {
+    this.maxTimestamp = Math.max(this.maxTimestamp, toNumber(high, low))
+  }
+}

@@ -1,0 +1,212 @@
+// One stage on one replica, for as long as its tables and this node's token ranges stay the same. It turns changes into
+// marks, and runs two tasks side by side: batches of marked groups, and scans.
+//
+// INVARIANT: once the stage is running, a group that is not marked has the same rows in this replica's result table as
+// the source's SELECT returns from this replica's inputs.
+import { maxOf } from "../../../data/arrays.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { isHiddenView } from "../../../data/shown-table.ts"
+import type { TokenRange } from "../../../data/topology.ts"
+import { buildStatus } from "../../cluster/build-status.ts"
+import { ALL_BUCKETS, partsWithin } from "../../cluster/ring-buckets.ts"
+import { chainOf } from "../../cluster/view-chain.ts"
+import { jobId } from "../../cluster/view-jobs.ts"
+import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
+import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
+import { allViews } from "../state/view-state.ts"
+import { DirtyMarks, RETRY_MS } from "./dirty-marks.ts"
+import { ExpiryTimers } from "./expiry-timers.ts"
+import { type StageParts, runGroupBatch } from "./group-batch.ts"
+import { type GroupId, groupId } from "./group-id.ts"
+import { ScheduledTask } from "./scheduled-task.ts"
+import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
+import { inputDepths } from "./stage-inputs.ts"
+import { StagePages } from "./stage-pages.ts"
+import { StageScan } from "./stage-scan.ts"
+
+const FULL_SCAN_INTERVAL_MS = 24 * 3_600_000
+/** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
+const BATCH_INTERVAL_MS = 10
+/** A build waits this long for its last rows to reach the views on the result. */
+const DELIVERY_MS = 500
+const MAX_REST_MS = 10_000
+
+export class Stage implements StageParts {
+  readonly deps: StageDeps
+  readonly pages: StagePages
+  readonly marks: DirtyMarks
+  readonly depth: number
+  readonly source: TableSchema
+  /**
+   * The stage is waiting until the live nodes have built the source, and then building until each has filled the ranges
+   * of which it is the first live replica.
+   */
+  phase: "waiting" | "building" | "running" = "waiting"
+  readonly #ranges: readonly TokenRange[]
+  readonly #inputs: readonly TableSchema[]
+  readonly #depths: ReadonlyMap<TableId, number>
+  readonly #expiries: ExpiryTimers
+  readonly #batches: ScheduledTask
+  readonly #scans: ScheduledTask
+  readonly #listeners: ((() => void) | undefined)[] = []
+  #build: { readonly id: string; readonly throttle: JobThrottle } | null = null
+  #nextFullScanMs = Infinity
+  #nextScanMs = 0
+
+  constructor(deps: StageDeps, result: TableSchema, source: TableSchema, ranges: readonly TokenRange[]) {
+    const { clock, sizes, metadata } = deps
+    const { schema } = metadata.current()
+    this.deps = deps
+    this.source = source
+    this.#ranges = ranges
+    this.#depths = inputDepths(schema, source)
+    this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
+    this.depth = maxOf(this.#depths.values())
+    this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
+    this.pages = new StagePages(deps, result, {
+      expires: (table, key, clustering, seconds) =>
+        this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), seconds),
+    })
+    this.#batches = new ScheduledTask(clock, () => this.#runBatch())
+    this.#scans = new ScheduledTask(clock, () => this.#runScan())
+    this.marks = new DirtyMarks({
+      clock,
+      maxBytes: sizes.stageMarkBytes,
+      rankAt: (token) => this.pages.rankAt(token),
+      onGroupDue: (atMs) =>
+        this.#batches.runAt(
+          atMs <= clock.monotonicMs() ? atMs : Math.ceil(atMs / BATCH_INTERVAL_MS) * BATCH_INTERVAL_MS,
+        ),
+      onBuckets: () => this.#scans.runAt(0),
+    })
+  }
+
+  get isComplete(): boolean {
+    return !this.#inputs.some((table) => this.deps.coordinator.isIncompleteHere(table))
+  }
+
+  /** The progress of the build, by job id. */
+  get progress(): [string, JobProgress][] {
+    return this.#build === null ? [] : [[this.#build.id, this.#build.throttle.progress]]
+  }
+
+  /** Follows the builds and the clock. */
+  tick(): void {
+    const {
+      pages,
+      marks,
+      deps: { clock },
+    } = this
+    if (this.phase === "waiting" && this.#isBuilt(this.source)) {
+      this.phase = "building"
+      for (const [table, depth] of this.#depths) this.#listen(table, depth, (id) => marks.inputChanged(id))
+      this.#scans.runAt(0)
+    }
+    if (this.phase === "building" && this.#isBuilt(pages.result)) {
+      this.phase = "running"
+      this.#listen(pages.result.id, this.depth, (id) => marks.resultChanged(id))
+      this.#markEverything()
+    }
+    const nowSeconds = secondsOf(clock.nowMicros())
+    const due = this.#expiries.takeDue(nowSeconds)
+    if (due !== "all") for (const id of due) marks.inputChanged(id)
+    // A clock that steps back makes expired cells live again.
+    if (due === "all" || nowSeconds < pages.latestSeconds || clock.monotonicMs() >= this.#nextFullScanMs)
+      this.#markEverything()
+  }
+
+  isMarked({ token, key, prefix }: GroupPosition): boolean {
+    return [...this.#depths.values(), 0].some((depth) => this.marks.has(groupId(key, prefix, depth), token))
+  }
+
+  stop(): void {
+    this.pages.isStopped = true
+    this.#batches.stop()
+    this.#scans.stop()
+    for (const remove of this.#listeners) remove?.()
+  }
+
+  #listen(table: TableId, depth: number, mark: (id: GroupId) => void): void {
+    const remove = this.deps.store.listen?.(table, {
+      written: (write) => {
+        const key = write.key()
+        for (const clustering of (depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX])
+          mark(groupId(key, clustering, depth))
+      },
+      anythingChanged: () => this.#markEverything(),
+    })
+    this.#listeners.push(remove)
+  }
+
+  #markEverything(): void {
+    this.pages.latestSeconds = 0
+    this.#nextFullScanMs = this.deps.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS
+    this.marks.markBuckets(ALL_BUCKETS)
+  }
+
+  #isBuilt(table: TableSchema): boolean {
+    const snapshot = this.deps.metadata.current()
+    return [...snapshot.nodes.values()].every(
+      ({ node, state, tokens }) =>
+        state === "joining" ||
+        tokens.length === 0 ||
+        !isLive(this.deps, node) ||
+        buildStatus(snapshot, table, node) === "SUCCESS",
+    )
+  }
+
+  async #runBatch(): Promise<void> {
+    if (this.isComplete) await runGroupBatch(this)
+    else this.#batches.runAt(this.deps.clock.monotonicMs() + RETRY_MS)
+  }
+
+  async #runScan(): Promise<void> {
+    const {
+      marks,
+      deps: { self, clock, metadata },
+    } = this
+    if (buildStatus(metadata.current(), this.pages.result, self) !== "SUCCESS") await this.#runBuild()
+    const startMs = clock.monotonicMs()
+    if (this.phase !== "running" || marks.buckets === 0n) return
+    if (startMs < this.#nextScanMs && !marks.areBucketsAwaited) return this.#scans.runAt(this.#nextScanMs)
+    const { buckets, number } = marks.takeBuckets()
+    const scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
+    await scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
+    marks.finishBuckets()
+    // Resting as long as the scan took leaves half of the time to other work.
+    const endMs = clock.monotonicMs()
+    this.#nextScanMs = endMs + Math.min(Math.max(endMs - startMs, RETRY_MS), MAX_REST_MS)
+  }
+
+  async #runBuild(): Promise<void> {
+    const {
+      pages,
+      deps: { self, clock, metadata, backlog },
+    } = this
+    const snapshot = metadata.current()
+    const view = pages.result.id
+    // Operators control the build through that of a view which waits for it.
+    const reader = allViews(snapshot).find(
+      (each) => !isHiddenView(each) && chainOf(snapshot.schema, each).some(({ id }) => id === view),
+    )
+    const id = jobId("build", reader?.id ?? view)
+    this.#build = { id, throttle: new JobThrottle(id, this.deps) }
+    const scan = new StageScan(this, {
+      number: Infinity,
+      build: this.#build.throttle,
+      isComplete: () => this.isComplete,
+    })
+    await scan.run(this.#ranges.filter(({ end }) => pages.rankAt(end) === 0))
+    for (let ms = 0; ms < DELIVERY_MS && !pages.isStopped && backlog() > 0; ms += BATCH_INTERVAL_MS)
+      await clock.sleep(BATCH_INTERVAL_MS)
+    while (!pages.isStopped && this.#build !== null) {
+      try {
+        await metadata.propose({ kind: "viewBuild", view, node: self, status: "SUCCESS" })
+        this.#build = null
+      } catch (error) {
+        pages.failed(error)
+        await clock.sleep(4 * RETRY_MS)
+      }
+    }
+  }
+}

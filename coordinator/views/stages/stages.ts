@@ -1,0 +1,157 @@
+// The stages of one node. A stage keeps a hidden result table equal to the SELECT of a view that is computed when read,
+// so that other views can be defined on it (docs/internals/stages.md).
+//
+// A stage keeps nothing on disk and begins by comparing everything. It is therefore simply replaced when its tables are
+// altered or truncated, or this node's token ranges change.
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
+import { isResult } from "../../cluster/view-chain.ts"
+import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
+import { rangesOf } from "../scrub/scrub-pass.ts"
+import type { JobProgress } from "../state/job-throttle.ts"
+import type { StageDeps } from "./stage-deps.ts"
+import { inputDepths, sourceOf } from "./stage-inputs.ts"
+import type { ReplicaState } from "./stage-replicas.ts"
+import { Stage } from "./stage.ts"
+
+/** Names the marks that a node had at some time. This and the next three types are serialized as JSON. */
+export interface Ticket {
+  /** Identifies the instance of the stage, within which numbers are comparable. */
+  readonly instance: string
+  readonly number: number
+}
+
+export interface WaitRequest {
+  readonly result: TableId
+  /** By node id. A node without a valid ticket issues one for its current marks. */
+  readonly tickets: Readonly<Record<number, Ticket | null>>
+}
+
+export interface WaitResponse {
+  readonly ticket: Ticket | null
+  /** Why the ticket's marks have not ended, or null if they have. */
+  readonly obstacle: string | null
+}
+
+export interface StageReport {
+  readonly groups: number
+  readonly dirtyBuckets: number
+  readonly oldestAgeMs: number
+}
+
+export class Stages {
+  readonly #deps: StageDeps
+  readonly #running = new Map<
+    TableId,
+    { readonly stage: Stage; readonly signature: string; readonly instance: string }
+  >()
+  #unsubscribe: Unsubscribe | null = null
+  #timer: Timer | null = null
+
+  /** Registers a request handler, so it must run before the router starts. */
+  constructor(deps: StageDeps) {
+    this.#deps = deps
+    deps.messages.answer(SCRUB_REQUEST.stage, async (payload) =>
+      Buffer.from(JSON.stringify(this.#state(JSON.parse(payload.toString()) as TableId))),
+    )
+  }
+
+  start(): void {
+    const { metadata } = this.#deps
+    this.#unsubscribe = metadata.subscribe(() => this.#follow(metadata.current()))
+    this.#follow(metadata.current())
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#keepOnly([])
+  }
+
+  of(result: TableId): Stage | undefined {
+    return this.#running.get(result)?.stage
+  }
+
+  reports(): Record<TableId, StageReport> {
+    const reportOf = ({ marks: { groups, buckets, oldestAgeMs } }: Stage): StageReport => ({
+      groups,
+      oldestAgeMs,
+      dirtyBuckets: buckets.toString(2).replaceAll("0", "").length,
+    })
+    return Object.fromEntries([...this.#running].map(([id, { stage }]) => [id, reportOf(stage)]))
+  }
+
+  /** Returns the progress of the running builds, by job id. */
+  progress(): Record<string, JobProgress> {
+    return Object.fromEntries([...this.#running.values()].flatMap(({ stage }) => stage.progress))
+  }
+
+  /** Serves WAIT FOR VIEW. */
+  poll({ result, tickets }: WaitRequest): WaitResponse {
+    const running = this.#running.get(result)
+    running?.stage.tick()
+    if (running?.stage.phase !== "running") return { ticket: null, obstacle: "is building a stage" }
+    const {
+      stage: { marks, pages },
+      instance,
+    } = running
+    const known = tickets[this.#deps.self]
+    const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber }
+    if (marks.hurry(ticket.number)) return { ticket, obstacle: null }
+    const failure = pages.recentFailure
+    return { ticket, obstacle: failure === null ? "has pending updates" : `cannot update a stage (${failure})` }
+  }
+
+  #state(result: TableId): ReplicaState {
+    const { clock, store, backlog } = this.#deps
+    const purgedUpTo = Number(store.scrub?.purgedUpTo(result) ?? 0)
+    return {
+      nowMicros: clock.nowMicros(),
+      purgedUpTo,
+      isComplete: this.of(result)?.isComplete === true,
+      backlog: backlog(),
+    }
+  }
+
+  #follow(snapshot: Snapshot): void {
+    const results = [...snapshot.schema.keyspaces.values()].flatMap(({ tables }) =>
+      [...tables.values()].filter(isResult),
+    )
+    this.#keepOnly(results)
+    for (const result of results) this.#startStage(snapshot, result)
+    if (results.length > 0) this.#timer ??= this.#deps.clock.every(CLOCK_TICK_MS, () => this.#tick())
+    this.#tick()
+  }
+
+  #startStage(snapshot: Snapshot, result: TableSchema): void {
+    const { self, incarnation } = this.#deps
+    const { schema } = snapshot
+    const source = sourceOf(schema, result) as TableSchema
+    const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
+    const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => {
+      const { columns, droppedColumns, view } = (schema.tableById(id) as TableSchema).descriptor
+      return [id, columns, droppedColumns, view, snapshot.truncationEpoch(id)]
+    })
+    const signature = JSON.stringify([ranges, tables])
+    if (this.#running.get(result.id)?.signature === signature) return
+    this.of(result.id)?.stop()
+    const stage = new Stage(this.#deps, result, source, ranges)
+    this.#running.set(result.id, { stage, signature, instance: `${incarnation} ${snapshot.epoch}` })
+  }
+
+  #keepOnly(results: readonly TableSchema[]): void {
+    for (const [id, { stage }] of this.#running) {
+      if (results.some((result) => result.id === id)) continue
+      stage.stop()
+      this.#running.delete(id)
+    }
+    if (results.length > 0 || this.#timer === null) return
+    this.#deps.clock.cancel(this.#timer)
+    this.#timer = null
+  }
+
+  #tick(): void {
+    for (const { stage } of this.#running.values()) stage.tick()
+  }
+}
