@@ -1,5 +1,6 @@
 // Guardrails on schema changes. They examine the resulting schema, before the change is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
+import { shownName } from "../../data/stages.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
@@ -111,7 +112,7 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
     )
   if (table.view !== null) {
     const { baseTable } = table.view
-    const base = all.find(({ id }) => id === baseTable)?.name ?? ""
+    const base = shownName(all.find(({ id }) => id === baseTable) ?? table)
     return [
       {
         name: "materialized_views_per_table",

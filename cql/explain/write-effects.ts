@@ -1,5 +1,8 @@
 // Describes what a write does to a table, its views and its indexes, from the mutations that its plan encodes.
 import { isCounterTable } from "../../data/counters.ts"
+import { pushAll } from "../../data/arrays.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
+import { lookupIn, ownerOf, rootsOf } from "../../data/stages.ts"
 import type { PartitionUpdate } from "../../data/decode-mutation.ts"
 import { visitTerms } from "../../data/index-terms.ts"
 import { CELL_KIND, type Row } from "../../data/row.ts"
@@ -37,8 +40,7 @@ export function writeEffects(table: TableSchema, updates: readonly PartitionUpda
   if (isCounterTable(table))
     rows.push(explainRow("step", table, "One replica reads the counter, and replicates the result"))
   // Replicas derive view updates for every written row, whichever columns it has (`keysToNotify`).
-  if (ranges + partitions > 0 || written.some(({ isStatic }) => !isStatic))
-    for (const view of table.views) rows.push(explainRow("view", visibleView(view, schema), viewEffect(view)))
+  if (ranges + partitions > 0 || written.some(({ isStatic }) => !isStatic)) pushAll(rows, viewEffects(table, schema))
   for (const index of table.indexes)
     if (updates.some((update) => update.rows.some((row) => isIndexed(table, index, update.key, row))))
       rows.push(
@@ -67,9 +69,15 @@ export function retryHazard(statement: ModificationStatement, table: TableSchema
 }
 
 /** A hidden view, such as the right side of a join, is listed as the view that it belongs to. */
-function visibleView(view: TableSchema, schema: Schema): TableSchema {
-  const owner = view.view?.partOf === undefined ? null : schema.tableById(view.view.partOf)
-  return owner === null ? view : visibleView(owner, schema)
+function viewEffects(table: TableSchema, schema: Schema): ExplainRow[] {
+  const byId = lookupIn(schema)
+  const staged = [...(schema.keyspaces.get(table.keyspace)?.tables.values() ?? [])].filter(
+    (each) => each.view?.isStaged === true && !isHiddenView(each) && rootsOf(each, schema).includes(table),
+  )
+  return [
+    ...table.views.map((view) => explainRow("view", ownerOf(view.descriptor, byId), viewEffect(view))),
+    ...staged.map((view) => explainRow("view", view, "Updated in stages, if a result that it reads changes")),
+  ]
 }
 
 function viewEffect(view: TableSchema): string {

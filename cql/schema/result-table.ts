@@ -55,7 +55,6 @@ export function resultTable(
   }
 }
 
-/** The ids are stable, because a source never gains or loses a column, and only its key columns can be renamed. */
 export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescriptor): ColumnDescriptor[] {
   const stored = resolveTable(source)
   const maskOf = masksOf(keyspace, source)

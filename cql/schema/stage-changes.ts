@@ -1,6 +1,6 @@
 // Carries schema changes along chains of views (data/stages.ts).
 import { canonicalJson } from "../../data/canonical-json.ts"
-import type { KeyspaceDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import type { ColumnDescriptor, KeyspaceDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { isHidden } from "../../data/shown-table.ts"
 import { type TableLookup, ownerOf, resultsFedBy, upstreamOf } from "../../data/stages.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -51,7 +51,13 @@ export function withoutUnusedStages(keyspace: KeyspaceDescriptor): KeyspaceDescr
 }
 
 function withCurrentResult(keyspace: KeyspaceDescriptor, before: TableDescriptor): KeyspaceDescriptor {
-  const columns = resultColumns(keyspace, tableWithId(keyspace, before.stage?.source as TableId))
+  const current = resultColumns(keyspace, tableWithId(keyspace, before.stage?.source as TableId))
+  // The source may have gained columns. Only key columns, which come first, can have been renamed.
+  const byName = new Map(current.map((column) => [column.name, column]))
+  const columns = before.columns.map(({ id, kind, name }) => ({
+    ...((kind === "regular" ? byName.get(name) : current[id]) as ColumnDescriptor),
+    id,
+  }))
   if (canonicalJson(columns) === canonicalJson(before.columns)) return keyspace
   const result = { ...before, columns }
   let next = keyspace

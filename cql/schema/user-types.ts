@@ -1,6 +1,7 @@
 // CREATE, ALTER and DROP TYPE. Descriptors embed the full definition of a user type wherever it is used, so altering a
 // type rewrites every table, type and function that uses it.
 import type { CqlType } from "../../data/cql-type.ts"
+import { shownName } from "../../data/stages.ts"
 import type {
   ColumnDescriptor,
   KeyspaceDescriptor,
@@ -165,7 +166,7 @@ function inTuple(node: TypeNode): TypeNode {
 function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
   const uses = (table: TableDescriptor): boolean =>
     table.columns.some((column) => column.position >= 0 && referencesUserType(column.type, keyspace.name, type))
-  return keyspace.tables.filter(uses).map((table) => `${keyspace.name}.${table.name}`)
+  return [...new Set(keyspace.tables.filter(uses).map((table) => `${keyspace.name}.${shownName(table)}`))]
 }
 
 function renamedFields(
@@ -283,7 +284,12 @@ export function dropType(statement: DropTypeStatement, sessionKeyspace: string |
     const tables = keyspace.tables.filter((table) =>
       table.columns.some((column) => referencesUserType(column.type, keyspaceName, name)),
     )
-    refuseUsed(keyspaceName, name, "tables", tables)
+    refuseUsed(
+      keyspaceName,
+      name,
+      "tables",
+      [...new Set(tables.map(shownName))].map((each) => ({ name: each })),
+    )
     const next = { ...keyspace, types: keyspace.types.filter((type) => type.name !== name) }
     return changed(withKeyspace(descriptor, next), "DROPPED", "TYPE", keyspaceName, name)
   }

@@ -2,6 +2,7 @@
 // cluster-wide operation on one view (docs/operations/view-jobs.md). Its scope is the token ranges and clustering
 // slices that WHERE limits it to.
 import type { TableSchema } from "../../data/schema.ts"
+import { shownName } from "../../data/stages.ts"
 import { rowsTable } from "../../data/shown-table.ts"
 import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../data/token.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -109,7 +110,7 @@ function compileScope(
   }
   if (where.filters.length + where.conditions.length > 0 || where.usesIndex) {
     throw new InvalidRequestError(
-      `WHERE must give the partition key or a token range of ${view.name} or of ${base.name}, and may add clustering columns in their order`,
+      `WHERE must give the partition key or a token range of ${view.name} or of ${shownName(base)}, and may add clustering columns in their order`,
     )
   }
   return (given) => {

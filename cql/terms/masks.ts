@@ -122,5 +122,7 @@ export function tablesMaskedBy({ name, argumentTypes }: FunctionDescriptor, keys
     mask.keyspace === keyspace.name &&
     mask.name === name &&
     signatureOf([type, ...mask.argumentTypes]) === signatureOf(argumentTypes)
-  return keyspace.tables.filter(({ columns, view }) => view === null && columns.some(masks)).map((table) => table.name)
+  return keyspace.tables
+    .filter(({ columns, view, stage }) => (stage ?? view) === null && columns.some(masks))
+    .map((table) => table.name)
 }

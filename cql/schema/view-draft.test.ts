@@ -1,0 +1,109 @@
+import { beforeEach, expect, test } from "vitest"
+import type { KeyspaceDescriptor } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { keyspaceElements } from "../describe/describe-elements.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
+import { renumbered, withAllViewsCurrent, withSwitchedView } from "./view-copies.ts"
+
+let box: SchemaSandbox
+
+function sandbox(): SchemaSandbox {
+  const created = new SchemaSandbox()
+  created.functions = { ...created.functions, hasViewExtensions: true, hasColumnMasks: true }
+  return created
+}
+const view = (name: string, query: string): unknown => box.run(`CREATE MATERIALIZED VIEW ${name} AS ${query}`)
+const keyspace = (): KeyspaceDescriptor => box.descriptor.keyspaces[0]!
+const names = (): string[] => keyspace().tables.map(({ name }) => name)
+const described = ({ schema }: SchemaSandbox): string[] =>
+  keyspaceElements(schema.keyspaces.get("ks")!).map((each) => each.text(false))
+const masks = (name: string): string[] =>
+  shownTable(box.schema.table("ks", name)!).columns.flatMap((column) =>
+    column.mask === undefined ? [] : `${column.name} ${column.mask.name}`,
+  )
+
+beforeEach(() => {
+  box = sandbox()
+  box.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  box.run("CREATE TABLE t (a int, b int, c int, v int, l list<int>, PRIMARY KEY (a, b, c))")
+  box.run("CREATE TABLE u (id int PRIMARY KEY, w int)")
+  view("sums", "SELECT a, b, sum(v) AS s, count(*) AS n FROM t GROUP BY a, b")
+})
+
+test("views share a result table, which is dropped with the last of them", () => {
+  view("x", "SELECT * FROM sums")
+  view("y", "SELECT * FROM u JOIN sums ON id = a")
+  expect(() => box.run("DROP MATERIALIZED VIEW sums")).toThrow("depend on it (x, y)")
+  box.run("DROP MATERIALIZED VIEW x")
+  expect(names()).toEqual(["sums", "sums$result", "t", "u", "y"])
+  box.run("DROP MATERIALIZED VIEW y")
+  expect(names()).toEqual(["sums", "t", "u"])
+})
+
+test("DESCRIBE KEYSPACE recreates a chain, also after two key columns have swapped names", () => {
+  view("r", "SELECT a, max(s) AS m FROM sums WHERE b > 0 GROUP BY a")
+  view("q", "SELECT id, r.m, w FROM u JOIN r ON id = r.a")
+  view("p", "SELECT * FROM q ORDER BY m DESC LIMIT 3")
+  view("o", "SELECT id, w FROM u UNION ALL SELECT a, m FROM r")
+  view("n", "SELECT * FROM sums PRIMARY KEY (s, a, b)")
+  view("m", "SELECT a, b FROM n WHERE a > 1")
+  box.run("ALTER TABLE t RENAME a TO x AND b TO a AND x TO b")
+  const texts = described(box)
+  expect(texts.join()).toContain("ON u.id = r.b")
+  const copy = sandbox()
+  for (const text of texts) copy.run(text)
+  expect(described(copy)).toEqual(texts)
+  expect(copy.descriptor.nextTableId).toBe(box.descriptor.nextTableId)
+  expect(withAllViewsCurrent(box.descriptor)).toEqual(box.descriptor)
+})
+
+test.each([
+  ["SELECT a, max(s) AS x, max(n) AS y FROM sums GROUP BY a", "x mask_null"],
+  ["SELECT a, count(DISTINCT v + 1) AS x, count(*) AS y FROM t GROUP BY a", "x mask_null"],
+  ["SELECT a, count(*) FILTER (WHERE v > 1) AS x FROM t GROUP BY a", "x mask_null"],
+  ["SELECT v AS x, count(*) AS y FROM t GROUP BY v", "x mask_default"],
+  ["SELECT v + 1 AS x, count(*) AS y FROM t GROUP BY x", "x mask_null"],
+  ["SELECT id, v AS x FROM u JOIN t ON id = a", "x mask_default"],
+  ["SELECT id, sum(v * w) AS x FROM u JOIN t ON id = a GROUP BY id", "x mask_null"],
+  ["SELECT DISTINCT ON (a) a, v AS x FROM t ORDER BY a, b", "x mask_default"],
+  ["SELECT id, sum(w) AS x FROM (SELECT id, w FROM u UNION ALL SELECT a, v FROM t) GROUP BY id", "x mask_null"],
+])("a mask reaches the views on %s", (query, expected) => {
+  view("first", query)
+  view("early", "SELECT * FROM first")
+  box.run("ALTER TABLE t ALTER v MASKED WITH DEFAULT")
+  view("second", query)
+  view("late", "SELECT * FROM second")
+  expect([masks("early"), masks("late")]).toEqual([[expected], [expected]])
+  box.run("ALTER TABLE t ALTER v DROP MASKED")
+  expect([masks("early"), masks("late")]).toEqual([[], []])
+})
+
+test.each([
+  [
+    "SELECT * FROM u LEFT JOIN t ON id = a",
+    "finds no match",
+    "SELECT id, count(v) AS n FROM u LEFT JOIN t ON id = a GROUP BY id",
+  ],
+  ["SELECT e FROM t, UNNEST(l) AS x(e) ORDER BY e LIMIT 3", "equal keys", "SELECT e FROM elements ORDER BY e LIMIT 3"],
+  ["SELECT count(*) AS n FROM t WITH refresh = 'on_demand'", "every write", "SELECT count(*) AS n FROM t"],
+])("%s is refused as a source, and its alternative is not", (query, reason, alternative) => {
+  view("elements", "SELECT e, count(*) AS n FROM t, UNNEST(l) AS x(e) GROUP BY e")
+  view("bad", query)
+  expect(() => view("x", "SELECT * FROM bad")).toThrow(reason)
+  view("good", alternative)
+  view("x", "SELECT * FROM good")
+})
+
+test("the length of a chain is limited", () => {
+  const extend = (at: number): unknown =>
+    view(`v${at}`, `SELECT a, count(*) AS n FROM ${at === 1 ? "sums" : `v${at - 1}`} GROUP BY a`)
+  for (let at = 1; at <= 16; at++) extend(at)
+  expect(() => extend(17)).toThrow("more than 16 stages")
+})
+
+test("a result table follows its source to a rebuilt copy", () => {
+  view("x", "SELECT * FROM sums")
+  const current = [box.table("sums")]
+  const { tables } = withSwitchedView(keyspace(), current, renumbered(current, [2000]))
+  expect(tables.flatMap(({ stage }) => stage ?? [])).toEqual([{ source: 2000 }])
+})
