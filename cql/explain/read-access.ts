@@ -47,6 +47,8 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
       ),
     )
   if (table.view?.ranking !== undefined) rows.push(explainRow("step", table, rankingStep(table.view.ranking, command)))
+  if (table.view?.isStaged === true)
+    rows.push(explainRow("step", table, "Reads stored results, which follow writes in stages"))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
   for (const step of stepsOf(definition)) rows.push(explainRow("step", table, step))

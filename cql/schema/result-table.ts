@@ -113,5 +113,5 @@ function keyObstacle(source: TableDescriptor): string | null {
     return `has a null in key column ${nullable.name} where its LEFT JOIN finds no match: use JOIN, or GROUP BY the joined columns`
   if (!clustering.some(({ id, hidden }) => hidden !== null || view?.equalForms?.apart.includes(id) === true))
     return null
-  return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY"
+  return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY, or, to filter it, write its query as a subquery in FROM"
 }
