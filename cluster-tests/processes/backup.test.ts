@@ -24,6 +24,7 @@ function stableRows(client: Client): Promise<string[][]> {
     "* FROM wide.by_v",
     "* FROM wide.sums",
     "* FROM wide.named",
+    "* FROM wide.staged",
     "* FROM wide.n",
     "* FROM system_schema.tables WHERE keyspace_name = 'wide'",
   ]
@@ -50,6 +51,8 @@ test("backup and restore", async () => {
     "CREATE TABLE wide.names (id int PRIMARY KEY, name text)",
     "INSERT INTO wide.names (id, name) VALUES (2, 'two')",
     "CREATE MATERIALIZED VIEW wide.named AS SELECT t.k, t.c, n.name FROM wide.t t JOIN wide.names n ON t.v = n.id PRIMARY KEY (t.v, t.k, t.c)",
+    "CREATE MATERIALIZED VIEW wide.staged AS SELECT name, count(*) AS n FROM wide.named GROUP BY name",
+    "WAIT FOR VIEW wide.staged",
   ])
     await client.execute(statement)
   await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)
