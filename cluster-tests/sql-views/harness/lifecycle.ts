@@ -103,7 +103,12 @@ async function olderNode({ feature, session }: Run): Promise<void> {
 
 async function repair({ session, set, storage }: Run): Promise<void> {
   for (const [name, ids] of storage) {
-    for (const id of ids) await session.cluster.node(2).store.truncate(id)
+    const { store } = session.cluster.node(2)
+    // A stage notices that its result is gone, and refills it without a repair. That would also refill the view.
+    const results = session.stored.flatMap(({ id, stage }) => (stage !== undefined && ids.includes(id) ? id : []))
+    for (const id of results) await store.truncate(id)
+    if (results.length > 0) await set.check(0)
+    for (const id of ids) if (!results.includes(id)) await store.truncate(id)
     const [found] = await session.rows(`REPAIR MATERIALIZED VIEW ${name} DRY RUN`)
     expect(found?.["missing"], `the rows that ${name} lacks`).toBeGreaterThan(0)
     expect(await session.rows(`REPAIR MATERIALIZED VIEW ${name}`), name).toMatchObject([{ state: "done" }])
