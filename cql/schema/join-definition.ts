@@ -9,6 +9,7 @@ import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { checkColumnName } from "./columns.ts"
 import { columnNode, columnsIn } from "../select/expression-tree.ts"
 import { type JoinColumn, type JoinScope, type Output, qualifiedCql } from "./join-scope.ts"
+import { propagatesNull } from "./null-inputs.ts"
 import { twoColumns } from "./view-selection.ts"
 import { type JoinWhere, joinWhere } from "./join-where.ts"
 import { type JoinKey, isSameExpression, joinKeys, unjoinedKeyColumns } from "./join-keys.ts"
@@ -62,8 +63,21 @@ export function joinDefinition(statement: CreateViewStatement, scope: JoinScope)
   }
   const where = joinWhere(statement, { ...conditions, keys: partitionKey }, scope)
   const definition = { outputs: outputs.all, where, partitionKey, clustering }
+  checkUnmatchedKey(definition, scope)
   checkOuterClustering(definition, scope)
   return definition
+}
+
+/** In an unmatched row, the right side's clustering columns are null. An expression must agree with that. */
+function checkUnmatchedKey({ clustering }: JoinDefinition, scope: JoinScope): void {
+  for (const { side, expression } of clustering) {
+    const inputs = [...new Set(columnsIn(expression))]
+    if (!scope.isOuter(side) || inputs.some((name) => propagatesNull(expression, name))) continue
+    throw new InvalidRequestError(
+      `A materialized view cannot be grouped or ordered by ${qualifiedCql(expression)}, which can have a value when its LEFT JOIN finds no match: ` +
+        `use ${inputs.join(", ")} instead, or an expression that is null in that case`,
+    )
+  }
 }
 
 /** A side stores no row with a null in its key. After LEFT JOIN, that row's partners would wrongly appear unmatched. */
