@@ -1,7 +1,7 @@
 // Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job (a cluster-wide
 // operation on the view), and return one row with its status when it has ended or the statement times out. The job
 // continues even if the client disconnects or this node stops.
-import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
+import { ERROR_CODE, ReadTimeoutError, RequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
@@ -9,6 +9,8 @@ import { JOB_RESULT } from "../../cql/schema/view-job-plan.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
+
+const CHAIN_TIMEOUT_MS = 2000
 
 /** Runs the statement and sends the response. It reads `values` before its first await. Rejects with RequestErrors. */
 export async function executeViewJob(
@@ -30,6 +32,13 @@ export async function executeViewJob(
       throw error instanceof MetadataUnavailableError ? new RequestError(ERROR_CODE.server, error.message) : error
     })
   const job = await jobs.outcome(id, timeoutMs)
+  if (view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
+    // Repairs of the views below a stage reach this view as ordinary updates.
+    await jobs.waitFor(view, Math.min(timeoutMs, CHAIN_TIMEOUT_MS)).catch((error: unknown) => {
+      if (!(error instanceof ReadTimeoutError)) throw error
+      reply.warnings = [...(reply.warnings ?? []), error.message]
+    })
+  }
   if (job.state !== "done") reply.warnings = [...(reply.warnings ?? []), `Job ${id} ${shortfallOf(job)}`]
   const { count, rows } = encodedRows(JOB_RESULT, [
     JOB_RESULT.columns.map(({ name }) => job[name as keyof JobStatus] ?? 0),
