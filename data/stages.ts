@@ -1,12 +1,17 @@
 // Follows chains of views. A stage stores the result of a view, its source, in a hidden table, and other views have that
 // result table as a base table (docs/internals/stages.md). Clients know only the views and the tables at the start.
-import type { Schema, TableDescriptor, TableId, TableSchema } from "./schema.ts"
+import type { KeyspaceSchema, Schema, TableDescriptor, TableId, TableSchema } from "./schema.ts"
 import { baseTablesOf } from "./view-shape.ts"
 
 export type TableLookup = (id: TableId) => TableDescriptor
 
 export function lookupIn(schema: Schema): TableLookup {
   return (id) => (schema.tableById(id) as TableSchema).descriptor
+}
+
+export function lookupInKeyspace({ tables }: KeyspaceSchema): TableLookup {
+  const byId = new Map([...tables.values()].map(({ id, descriptor }) => [id, descriptor]))
+  return (id) => byId.get(id) as TableDescriptor
 }
 
 /** Returns the table, followed by every table, source and result table that its rows derive from. */

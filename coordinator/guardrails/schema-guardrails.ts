@@ -111,15 +111,13 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
       table,
     )
   if (table.view !== null) {
-    const { baseTable } = table.view
-    const base = shownName(all.find(({ id }) => id === baseTable) ?? table)
-    return [
-      {
-        name: "materialized_views_per_table",
-        what: `${table.name} on table ${base}`,
-        value: all.filter(({ view }) => view?.baseTable === baseTable).length,
-      },
-    ]
+    const added = [table, ...all.filter(({ view }) => view?.innerOf === table.id)]
+    const bases = all.filter(({ id }) => added.some(({ view }) => view?.baseTable === id))
+    return bases.map((base) => ({
+      name: "materialized_views_per_table",
+      what: `${table.name} on table ${shownName(base)}`,
+      value: all.filter(({ view }) => view?.baseTable === base.id).length,
+    }))
   }
   // Views count towards the number of tables, although this guardrail never rejects the creation of a view.
   const tables = all.filter(({ indexOf }) => indexOf === undefined)

@@ -7,6 +7,7 @@ import type {
   TableSchema,
   TypeDescriptor,
 } from "../../data/schema.ts"
+import { lookupInKeyspace, rootTables } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
@@ -122,6 +123,21 @@ function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchem
   return byName(direct).flatMap((view) => [view, ...viewsOn(view, views)])
 }
 
+/** Returns a table with the views that drivers list under it, which include those that read stored results. */
+export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): SchemaElement[] {
+  const byId = lookupInKeyspace(keyspace)
+  const staged = stagedViews(keyspace).filter(({ descriptor }) => rootTables(descriptor, byId)[0]?.id === table.id)
+  const direct = table.views.filter((view) => !staged.includes(view))
+  return [...tableElements(keyspace, table, direct), ...staged.map((view) => tableElement(keyspace, view))]
+}
+
+/** Returns the visible views that read stored results, in the order of their creation. */
+function stagedViews({ tables }: KeyspaceSchema): TableSchema[] {
+  return [...tables.values()]
+    .filter((each) => each.view?.isStaged === true && !isHiddenView(each))
+    .sort((a, b) => a.id - b.id)
+}
+
 export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
   return byName([...keyspace.tables.values()].filter((table) => table.view === null && !isHidden(table.descriptor)))
 }
@@ -134,8 +150,7 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
   const all = [...keyspace.tables.values()]
   const combined = all.filter((each) => hasParts(each.view) && !isHiddenView(each) && each.view?.isStaged !== true)
   const roots = combined.filter(({ view }) => !combined.some(({ id }) => id === view?.written?.from))
-  // Ids give the order of creation.
-  const staged = all.filter((each) => each.view?.isStaged === true && !isHiddenView(each)).sort((a, b) => a.id - b.id)
+  const staged = stagedViews(keyspace)
   const last = roots
     .flatMap((view) => [view, ...viewsOn(view, all)])
     .filter((view) => !staged.includes(view))

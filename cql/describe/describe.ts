@@ -22,7 +22,7 @@ import {
   keyspaceElement,
   keyspaceElements,
   tableElement,
-  tableElements,
+  tableAndAllViews,
   tablesOf,
   typeElement,
 } from "./describe-elements.ts"
@@ -155,7 +155,7 @@ function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): S
     case "table":
       if (table === undefined || table.view !== null)
         throw new InvalidRequestError(`Table '${name}' not found in keyspace '${keyspace.name}'`)
-      return tableElements(keyspace, table)
+      return tableAndAllViews(keyspace, table)
     case "view":
       if (table === undefined || table.view === null)
         throw new InvalidRequestError(`Materialized view '${name}' not found in '${keyspace.name}'`)
@@ -179,7 +179,7 @@ function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): S
         `User defined aggregate '${name}' not found in '${keyspace.name}'`,
       )
     case "any":
-      if (table !== undefined) return tableElements(keyspace, table)
+      if (table !== undefined) return tableAndAllViews(keyspace, table)
       return found(indexNamed(keyspace, name), `'${name}' not found in keyspace '${keyspace.name}'`)
   }
 }

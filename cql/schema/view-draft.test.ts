@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import type { KeyspaceDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
-import { keyspaceElements } from "../describe/describe-elements.ts"
+import { keyspaceElements, tableAndAllViews } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 import { renumbered, withAllViewsCurrent, withSwitchedView } from "./view-copies.ts"
 
@@ -50,6 +50,9 @@ test("DESCRIBE KEYSPACE recreates a chain, also after two key columns have swapp
   box.run("ALTER TABLE t RENAME a TO x AND b TO a AND x TO b")
   const texts = described(box)
   expect(texts.join()).toContain("ON u.id = r.b")
+  const { schema } = box
+  const ofTable = tableAndAllViews(schema.keyspaces.get("ks")!, schema.table("ks", "t")!)
+  expect(ofTable.map(({ name }) => name)).toEqual(["t", "sums", "r", "n", "m"])
   const copy = sandbox()
   for (const text of texts) copy.run(text)
   expect(described(copy)).toEqual(texts)

@@ -1,7 +1,7 @@
 // The node's side of `nodetool repair`. A repair may take hours, so one request starts it and later requests poll its
 // progress.
 import type { RepairCommands } from "../../coordinator/repair/repair-commands.ts"
-import { upstreamOf } from "../../data/stages.ts"
+import { upstreamOf, lookupInKeyspace } from "../../data/stages.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
 import { parseToken } from "../../data/token.ts"
 import type { NodeDescriptor, Token, TokenRange } from "../../data/topology.ts"
@@ -75,10 +75,7 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
     if (named?.kind !== "table" && named?.kind !== "view")
       throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
     if (named.view === null) return [named]
-    const upstream = upstreamOf(
-      named.descriptor,
-      (id) => (all.find((each) => each.id === id) as TableSchema).descriptor,
-    )
+    const upstream = upstreamOf(named.descriptor, lookupInKeyspace(keyspace))
     return all.filter(({ view, descriptor }) => view === null && upstream.includes(descriptor))
   })
   return [...new Set(chosen)]

@@ -3,7 +3,7 @@
 // rebuild's copy) are not listed. Nor are hidden columns (stored columns that CQL cannot name), except those of COMPACT
 // STORAGE tables.
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
-import { rootTables } from "../../data/stages.ts"
+import { rootTables, lookupInKeyspace } from "../../data/stages.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import { maskArguments } from "../../cql/terms/masks.ts"
@@ -39,13 +39,13 @@ export const tablesRows: SchemaRows = (keyspaces) =>
 export const viewsRows: SchemaRows = (keyspaces) =>
   keyspaces.flatMap((keyspace) => {
     const rows: SystemRow[] = []
-    const byId = new Map([...keyspace.tables.values()].map(({ id, descriptor }) => [id, descriptor]))
+    const byId = lookupInKeyspace(keyspace)
     for (const base of keyspace.tables.values()) {
       for (const table of base.views) {
         const view = table.view
         if (view === null || isHidden(table.descriptor)) continue
         // Drivers look the base table up in system_schema.tables, which omits result tables.
-        const [root] = rootTables(base.descriptor, (id) => byId.get(id) as TableDescriptor) as [TableDescriptor]
+        const [root] = rootTables(base.descriptor, byId) as [TableDescriptor]
         rows.push({
           keyspace_name: keyspace.name,
           view_name: table.name,
