@@ -71,6 +71,10 @@ export class InvalidRequestError extends RequestError {
     super(ERROR_CODE.invalid, message)
   }
 }
+/** A view definition that one view cannot compute, but a chain of them may (schema/split-query.ts). */
+export class NeedsStageError extends InvalidRequestError {}
+/** A view's result cannot be stored as a stage. */
+export class UnstorableResultError extends InvalidRequestError {}
 export class EmptyKeyError extends InvalidRequestError {
   constructor() {
     super("Key may not be empty")

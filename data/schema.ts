@@ -185,6 +185,8 @@ export interface ViewDescriptor {
   readonly partOf?: TableId
   /** Set on a hidden view that computes an intermediate result for this visible view. It may have parts of its own. */
   readonly innerOf?: TableId
+  /** Set on a view with inner views: its query and any PRIMARY KEY as they were written, for DESCRIBE. */
+  readonly queryText?: string
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
   readonly isStaged?: true
   /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/schema/view-copies.ts). */

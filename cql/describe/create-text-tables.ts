@@ -98,9 +98,11 @@ export function createViewText(
   withInternals: boolean,
   source = tableName(base),
 ): string {
-  const { includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
+  const { includeAllColumns, whereClause, written, join, queryText } = view.view as ViewDescriptor
   const groups = writtenGroups(view.view as ViewDescriptor)
   const clientSchema = shownTable(view)
+  if (queryText !== undefined)
+    return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${queryText}\n${optionsText(clientSchema, false, withInternals)}`
   const ranking = rankingText(base, clientSchema)
   const selectors =
     (ranking ?? written)?.selectors.map(selectorText) ??

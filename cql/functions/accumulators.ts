@@ -32,6 +32,7 @@ export interface Accumulator extends AggregateState {
    * determined (for example, the minimum was removed); the caller must then discard this state.
    */
   merge(other: this, sign: Sign): boolean
+  /** The same rows give the same bytes. Stages store them, so they are a permanent format (partial-states.ts). */
   write(out: ByteWriter): void
   /** Loads a state that `write` serialized. Throws CorruptionError. REQUIRES: this state is newly created. */
   read(reader: ByteReader): void
@@ -276,8 +277,11 @@ export class FloatingSum extends Sum {
   }
   override write(out: ByteWriter): void {
     super.write(out)
-    writeSized(encodeVarint(this.#digits), out)
-    out.int32(this.#exponent)
+    // Drop the zeros that removed values have left behind.
+    const zeros = this.#digits === 0n ? Infinity : (this.#digits & -this.#digits).toString(2).length - 1
+    const shift = Math.min(zeros, -this.#exponent)
+    writeSized(encodeVarint(this.#digits >> BigInt(shift)), out)
+    out.int32(this.#exponent + shift)
     writeCount(this.#above, out)
     writeCount(this.#below, out)
   }
@@ -329,7 +333,7 @@ export class DecimalSum extends Sum {
   override write(out: ByteWriter): void {
     super.write(out)
     out.uint32(this.#scales.size)
-    for (const [scale, { unscaled, count }] of this.#scales) {
+    for (const [scale, { unscaled, count }] of [...this.#scales].toSorted(([a], [b]) => a - b)) {
       out.int32(scale)
       writeSized(encodeVarint(unscaled), out)
       writeCount(count, out)

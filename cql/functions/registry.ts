@@ -10,7 +10,14 @@ import { InvalidRequestError } from "../errors.ts"
 import { aggregateFunctions } from "./aggregates.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { collectionFunctions } from "./collection-functions.ts"
-import type { CqlFunction, FunctionArgument, FunctionName, FunctionSite, Overload } from "./function.ts"
+import type {
+  AggregateFunction,
+  CqlFunction,
+  FunctionArgument,
+  FunctionName,
+  FunctionSite,
+  Overload,
+} from "./function.ts"
 import { native, qualifiedName } from "./function.ts"
 import { jsonFunctions } from "./json-functions.ts"
 import { maskFunctions } from "./mask-functions.ts"
@@ -21,6 +28,7 @@ import { tokenFunction } from "./token-function.ts"
 import { vectorFunctions } from "./vector-functions.ts"
 import { isViewFunction } from "./view-function-names.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
+import { isStateFunction, stateFunction } from "./partial-states.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -137,6 +145,15 @@ export function resolveFunction(
   args: readonly FunctionArgument[],
   site: FunctionSite,
 ): CqlFunction | null {
+  if (isInDefinition(name, site) && isStateFunction(name)) {
+    const whole = (named: string, inputs: typeof args): AggregateFunction =>
+      resolveFunction({ ...name, name: named }, inputs, {
+        table: site.table,
+        receiver: null,
+        view: "definition",
+      }) as AggregateFunction
+    return stateFunction(name.name, args, whole)
+  }
   if (callsViewFunction(name, args.length, site)) {
     const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args }) as CqlFunction
     checkArguments(found, args)

@@ -129,7 +129,7 @@ export class Variance implements Accumulator {
   write(out: ByteWriter): void {
     writeCount(this.#nonFinite, out)
     out.uint32(this.#byScale.size)
-    for (const [scale, { count, sum, squares }] of this.#byScale) {
+    for (const [scale, { count, sum, squares }] of [...this.#byScale].toSorted(([a], [b]) => a - b)) {
       out.int32(scale)
       writeCount(count, out)
       writeSized(encodeVarint(sum), out)

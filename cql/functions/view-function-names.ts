@@ -3,6 +3,7 @@
 import type { FunctionName } from "./function.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
+import { isStateFunction } from "./partial-states.ts"
 
 const CASSANDRA_AGGREGATES: ReadonlySet<string> = new Set(["count", "sum", "avg", "min", "max"])
 const NULL_TOLERANT: ReadonlySet<string> = new Set(["concat", "concat_ws", "greatest", "least"])
@@ -24,7 +25,7 @@ export function toleratesNull(name: FunctionName): boolean {
 
 /** Whether this names a native aggregate, including those that only views have. */
 export function isAggregateName(name: FunctionName): boolean {
-  return isAmong(CASSANDRA_AGGREGATES, name) || isAmong(STATISTICAL_AGGREGATES, name)
+  return isAmong(CASSANDRA_AGGREGATES, name) || isAmong(STATISTICAL_AGGREGATES, name) || isStateFunction(name)
 }
 
 function isAmong(names: { has(name: string): boolean }, { keyspace, name }: FunctionName): boolean {

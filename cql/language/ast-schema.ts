@@ -110,6 +110,8 @@ export const QUALIFIER_MARK = "\u0000"
 /** A chain of joins, which are applied from left to right. */
 export interface JoinClause {
   readonly leftAlias: string | null
+  /** Set if the first table is a subquery. */
+  readonly leftSubquery?: ViewQuery
   readonly steps: readonly JoinStep[]
   /** The `t` of `t.*` in the select list. */
   readonly starred?: string
@@ -122,6 +124,8 @@ export interface JoinStep {
   /** Null after a comma, and with CROSS JOIN or USING. */
   readonly on: Selectable | null
   readonly using?: readonly string[]
+  /** If set, `table` is its `baseTable`. */
+  readonly subquery?: ViewQuery
 }
 /** The SELECT of a view definition. */
 export interface ViewQuery {
@@ -175,6 +179,8 @@ export interface CreateViewStatement extends ViewQuery {
   readonly ifNotExists: boolean
   /** Set if only the SQL grammar accepts the statement. */
   readonly isSql?: true
+  /** The query and its PRIMARY KEY, as written. */
+  readonly queryText?: string
   /** Has no columns if the clause was omitted. */
   readonly primaryKey: PrimaryKeyDefinition
   readonly clusteringOrder: readonly ClusteringOrder[]

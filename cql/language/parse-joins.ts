@@ -12,14 +12,19 @@ import { parseSelectable } from "./parse-selectables.ts"
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
 const CLAUSE_WORDS = ["group", "having", "qualify", "offset", "fetch", "union", "intersect", "except"]
 
+/** Parses a query in parentheses. */
+type SubqueryParser = (stream: TokenStream) => ViewQuery
+
 /** Parses what follows FROM: `s [[AS] a]`, and its joins. Only the SQL grammar allows more than one. */
-export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
+export function parseFrom(
+  stream: TokenStream,
+  parseSubquery: SubqueryParser,
+): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
   const endsSubquery = stream.isSymbol(")")
   const leftAlias = takeAlias(stream)
-  const steps: JoinStep[] = []
-  for (let step = takeJoin(stream); step !== null; step = stream.isSql ? takeJoin(stream) : null) steps.push(step)
+  const steps = takeJoins(stream, parseSubquery)
   if (steps.length === 0) {
     stream.reset(start)
     if (!stream.isSql || (leftAlias === null && !endsSubquery)) return { baseTable: parseTableName(stream) }
@@ -28,11 +33,22 @@ export function parseFrom(stream: TokenStream): Pick<ViewQuery, "baseTable" | "a
   return { baseTable, join: { leftAlias, steps } }
 }
 
+export function takeJoins(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep[] {
+  const steps: JoinStep[] = []
+  const take = (): JoinStep | null => takeJoin(stream, parseSubquery)
+  for (let step = take(); step !== null; step = stream.isSql ? take() : null) steps.push(step)
+  return steps
+}
+
 /** Parses `[INNER | LEFT [OUTER]] JOIN t [[AS] b] {ON ... | USING (...)}`, or `{, | CROSS JOIN} t [[AS] b]`. */
-function takeJoin(stream: TokenStream): JoinStep | null {
+function takeJoin(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep | null {
+  const parseTable = (): Pick<JoinStep, "table" | "subquery"> => {
+    if (!stream.isSql || !stream.isSymbol("(")) return { table: parseQualifiedName(stream, "table") }
+    const subquery = parseSubquery(stream)
+    return { table: subquery.baseTable, subquery }
+  }
   if (stream.isSql && (stream.takeSymbol(",") || stream.takeWords("cross", "join"))) {
-    const table = parseQualifiedName(stream, "table")
-    return { isOuter: false, table, alias: takeLastAlias(stream).alias ?? null, on: null }
+    return { isOuter: false, ...parseTable(), alias: takeLastAlias(stream).alias ?? null, on: null }
   }
   const start = stream.at
   const isOuter = stream.takeWord("left")
@@ -41,7 +57,7 @@ function takeJoin(stream: TokenStream): JoinStep | null {
     stream.reset(start)
     return null
   }
-  const step = { isOuter, table: parseQualifiedName(stream, "table"), alias: takeAlias(stream) }
+  const step = { isOuter, ...parseTable(), alias: takeAlias(stream) }
   if (stream.isSql && stream.takeWord("using")) {
     stream.expectSymbol("(")
     const using = stream.list(() => stream.identifier())
@@ -107,8 +123,8 @@ const SQL_ADVICE: Advice = [
   [/ with \w+ as \( select /, "Materialized views cannot name a query with WITH: write FROM (SELECT ...) AS name"],
   [/ union all /, "A union is written SELECT ... UNION ALL SELECT ... [PRIMARY KEY (...)], with one key at its end"],
   [
-    /(?<! from) \( select | \)( \w+){0,4} join /,
-    "A subquery in a materialized view must be all of FROM: make it a view of its own and select from that, or use JOIN",
+    /(?<! (from|join|all|as)) \( select /,
+    "A subquery in a materialized view must be in FROM or JOIN: make it a view of its own and select from that, or use JOIN",
   ],
   [
     /(?<! (row_number|rank|dense_rank) \( )\) over /,

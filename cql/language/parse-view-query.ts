@@ -2,7 +2,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { Selector, TableName } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
-import { parseFrom, parseQualifiedColumn, takeLastAlias } from "./parse-joins.ts"
+import { parseFrom, parseQualifiedColumn, takeJoins, takeLastAlias } from "./parse-joins.ts"
 import { parseWhere } from "./parse-relations.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { parseHaving, takeClause } from "./parse-select.ts"
@@ -32,7 +32,9 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
   const { starred, ...selection } = parseSelectList(stream)
   stream.expectWord("from")
   const from: From =
-    stream.isSql && stream.isSymbol("(") ? parseSubquery(stream) : (parseUnnestedFrom(stream) ?? parseFrom(stream))
+    stream.isSql && stream.isSymbol("(")
+      ? parseFromSubquery(stream)
+      : (parseUnnestedFrom(stream) ?? parseFrom(stream, parseSubquery))
   if (starred !== null && from.join === undefined && starred !== (from.alias ?? from.baseTable.name))
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
@@ -51,10 +53,8 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
 /** Returns the tables and views that a query and its subqueries select from. */
 export function tablesIn({ subquery, baseTable, join, unionAll }: ViewQuery): TableName[] {
   if (unionAll !== undefined) return unionAll.flatMap(tablesIn)
-  return [
-    ...(subquery === undefined ? [baseTable] : tablesIn(subquery)),
-    ...(join?.steps ?? []).map(({ table }) => table),
-  ]
+  const sources = [{ table: baseTable, subquery: subquery ?? join?.leftSubquery }, ...(join?.steps ?? [])]
+  return sources.flatMap((each) => (each.subquery === undefined ? each.table : tablesIn(each.subquery)))
 }
 
 /** SELECT DISTINCT is a GROUP BY of everything that is selected. */
@@ -105,11 +105,20 @@ function parseSqlSelector(stream: TokenStream): Selector {
   return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : selectable.name.name }
 }
 
-function parseSubquery(stream: TokenStream): From {
+function parseFromSubquery(stream: TokenStream): From {
+  const subquery = parseSubquery(stream)
+  const { baseTable } = subquery
+  const named = takeLastAlias(stream)
+  const steps = takeJoins(stream, parseSubquery)
+  if (steps.length === 0) return { baseTable, subquery, ...named }
+  return { baseTable, join: { leftAlias: named.alias ?? null, leftSubquery: subquery, steps } }
+}
+
+function parseSubquery(stream: TokenStream): ViewQuery {
   stream.expectSymbol("(")
   stream.enter()
   const subquery = parseViewQuery(stream)
   stream.leave()
   stream.expectSymbol(")")
-  return { baseTable: subquery.baseTable, subquery, ...takeLastAlias(stream) }
+  return subquery
 }

@@ -37,19 +37,21 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
   const properties = stream.isSql ? parseRefreshClauses(stream) : []
   stream.expectWord("as")
+  const start = stream.at
   const query = parseViewQuery(stream)
   const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
   const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
+  const text = stream.isSql || query.join !== undefined ? { queryText: stream.sourceSince(start) } : {}
   const options = parseTableProperties(stream, parseName)
   for (const property of options.properties) addProperty(properties, property)
   // Check for the end here rather than in parse.ts, so that an error about trailing tokens also gets advice
   // (`withAdvice`).
   stream.expectEnd()
   const grammar = stream.isSql ? { isSql: true as const } : {}
-  return { kind: "createView", view, ifNotExists, ...grammar, ...query, primaryKey, ...options, properties }
+  return { kind: "createView", view, ifNotExists, ...grammar, ...query, ...text, primaryKey, ...options, properties }
 }
 
 /** Without the SQL grammar, only these views may omit their PRIMARY KEY. */

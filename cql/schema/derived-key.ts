@@ -40,7 +40,8 @@ export function needsKey({ primaryKey, groupBy, having, selectors }: CreateViewS
 /** Returns an unused name for an added column, and adds it to `taken`. */
 export function takeName(column: string, table: string, taken: Set<string>): string {
   let name = column
-  while (taken.has(name)) name = `${table}_${name}`
+  // The name of a hidden view must not show.
+  while (taken.has(name)) name = `${/\$\d+$/.test(table) ? "subquery" : table}_${name}`
   taken.add(name)
   return name
 }

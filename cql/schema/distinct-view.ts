@@ -6,7 +6,7 @@
 // argument is null.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
 import type { CreateViewStatement, ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../language/conditions.ts"
@@ -67,7 +67,7 @@ export function refuseDistinctOverJoin({ join, selectors, having = [] }: ViewQue
   ]
   const call = expressions.flatMap(nodesIn).find(isDistinctCall)
   if (call === undefined) return
-  throw new InvalidRequestError(
+  throw new NeedsStageError(
     `A materialized view cannot compute ${expressionCql(call)} over a join: ` +
       "compute it in a view of the argument's table, grouped by the joined column",
   )

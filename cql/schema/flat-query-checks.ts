@@ -1,5 +1,5 @@
 // Decides which view definitions go through flat-query.ts, and rejects those that it cannot express.
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
 import type { ViewQuery } from "../language/ast-schema.ts"
 import { nodesIn } from "../select/expression-tree.ts"
 import { hasAggregate } from "../select/select-having.ts"
@@ -14,14 +14,10 @@ export function checkFlattenable(query: ViewQuery): void {
   const levels = levelsOf(query)
   for (const level of levels) checkOrderAndLimit(level)
   if (!levels.some(aggregates)) return
-  if (levels.some(ranks))
-    throw new InvalidRequestError(
-      "A materialized view cannot combine a ranking with aggregates: create it without the ranking, and read it with ORDER BY and LIMIT",
-    )
+  if (levels.length > 1 || ranks(query))
+    throw new NeedsStageError("The aggregates of this query need a view of their own: create it, and select from it")
   throw new InvalidRequestError(
-    levels.length > 1
-      ? "A materialized view cannot combine a subquery with aggregates: write one SELECT"
-      : "A materialized view with aggregates cannot select both * and other columns: list the columns",
+    "A materialized view with aggregates cannot select both * and other columns: list the columns",
   )
 }
 

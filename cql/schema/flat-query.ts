@@ -5,7 +5,7 @@
 import { pushAll } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
 import type { ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable, Window } from "../language/ast-terms.ts"
 import { conditionOf, conjunctsOf, withoutParentheses } from "../language/conditions.ts"
@@ -191,7 +191,7 @@ class QueryLevel {
 }
 
 function twoRankings(): InvalidRequestError {
-  return new InvalidRequestError(
+  return new NeedsStageError(
     "A materialized view can rank its rows only once: keep one of DISTINCT ON, LIMIT and the ranking functions, " +
       "and use LIMIT when reading, or create a view for each ranking",
   )

@@ -4,8 +4,8 @@
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ViewDescriptor, ViewGroups } from "../../data/schema.ts"
 import { rowsTable } from "../../data/shown-table.ts"
-import { InvalidRequestError } from "../errors.ts"
-import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
+import type { CreateViewStatement, PrimaryKeyDefinition, ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { parseHaving } from "../language/parse-select.ts"
@@ -76,7 +76,7 @@ function selectList({ selectors, view }: CreateViewStatement, scope: JoinScope):
 }
 
 /** Returns the terms of GROUP BY by their names in the view, and adds the unselected ones to `shown`. */
-function groupTerms({ groupBy }: CreateViewStatement, scope: JoinScope, shown: JoinSelection): Map<string, Selectable> {
+export function groupTerms({ groupBy }: ViewQuery, scope: JoinScope, shown: JoinSelection): Map<string, Selectable> {
   const selected = [...shown.columns.keys()]
   const nameOf = (node: Selectable): string => {
     if (node.kind === "column" && selected.includes(node.name)) return node.name
@@ -107,14 +107,14 @@ function groupKey(
       for (const name of primaryKey.clustering) prefix.add(expressionCql(term(name)))
       if (!names.some((name) => prefix.addClustering(term(name)))) return primaryKey
     }
-    throw new InvalidRequestError(
+    throw new NeedsStageError(
       `The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY, ` +
         `with the join key (${prefix.keyText}) as the partition key: remove the clause`,
     )
   }
   const partitionKey = names.filter((name) => prefix.addJoinKey(term(name)))
   if (partitionKey.length === 0)
-    throw new InvalidRequestError(
+    throw new NeedsStageError(
       `A materialized view can aggregate a join only by its join key: add ${prefix.keyText} to GROUP BY, and total the groups when reading`,
     )
   // The tables' key columns are added first, because they may determine other terms.
@@ -126,7 +126,7 @@ function groupKey(
 }
 
 /** Outside an aggregate, a name refers to the select list first. */
-function havingConditions({ having = [] }: CreateViewStatement, scope: JoinScope, shown: JoinSelection): Selectable[] {
+export function havingConditions({ having = [] }: ViewQuery, scope: JoinScope, shown: JoinSelection): Selectable[] {
   let length = 0
   return having.map(({ text }) =>
     qualifyWith(parseExpression(text), scope, (node) => {
@@ -140,7 +140,7 @@ function havingConditions({ having = [] }: CreateViewStatement, scope: JoinScope
 }
 
 /** Parses the conditions from the text that is stored, so that they are validated as they will be read. */
-function storedHaving(conditions: readonly Selectable[]): Pick<CreateViewStatement, "having"> {
+export function storedHaving(conditions: readonly Selectable[]): Pick<CreateViewStatement, "having"> {
   if (conditions.length === 0) return {}
   return parseCqlOrSql(`HAVING ${conditions.map(expressionCql).join(" AND ")}`, (stream) => {
     const having = parseHaving(stream)

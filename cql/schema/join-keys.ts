@@ -1,7 +1,7 @@
 // Finds the keys of a join: the values that its equalities require to be the same in every table. Only those can
 // partition all sides alike. All other conditions are tested on rows (join-where.ts).
 import { typeName } from "../../data/types/type-name.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../language/conditions.ts"
@@ -117,7 +117,7 @@ function withEquality(
 }
 
 /** Returns the operands of an equality between two sides, in the order of FROM, or null for any other condition. */
-function operandsOf(conjunct: Selectable, scope: JoinScope): [Operand, Operand] | null {
+export function operandsOf(conjunct: Selectable, scope: JoinScope): [Operand, Operand] | null {
   if (conjunct.kind !== "sql" || conjunct.operator !== "=") return null
   const [a, b] = conjunct.operands.map(withoutParentheses).flatMap((node) => {
     const [side, other] = scope.sidesOf(node)
@@ -141,14 +141,14 @@ function noCommonKey(on: readonly Selectable[], sets: readonly EqualOperands[], 
       `Joined columns must be of the same type, not ${first} and ${second} (got ${qualifiedCql(conjunct)}): convert one with CAST`,
     )
   }
-  const joined = new Set(sets.flatMap(({ operands }) => operands.map(({ side }) => side)))
+  const joined = new Set(on.flatMap((conjunct) => operandsOf(conjunct, scope) ?? []).map(({ side }) => side))
   const alone = scope.aliases.findLast((_, side) => !joined.has(side))
   if (alone !== undefined)
     return new InvalidRequestError(
       `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND`,
     )
   const found = sets.map(({ operands }) => operands.map(({ text }) => text).join(" = ")).join("; ")
-  return new InvalidRequestError(
+  return new NeedsStageError(
     `A materialized view cannot join tables on different keys (got ${found}): create a view for each key`,
   )
 }

@@ -5,7 +5,7 @@
 // DETERMINES has one value for all rows with that prefix. It needs no place in the key, and so may be null.
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { NeedsStageError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { checkedType } from "../select/computation.ts"
@@ -88,7 +88,7 @@ export class JoinPrefix {
     for (const term of terms.toReversed()) {
       const [side, text] = [this.sideOf(term), qualifiedCql(term)]
       const refuse = (reason: string): never => {
-        throw new InvalidRequestError(`A materialized view cannot ${verb} a join by ${text}, ${reason}`)
+        throw new NeedsStageError(`A materialized view cannot ${verb} a join by ${text}, ${reason}`)
       }
       if (columnsIn(term).some((name) => scope.named(name).side !== side))
         refuse(`which is computed from several tables: ${verb} by columns of one table`)

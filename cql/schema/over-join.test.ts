@@ -59,9 +59,6 @@ test.each([
 })
 
 test.each([
-  [`SELECT count(*) ${JOIN}`, "add c.id to GROUP BY", COUNTED],
-  [`SELECT count(*) ${JOIN} GROUP BY name`, "add c.id to GROUP BY", `${COUNTED}, name`],
-  [`SELECT count(*) ${LOOKUP} GROUP BY c.id`, "add o.customer", `SELECT count(*) ${LOOKUP} GROUP BY c.id, o.customer`],
   [`${COUNTED} HAVING total > 1`, "o.total must be in the GROUP BY", `${COUNTED}, total HAVING total > 1`],
   [
     `SELECT name ${LOOKUP} AND total > rate GROUP BY customer`,
@@ -79,9 +76,7 @@ test.each([
     "SELECT count(*) FROM o JOIN c ON rate = total GROUP BY rate, price",
   ],
   [`${COUNTED}, total * rate`, "group by columns of one table", `${COUNTED}, total`],
-  [`${COUNTED}, k`, "write coalesce(o.k, o.k)", `${COUNTED}, coalesce(o.k, o.k)`],
-  [`${COUNTED}, total PRIMARY KEY (id)`, "remove the clause", `${COUNTED}, total`],
-  [`${COUNTED}, total PRIMARY KEY (total, id)`, "remove the clause", `${COUNTED}, total`],
+  [`${COUNTED}, total PRIMARY KEY (id)`, "columns of its GROUP BY", `${COUNTED}, total`],
   [`${COUNTED}, 1`, "Aggregate functions", COUNTED],
   [`${COUNTED}, 2`, "position 2", COUNTED],
   [`${COUNTED} HAVING count(*) > ?`, "Bind variables", COUNTED],

@@ -3,7 +3,7 @@
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor, ViewDescriptor, ViewJoin, WrittenView } from "../../data/schema.ts"
 import { rowsTable } from "../../data/shown-table.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { NeedsStageError } from "../errors.ts"
 import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import { relationsOf } from "../language/conditions.ts"
 import { checkedType } from "../select/computation.ts"
@@ -74,7 +74,7 @@ function addKey(
     if (node.kind !== "column") checkedType(node, scope.both, [])
   const partitionKey = partitionBy.filter((node) => prefix.addJoinKey(node)).map((node) => rows.select(node))
   if (partitionKey.length === 0 || partitionBy.some((node) => prefix.addClustering(node)))
-    throw new InvalidRequestError(
+    throw new NeedsStageError(
       "A materialized view can rank a join only within its join key: " +
         `write PARTITION BY ${prefix.keyText} or DISTINCT ON (${prefix.keyText})`,
     )

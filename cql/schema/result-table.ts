@@ -14,7 +14,7 @@ import { rowsTable, shownTable } from "../../data/shown-table.ts"
 import { shownName } from "../../data/stages.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { UnstorableResultError } from "../errors.ts"
 import { columnsIn, parseExpression } from "../select/expression-tree.ts"
 import { freeze } from "../values/types.ts"
 import { storedParts } from "./view-dependencies.ts"
@@ -36,7 +36,7 @@ export function resultTable(
   const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(source)
   if (obstacle !== null) {
     const what = source.name === shownName(source) ? `'${source.name}', which` : "an intermediate result that"
-    throw new InvalidRequestError(`Cannot create a materialized view on ${what} ${obstacle}`)
+    throw new UnstorableResultError(`Cannot create a materialized view on ${what} ${obstacle}`)
   }
   const columns = resultColumns(keyspace, source)
   return {

@@ -14,7 +14,7 @@ import type {
   WrittenView,
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import { InvalidRequestError, RequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError, RequestError } from "../errors.ts"
 import type { CreateViewStatement, ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
@@ -195,7 +195,7 @@ function withCorrection(build: () => CompiledView, advise: () => string): Compil
   try {
     return build()
   } catch (error) {
-    if (!(error instanceof InvalidRequestError)) throw error
+    if (!(error instanceof InvalidRequestError) || error instanceof NeedsStageError) throw error
     const sentences = error.message.split(". Try: ", 1)
     try {
       sentences.push(advise())

@@ -154,7 +154,7 @@ function mayBeNull({ kind, id, computed }: ColumnSchema, { view }: TableSchema):
   return !inputs.every((input) => isElement(input) || view.filters.some(({ column }) => column === input))
 }
 
-function nullWarning(view: string, column: string, detail: string): string {
+export function nullWarning(view: string, column: string, detail: string): string {
   return (
     `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. ` +
     `Store a placeholder value to include them, or write WHERE ${column} IS NOT NULL to confirm`
@@ -166,20 +166,39 @@ function nullWarning(view: string, column: string, detail: string): string {
  * common among dates.
  */
 function floorWarnings({ statement, from, keys, schema }: GroupedView, textOf = expressionCql): string[] {
-  return [...keys.values()].flatMap(nodesIn).flatMap((node) => {
+  return earlyDateWarnings([...keys.values()], { ...from, name: statement.view.name }, schema, textOf)
+}
+
+/** `view` has the view's name, and the columns that the keys read. */
+export function earlyDateWarnings(
+  keys: readonly Selectable[],
+  view: TableSchema,
+  schema: Schema,
+  textOf: typeof expressionCql,
+): string[] {
+  return keys.flatMap(nodesIn).flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "floor" || node.arguments.length !== 2) return []
-    if (typeOf(node, from, schema) !== "date") return []
+    if (typeOf(node, view, schema) !== "date") return []
     const started = `floor(${node.arguments.map(textOf).join(", ")}, '1900-01-01')`
     return [
-      `Materialized view '${statement.view.name}' leaves out dates before 1970, ` +
+      `Materialized view '${view.name}' leaves out dates before 1970, ` +
         `for which ${textOf(node)} fails. Write an earlier start: ${started}`,
     ]
   })
 }
 
 function sumWarnings({ view, schema }: GroupedView, textOf = expressionCql): string[] {
+  return overflowWarnings([...groupsDefinition(view).nodes], view, schema, textOf)
+}
+
+export function overflowWarnings(
+  nodes: readonly Selectable[],
+  view: TableSchema,
+  schema: Schema,
+  textOf: typeof expressionCql,
+): string[] {
   const isNarrow = (node: Selectable): boolean => NARROW_INTEGERS.has(typeOf(node, view, schema))
-  return [...groupsDefinition(view).nodes].flatMap((node) => {
+  return nodes.flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "sum" || !isNativeAggregate(node)) return []
     const argument = node.arguments[0] as Selectable
     const type = typeOf(node, view, schema)

@@ -58,6 +58,7 @@ import { type FlatView, flatView } from "./ranked-view.ts"
 import { unnestedView } from "./unnested-view.ts"
 import { withDerivedJoinKey, withoutJoinStar } from "./join-shorthands.ts"
 import { type CompiledView, type UnionContext, involvesUnion, unionView } from "./union-view.ts"
+import { addInStages } from "./split-query.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -81,7 +82,6 @@ export function createView(
 ): SchemaPlan["transform"] {
   if (statement.compactStorage)
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
-  refuseDistinctOverJoin(statement)
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   const name = statement.view.name
   if (tablesIn(statement).some((table) => (table.keyspace ?? keyspaceName) !== keyspaceName)) {
@@ -119,7 +119,8 @@ export function createView(
         }),
     })
     if (functions.hasViewExtensions === true) for (const table of tablesIn(statement)) draft.source(table.name)
-    draft.add(statement)
+    if (functions.hasViewExtensions === true) addInStages(draft, statement)
+    else draft.add(statement)
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
@@ -134,6 +135,7 @@ function compiledStep(
   input: Pick<ViewInput, "scope" | "id" | "newUuid">,
 ): CompiledView {
   const { schema, functions } = input.scope
+  refuseDistinctOverJoin(statement)
   const named = (name: string): TableDescriptor => selectedFrom(keyspace, name, functions)
   const compile: UnionContext["compile"] = (query, from, within, id) =>
     compiledView(query, from, within, { ...input, id })

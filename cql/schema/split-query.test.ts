@@ -1,0 +1,70 @@
+import { beforeEach, expect, test } from "vitest"
+import { createViewText } from "../describe/create-text-tables.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
+
+const SOLD = "FROM o JOIN p ON o.product = p.id"
+const STAR = `${SOLD} JOIN c ON o.customer = c.id`
+
+let sandbox: SchemaSandbox
+beforeEach(() => {
+  sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE o (id int PRIMARY KEY, product int, customer int, n int, x double)")
+  sandbox.run("CREATE TABLE p (id int PRIMARY KEY, category text, price decimal, maker int)")
+  sandbox.run("CREATE TABLE c (id int PRIMARY KEY, name text)")
+})
+
+const create = (query: string): ReturnType<SchemaSandbox["run"]> =>
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query}`)
+
+test.each(["count(*)", "sum(x)", "avg(n)", "stddev(x)", "sum(n * price)", "sum(price)", "max_by(x, n)", "min(price)"])(
+  "facts are aggregated before the join for %s",
+  (aggregate) => {
+    create(`SELECT category, ${aggregate} ${SOLD} WHERE n > 0 GROUP BY category`)
+    const { view } = sandbox.table("v$1")
+    expect([view?.baseTable, view?.join, view?.groups?.columns[0]?.name]).toEqual([
+      sandbox.table("o").id,
+      undefined,
+      "product",
+    ])
+  },
+)
+
+test.each([
+  `SELECT category, name, avg(x) ${STAR} GROUP BY category, name`,
+  `SELECT name, category ${STAR}`,
+  `SELECT o.id, name, category ${STAR} PRIMARY KEY (id, customer, product)`,
+  `SELECT category ${SOLD} GROUP BY category ORDER BY sum(x) DESC LIMIT 3`,
+  "SELECT * FROM (SELECT * FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
+  "SELECT o.id, s.name FROM o LEFT JOIN (SELECT p.id, c.name FROM p LEFT JOIN c ON p.maker = c.id) s ON o.product = s.id",
+])("DESCRIBE prints the query, and recreates the view: %s", (query) => {
+  const described = (): string => {
+    const view = sandbox.schema.tableById(sandbox.table("v").id)!
+    return createViewText(view, view, false)
+  }
+  create(query)
+  const text = described()
+  expect(text).toContain(query)
+  expect(text).not.toContain("$")
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  sandbox.run(text)
+  expect(described()).toBe(text)
+})
+
+test("warnings are about the query as written", () => {
+  expect(create(`SELECT category, count(*), sum(n) ${SOLD} GROUP BY category`).warnings).toEqual([
+    expect.stringContaining("WHERE p.category IS NOT NULL"),
+    expect.stringContaining("sum(CAST(o.n AS bigint))"),
+  ])
+})
+
+test.each([
+  [`SELECT category, x, count(*) ${SOLD} GROUP BY category`, "o.x must be in the GROUP BY"],
+  [`SELECT category, sum(nope) ${SOLD} GROUP BY category`, "Undefined column name nope"],
+  [`SELECT n, "sum$merge"(0x00, x) FROM o GROUP BY n`, "Unknown function"],
+  ["SELECT name FROM o LEFT JOIN p ON o.product = p.id LEFT JOIN c ON p.maker = c.id", "cannot LEFT JOIN on p.maker"],
+  ["SELECT name FROM c, p, o WHERE o.product = p.id AND o.customer = c.id", "change the order of the tables"],
+])("%s is refused", (query, message) => {
+  expect(() => create(query)).toThrow(message)
+})
