@@ -15,6 +15,12 @@ export const QUERIES: Readonly<Record<string, string>> = {
   q2: "SELECT id, auction, price FROM bids WHERE auction / 123 * 123 = auction",
   q3: `SELECT seller, a.id auction, name, city, state FROM people p, auctions a
     WHERE seller = p.id AND category = 10 AND (state = 'CA' OR state = 'ID' OR state = 'OR')`,
+  q4: `SELECT category, avg(price) average FROM (${WINNERS}) GROUP BY 1`,
+  q5: `WITH counted AS (SELECT (at / 2000 - column1) * 2000 window_start, auction, count(*) bids
+      FROM bids, (VALUES (0), (1), (2), (3), (4)) GROUP BY 1, 2)
+    SELECT * FROM counted WHERE (window_start, bids) IN (SELECT window_start, max(bids) FROM counted GROUP BY 1)`,
+  q6: `WITH sales AS (${WINNERS}) SELECT seller, avg(price) average FROM sales s
+    WHERE id IN (SELECT id FROM sales WHERE seller = s.seller ORDER BY -expires, id LIMIT 10) GROUP BY 1`,
   q7: `SELECT at - at % 10000 window_start, ${BID}, at, extra FROM bids
     WHERE (at / 10000, price) IN (SELECT at / 10000, max(price) FROM bids GROUP BY 1)`,
   q8: `SELECT id, name, at - at % 10000 window_start FROM people

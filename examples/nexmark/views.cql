@@ -18,6 +18,33 @@ CREATE MATERIALIZED VIEW q3 AS
   FROM auctions a JOIN people p ON p.id = a.seller
   WHERE a.seller IS NOT NULL AND a.category = 10 AND p.state IN ('OR', 'ID', 'CA');
 
+-- The average winning price in each category.
+CREATE MATERIALIZED VIEW q4 AS
+  SELECT category, avg(CAST(price AS double)) AS average
+  FROM (
+    SELECT a.id, a.category, max(b.price) AS price
+    FROM auctions a JOIN bids b ON b.auction = a.id AND b.at BETWEEN a.at AND a.expires
+    WHERE b.auction IS NOT NULL GROUP BY a.id, a.category)
+  WHERE category IS NOT NULL GROUP BY category;
+
+-- The auctions with the most bids in each window of 10 seconds. A window starts every 2 seconds.
+CREATE MATERIALIZED VIEW q5 AS
+  SELECT window_start, auction, count(*) AS bids
+  FROM hop(bids, at, 2s, 10s) WHERE auction IS NOT NULL GROUP BY window_start, auction
+  QUALIFY rank() OVER (PARTITION BY window_start ORDER BY count(*) DESC) = 1;
+
+-- The average winning price of each seller's last 10 sales.
+CREATE MATERIALIZED VIEW q6 AS
+  SELECT seller, avg(CAST(price AS double)) AS average
+  FROM (
+    SELECT * FROM (
+      SELECT a.id, a.seller, a.expires, max(b.price) AS price
+      FROM auctions a JOIN bids b ON b.auction = a.id AND b.at BETWEEN a.at AND a.expires
+      WHERE b.auction IS NOT NULL GROUP BY a.id, a.seller, a.expires)
+    WHERE seller IS NOT NULL AND expires IS NOT NULL
+    QUALIFY row_number() OVER (PARTITION BY seller ORDER BY expires DESC) <= 10)
+  GROUP BY seller;
+
 -- The highest bids in each window of 10 seconds.
 CREATE MATERIALIZED VIEW q7 AS
   SELECT window_start, id, auction, bidder, price, at, extra
