@@ -17,6 +17,9 @@ const EXPECTED = {
   hourly: [15, 30, 45, 60].map((minutes) => ({ window_start: Date.UTC(2026, 4, 1, 9, minutes), count: 1 })),
   order_details: [{ id: 1, category: "fruit" }],
   timeline: [{ customer: 7, kind: "order" }],
+  spending: [{ customer: 7, spent: 12.5 }],
+  best_customers: [{ customer: 7, spent: 12.5 }],
+  by_category: [{ category: "fruit", revenue: 12.5 }],
 }
 
 test("the guide's statements work in order", async () => {
