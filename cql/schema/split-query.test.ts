@@ -36,6 +36,7 @@ test.each([
   `SELECT name, category ${STAR}`,
   `SELECT o.id, name, category ${STAR} PRIMARY KEY (id, customer, product)`,
   `SELECT category ${SOLD} GROUP BY category ORDER BY sum(x) DESC LIMIT 3`,
+  "SELECT n, count(*) FROM (SELECT n, rank() OVER (ORDER BY x) AS r FROM o) s WHERE s.r < 9 GROUP BY n",
   "SELECT * FROM (SELECT * FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
   "SELECT o.id, s.name FROM o LEFT JOIN (SELECT p.id, c.name FROM p LEFT JOIN c ON p.maker = c.id) s ON o.product = s.id",
 ])("DESCRIBE prints the query, and recreates the view: %s", (query) => {

@@ -125,7 +125,7 @@ class QuerySplitter implements Stages {
         aggregates(level) ||
         (ranks(level) && levelsOf(subquery).some(ranks)) ||
         (aggregates(subquery) && !ranks(subquery))
-      if (isBoundary) return replacing(at, { ...outer, baseTable: this.store(subquery) })
+      if (isBoundary) return replacing(at, this.#overStored(outer, subquery))
     }
     const innermost = levels.at(-1) as ViewQuery
     if (innermost.join === undefined) return null
@@ -142,6 +142,22 @@ class QuerySplitter implements Stages {
     const rest = needsRows ? overStoredJoin(withPartialAggregates(join, this), this) : overStoredPrefix(join, this)
     this.#hasWarned = !isRanked
     return { ...replacing(levels.length - 1, rest), ...(levels.length === 1 ? join.key : {}) }
+  }
+
+  /** WHERE may have the limit of the subquery's ranking, and is then stored with it. */
+  #overStored(outer: ViewQuery, subquery: ViewQuery): ViewQuery {
+    if (aggregates(subquery) ? !ranks(subquery) : !levelsOf(subquery).some(ranks))
+      return { ...outer, baseTable: this.store(subquery) }
+    const { baseTable, where, alias } = outer
+    const filtered = {
+      selectors: null,
+      baseTable,
+      subquery,
+      where,
+      groupBy: [],
+      ...(alias === undefined ? {} : { alias }),
+    }
+    return { ...outer, baseTable: this.store(filtered) }
   }
 
   #withoutJoinedSubqueries<Query extends ViewQuery>(query: Query): Query {
