@@ -9,6 +9,11 @@ const statements = [`CREATE KEYSPACE app WITH ${REPLICATION}`, "CREATE TABLE app
 describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
   const ui = useConsole({ panel: "traffic", statements })
   const click = (name: string): Promise<void> => ui.page.getByRole("button", { name }).click()
+  /** Waits for the button, because the charts may still show the requests of an earlier test. */
+  const startWorkload = async (): Promise<void> => {
+    await click("Start sample workload")
+    await ui.page.getByRole("button", { name: "Stop sample workload" }).waitFor()
+  }
   /** Waits until a chart's legend has a matching entry. */
   const shows = (name: string, hasText: RegExp): Promise<void> =>
     ui.page.getByRole("figure", { name }).locator("li", { hasText }).first().waitFor({ timeout: 60_000 })
@@ -31,7 +36,7 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
   })
 
   test("a partition under the workload shows as errors, hints and view lag, which end when it heals", async () => {
-    await click("Start sample workload")
+    await startWorkload()
     await shows("Throughput", /reads [1-9]/)
     await shows("Throughput", /writes [1-9]/)
     await shows("Latency", /p99 [\d.]+ m?s/)
@@ -84,7 +89,7 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
 
   test("the workload uses the selected level, and reconnects to a restarted node", async () => {
     await ui.page.getByLabel("Workload consistency").selectOption("ALL")
-    await click("Start sample workload")
+    await startWorkload()
     await shows("Throughput", /writes [1-9]/)
     await ui.control("POST", "/nodes/node1/kill")
     await shows("Errors", /Unavailable [1-9]/)
@@ -94,12 +99,10 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
   })
 
   test("the workload stops when its keyspace is dropped, and with the cluster", async () => {
-    await click("Start sample workload")
-    await ui.page.getByRole("button", { name: "Stop sample workload" }).waitFor()
+    await startWorkload()
     await ui.execute("DROP KEYSPACE belvedere_sample")
     await ui.page.locator("#events").getByText("sample workload stopped: ").waitFor()
-    await click("Start sample workload")
-    await ui.page.getByRole("button", { name: "Stop sample workload" }).waitFor()
+    await startWorkload()
     ui.launched.process.kill("SIGTERM")
     expect(await ui.launched.exit).toBe(0)
     await ui.page.getByText("no node responds").waitFor()
