@@ -5,46 +5,39 @@
 //    separate cache, and are recompiled when the schema has changed.
 // 2. A write is encoded into one shared buffer and passed to the coordinator, which copies what it must keep. A pooled
 //    WriteRun sends the response. On a single node, both happen before the call returns.
-// 3. A read is a loop of read commands (ReadRun).
+// 3. A read is a loop of read commands (read-execution.ts).
 // 4. Plain reads and writes avoid promises. Schema statements, TRUNCATE, conditional updates, writes that read first
 //    and traced requests may use them.
 import { InvalidRequestError } from "../../cql/errors.ts"
-import type { CasPlan, DirectSelect, Prepared, ReadPlan, RolePlan } from "../../cql/plan.ts"
+import type { CasPlan, Prepared, RolePlan } from "../../cql/plan.ts"
 import type { BatchEntry, BatchType, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import type { ConditionalEntry } from "../../cql/writes/cas-plan.ts"
 import type { TableId } from "../../data/schema.ts"
-import type { Buffer } from "../../runtime/pure.ts"
 import { Access } from "./access.ts"
 import { type Audit, categoryOf } from "./audit.ts"
 import { BatchWriter } from "./batch.ts"
-import { validateForRead, validateForWrite } from "../cluster/consistency.ts"
+import { validateForWrite } from "../cluster/consistency.ts"
 import { RequestGuardrails } from "../guardrails/request-guardrails.ts"
-import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
 import type { Executor } from "./schema-barrier.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
-import { copyOptions } from "./prior-reads.ts"
 import { executeDescribe } from "./describe-execution.ts"
 import { executeExplain } from "./explain-execution.ts"
 import { noteInvalidQuery, refuseBatchPiece } from "../explain/split-batch.ts"
-import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
+import { RequestLatencies } from "../requests/request-latencies.ts"
 import { executeRoleStatement } from "./role-execution.ts"
 import { executeSchema, executeTruncate } from "./schema-execution.ts"
-import { ReadRun } from "./statement-runs.ts"
-import { SubscribeExecution } from "./subscribe-execution.ts"
 import { type TraceSession, Tracing } from "./tracing.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
-import { ReadPlans } from "./read-plans.ts"
-import { chooseRewrite } from "./rewrite-choice.ts"
-import { CheckedRead } from "../views/scrub/checked-read.ts"
 import { executeViewJob } from "./view-execution.ts"
 import { ViewReads } from "./view-reads.ts"
-import { finishAsync, replyOnFailure } from "./async-replies.ts"
+import { finishAsync } from "./async-replies.ts"
 import { BatchExecution } from "./batch-execution.ts"
 import { ConditionalExecution } from "./conditional-execution.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { RequestClock } from "./request-clock.ts"
 import { WriteExecution } from "./write-execution.ts"
+import { ReadExecution } from "./read-execution.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -82,16 +75,12 @@ export class StatementExecutor implements Executor {
   audit: Audit | null = null
   /** Null if no guardrails are configured. */
   readonly #guardrails: RequestGuardrails | null
-  readonly #readPlans: ReadPlans
-  readonly #maskedPaging: MaskedPaging
   readonly #requestClock: RequestClock
+  readonly #reads: ReadExecution
   readonly #writes: WriteExecution
   readonly #conditionals: ConditionalExecution
   readonly #batchExecution: BatchExecution
-  readonly #readRuns: ReadRun[] = []
   readonly latencies: RequestLatencies
-  /** Created by the first SUBSCRIBE. */
-  #subscriptions: SubscribeExecution | null = null
   #preparedExecuted = 0
   #regularExecuted = 0
 
@@ -109,11 +98,17 @@ export class StatementExecutor implements Executor {
     this.#viewReads = new ViewReads(metadata, clock)
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
-    this.#readPlans = new ReadPlans(deps, this.#access)
-    this.#maskedPaging = new MaskedPaging(deps, this.#access)
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
     this.#guardrails =
       deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
+    this.#reads = new ReadExecution(
+      deps,
+      this.#requestClock,
+      this.latencies,
+      this.#guardrails,
+      this.#access,
+      this.#viewReads,
+    )
     this.#writes = new WriteExecution(deps, this.#requestClock, this.latencies, this.#guardrails, this.#batches)
     this.#conditionals = new ConditionalExecution(
       deps,
@@ -160,13 +155,13 @@ export class StatementExecutor implements Executor {
       preparedEvicted: evicted,
       preparedExecuted: this.#preparedExecuted,
       regularExecuted: this.#regularExecuted,
-      subscriptions: this.#subscriptions?.queries.pending ?? 0,
-      subscriptionCacheBytes: this.#subscriptions?.queries.bytes ?? 0,
+      subscriptions: this.#reads.liveQueries?.pending ?? 0,
+      subscriptionCacheBytes: this.#reads.liveQueries?.bytes ?? 0,
     }
   }
 
   stop(): void {
-    this.#subscriptions?.queries.stop()
+    this.#reads.liveQueries?.stop()
   }
 
   /** The probability, from 0 to 1, of tracing a request whose client did not ask for a trace. */
@@ -324,24 +319,11 @@ export class StatementExecutor implements Executor {
       case "write":
         this.#writes.write(plan, options, reply, session)
         return
-      case "read": {
-        if (plan.subscription !== undefined) {
-          this.#subscribe(statement, options, reply, resultMetadataId)
-          break
-        }
-        if (!this.#maskedPaging.appliesTo(prepared.needs, options)) {
-          return this.#select(statement, plan, options, reply, resultMetadataId, session)
-        }
-        const waiting = this.#maskedPaging.run(
-          plan,
-          prepared.needs,
-          options,
-          reply,
-          this.#selectCallback(statement, plan, resultMetadataId, session),
-        )
-        if (waiting !== null) replyOnFailure(waiting, reply, session)
-        return
-      }
+      case "read":
+        if (plan.subscription === undefined)
+          return this.#reads.select(statement, plan, options, reply, resultMetadataId, session)
+        this.#reads.subscribe(statement, options, reply, resultMetadataId)
+        break
       case "cas":
         finishAsync(this.#conditional(plan, options, reply), reply, session)
         return
@@ -395,120 +377,6 @@ export class StatementExecutor implements Executor {
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
     this.#guardrails?.statement(prepared, options, reply)
-  }
-
-  #select(
-    statement: CachedStatement,
-    plan: ReadPlan,
-    options: QueryOptions,
-    reply: Reply,
-    resultMetadataId: string | null,
-    session: TraceSession | null,
-  ): void {
-    const chosenPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
-    const viewPlan =
-      chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps.metadata.current(), session)
-    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
-    this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
-  }
-
-  /**
-   * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `#run` would make V8
-   * allocate the captured variables for every request.
-   */
-  #selectCallback(
-    statement: CachedStatement,
-    plan: ReadPlan,
-    id: string | null,
-    session: TraceSession | null,
-  ): PlainRead {
-    return (options, reply) => this.#select(statement, plan, options, reply, id, session)
-  }
-
-  #read(
-    requestedPlan: ReadPlan,
-    options: QueryOptions,
-    reply: Reply,
-    metadataChanged: boolean,
-    session: TraceSession | null,
-  ): void {
-    validateForRead(options.consistency)
-    const { table, checkedAgainst } = requestedPlan
-    let nowSeconds = this.#requestClock.nowSeconds(options)
-    if (table.view !== null) {
-      const buildWait = this.#viewReads.admit(table, options.consistency)
-      if (buildWait !== null)
-        return replyOnFailure(
-          buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),
-          reply,
-          session,
-        )
-      nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
-    }
-    const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
-    const direct = session === null && checkedAgainst === undefined ? plan.direct : null
-    if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
-    const select = plan.bind(options, nowSeconds)
-    const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.latencies)
-    run.table = plan.table.id
-    run.reply = reply
-    run.select = select
-    run.warnings = plan.warnings
-    run.session = session
-    run.consistency = options.consistency
-    run.skipMetadata = options.skipMetadata
-    run.metadataChanged = metadataChanged
-    if (checkedAgainst !== undefined) run.checked = new CheckedRead(this.#deps.coordinator, checkedAgainst)
-    run.run()
-  }
-
-  /**
-   * The fast path for local reads: rows are written from the store straight into the response frame. Returns false,
-   * with nothing sent, if the read needs the general path.
-   */
-  #readDirect(
-    select: DirectSelect,
-    options: QueryOptions,
-    nowSeconds: number,
-    reply: Reply,
-    metadataChanged: boolean,
-  ): boolean {
-    const { coordinator } = this.#deps
-    const begunMs = this.latencies.begin()
-    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds))
-      return false
-    const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
-    let pagingState: Buffer | null
-    try {
-      select.start(out)
-      if (!coordinator.readDirect(select, select)) {
-        reply.dropRows()
-        return false
-      }
-      pagingState = select.pagingState()
-    } catch (error) {
-      reply.dropRows()
-      throw error
-    }
-    reply.endRows(pagingState, select.count)
-    this.latencies.done(select.table.id, OPERATION.read, begunMs, reply.statement)
-    return true
-  }
-
-  #subscribe(
-    { prepared, resultMetadataId }: CachedStatement,
-    options: QueryOptions,
-    reply: Reply,
-    knownId: string | null,
-  ): void {
-    this.#subscriptions ??= new SubscribeExecution({
-      deps: this.#deps,
-      guardrails: this.#guardrails,
-      latencies: this.latencies,
-      readPlans: this.#readPlans,
-      viewReads: this.#viewReads,
-    })
-    this.#subscriptions.page(prepared, options, reply, knownId !== null && knownId !== resultMetadataId)
   }
 
   #conditional(plan: CasPlan, options: QueryOptions, reply: Reply): Promise<void> {

@@ -3,6 +3,9 @@
 import { InvalidRequestError } from "../errors.ts"
 import type { ComparisonOperator, InValues, Relation } from "./ast-relations.ts"
 import type { Selectable, SqlNode, SqlOperator, Term } from "./ast-terms.ts"
+import { isCqlTerm } from "./term-nodes.ts"
+
+export { isCqlTerm }
 
 /** For each comparison, the one that means the same with its operands swapped. */
 const MIRRORED = { "=": "=", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" } as const
@@ -73,34 +76,6 @@ export function conditionOf(relation: Relation): Selectable {
       return among({ kind: "tuple", elements: relation.columns.map(column) }, relation.values)
     case "customIndex":
       throw new InvalidRequestError("A custom index expression cannot be part of another expression")
-  }
-}
-
-/** Whether the node is valid where CQL expects a value: it has no columns and no SQL syntax. */
-export function isCqlTerm(node: Selectable): node is Term {
-  switch (node.kind) {
-    case "constant":
-    case "null":
-    case "marker":
-      return true
-    case "list":
-    case "set":
-    case "tuple":
-      return node.elements.every(isCqlTerm)
-    case "map":
-      return node.entries.every(({ key, value }) => isCqlTerm(key) && isCqlTerm(value))
-    case "udt":
-      return node.fields.every(({ value }) => isCqlTerm(value))
-    case "function":
-      return node.filter === undefined && node.arguments.every(isCqlTerm)
-    case "typeHint":
-    case "cast":
-    case "negation":
-      return isCqlTerm(node.operand)
-    case "arithmetic":
-      return isCqlTerm(node.left) && isCqlTerm(node.right)
-    default:
-      return false
   }
 }
 

@@ -6,9 +6,6 @@ import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { packCollection, sortedElements } from "../../data/types/collections.ts"
-import { packTuple } from "../../data/types/tuples.ts"
-import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { COUNT_ROWS } from "../functions/aggregates.ts"
 import { negate } from "../functions/arithmetic.ts"
@@ -17,7 +14,7 @@ import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../fu
 import { type NumericName, numericName } from "../values/numbers.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
-import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term, TypeHintNode } from "../language/ast-terms.ts"
+import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
 import type { BoundValues } from "../request.ts"
 import { nullOnFailure } from "./failing-expressions.ts"
@@ -25,9 +22,7 @@ import { elementExpression, fieldExpression, sliceExpression } from "./selectabl
 import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
-import { hintName, typedLiteral } from "./typed-literals.ts"
 import { maskArguments } from "../terms/masks.ts"
-import { freeze } from "../values/types.ts"
 import { functionSite, inferType, resolveTypeNode, testAssignment } from "../terms/test-assignment.ts"
 import { selectedText, termText } from "../terms/term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
@@ -44,6 +39,16 @@ import {
   withoutFilter,
 } from "./sql-expressions.ts"
 import { type OperandCompiler, peerOperands } from "./sql-operands.ts"
+import { isTerm } from "../language/term-nodes.ts"
+import {
+  elementsExpression,
+  mapsAsUdtLiterals,
+  tupleExpression,
+  typeHintExpression,
+  untypedError,
+} from "./selectable-literals.ts"
+
+export { isTerm }
 
 export class SelectableCompiler {
   readonly fetched: ColumnSchema[] = []
@@ -110,13 +115,14 @@ export class SelectableCompiler {
     return conditionExpression(node, this.#operandCompiler())
   }
 
-  #operandCompiler(): OperandCompiler {
+  /** `receiver` is the name that bind markers get. */
+  #operandCompiler(receiver = "[operand]"): OperandCompiler {
     return {
       context: this.#context,
       terms: this.terms,
       compile: (node) => this.compile(node),
       isLiteral: isTerm,
-      literal: (term, type) => this.#termExpression(term, type, "[operand]"),
+      literal: (term, type) => this.#termExpression(term, type, receiver),
     }
   }
 
@@ -198,27 +204,27 @@ export class SelectableCompiler {
         }
       }
       case "typeHint":
-        return this.#typeHint(node)
+        return typeHintExpression(node, this.#operandCompiler("[selection]"))
       case "tuple": {
         const only = node.elements.length === 1 ? node.elements[0] : undefined
         if (only !== undefined) {
           const inner = isTerm(only) ? this.#termOperand(only, null) : this.compile(only)
           return { ...inner, name: `(${inner.name})` }
         }
-        return this.#tuple(node)
+        return tupleExpression(node, this.#operandCompiler("[selection]"))
       }
       case "list":
       case "set":
-        return this.#elements(node)
+        return elementsExpression(node, this.#operandCompiler("[selection]"))
       default:
-        if (node.kind !== "constant" || this.#context.allowsSql !== true) throw this.#untyped(node)
+        if (node.kind !== "constant" || this.#context.allowsSql !== true) throw untypedError(node)
         return peerOperands([node], this.#operandCompiler())[0] as Expression
     }
   }
 
   #cast(node: Extract<Selectable, { kind: "cast" }>): Expression {
     if (node.operand.kind === "null" && this.#context.allowsSql === true)
-      return this.#typeHint({ ...node, kind: "typeHint" })
+      return typeHintExpression({ ...node, kind: "typeHint" }, this.#operandCompiler("[selection]"))
     const operand = this.compile(node.operand)
     const type = resolveTypeNode(node.type, this.#context)
     // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
@@ -264,89 +270,6 @@ export class SelectableCompiler {
     return termAt(this.terms.push({ receiver, marker: -1, constant: undefined, value }) - 1, type, name)
   }
 
-  #typeHint({ operand, type: written }: TypeHintNode<Selectable>): Expression {
-    const type = resolveTypeNode(written, this.#context)
-    const hint = hintName(type, written)
-    const whole = mapsAsUdtLiterals(operand, type)
-    if (isTerm(whole)) {
-      const expression = this.#termExpression(whole, type, "[selection]")
-      return { ...expression, name: `(${hint})${expression.name}` }
-    }
-    const expression = typedLiteral(operand, type, (node, wanted) => this.#typedPart(node, wanted))
-    if (expression === null) {
-      const text = `(${hint})${selectableText(operand)}`
-      throw new InvalidRequestError(`Cannot assign value ${text} to ${text} of type ${typeName(freeze(type))}`)
-    }
-    return { ...expression, type, name: `(${hint})${expression.name}` }
-  }
-
-  /**
-   * Compiles part of a type-hinted literal. Returns null if it has a different type, or is itself a literal that
-   * contains columns.
-   */
-  #typedPart(node: Selectable, type: CqlType): Expression | null {
-    const term = mapsAsUdtLiterals(node, type)
-    if (isTerm(term))
-      return testAssignment(term, type, this.#context) === "none"
-        ? null
-        : this.#termExpression(term, type, "[selection]")
-    if (
-      node.kind === "list" ||
-      node.kind === "set" ||
-      node.kind === "map" ||
-      (node.kind === "tuple" && type.kind === "tuple")
-    )
-      return null
-    const expression = this.compile(node)
-    return testType(expression.type, type) === "none" ? null : expression
-  }
-
-  /** Compiles `[a, b]` or `{a, b}`. The element type is that of the first element that is not a term. */
-  #elements(node: Extract<Selectable, { kind: "list" | "set" }>): Expression {
-    const compiled = node.elements.map((element) => (isTerm(element) ? null : this.compile(element)))
-    const type = compiled.find((expression) => expression !== null)?.type
-    if (type === undefined) throw this.#untyped(node)
-    if (node.kind === "set" && typeName(type) === "duration")
-      throw new InvalidRequestError("Durations are not allowed inside sets: frozen<set<duration>>")
-    const parts = compiled.map(
-      (expression, index) => expression ?? this.#termExpression(node.elements[index] as Term, type, "[selection]"),
-    )
-    const odd = parts.find((part) => testType(part.type, type) === "none")
-    if (odd !== undefined)
-      throw new InvalidRequestError(`Invalid ${node.kind} literal: ${odd.name} is not of type ${typeName(type)}`)
-    const names = parts.map((part) => part.name).join(", ")
-    return {
-      type: { kind: node.kind, element: type, frozen: false },
-      name: node.kind === "list" ? `[${names}]` : `{${names}}`,
-      evaluate: (scope) => {
-        const values = parts
-          .map((part) => part.evaluate(scope))
-          .filter((value) => value !== null)
-          .map(asBuffer)
-        const stored = node.kind === "set" ? sortedElements(values, compareValues(type)) : values
-        return packCollection(stored.length, stored)
-      },
-    }
-  }
-
-  /** Compiles `(a, b)`. Each element must have a type of its own. */
-  #tuple(node: Extract<Selectable, { kind: "tuple" }>): Expression {
-    if (node.elements.some(isTerm)) throw this.#untyped(node)
-    const parts = node.elements.map((element) => this.compile(element))
-    return {
-      type: { kind: "tuple", elements: parts.map((part) => part.type) },
-      name: `(${parts.map((part) => part.name).join(", ")})`,
-      evaluate: (scope) => packTuple(parts.map((part) => part.evaluate(scope))),
-    }
-  }
-
-  #untyped(node: Selectable): InvalidRequestError {
-    const text = selectableText(node)
-    return new InvalidRequestError(
-      `Cannot infer type for term ${text} in selection clause (try using a cast to force a type)`,
-    )
-  }
-
   /**
    * Compiles a term used as an operand. A constant has its own type; null and bind markers take the type of the other
    * operand.
@@ -359,7 +282,7 @@ export class SelectableCompiler {
     }
     const type =
       inferType(term, this.#context) ?? (term.kind === "null" || term.kind === "marker" ? (other?.type ?? null) : null)
-    if (type === null) throw this.#untyped(term)
+    if (type === null) throw untypedError(term)
     return this.#termExpression(term, type, "[selection]")
   }
 
@@ -472,25 +395,6 @@ function termAt(index: number, type: CqlType, name: string): Expression {
   return { type, name, term: index, evaluate: (scope) => scope.terms[index] ?? null }
 }
 
-/** Formats a selector for error messages. */
-function selectableText(node: Selectable): string {
-  if (isTerm(node)) return selectedText(node)
-  switch (node.kind) {
-    case "column":
-      return node.name
-    case "list":
-      return `[${node.elements.map(selectableText).join(", ")}]`
-    case "set":
-      return `{${node.elements.map(selectableText).join(", ")}}`
-    case "tuple":
-      return `(${node.elements.map(selectableText).join(", ")})`
-    case "map":
-      return `{${node.entries.map(({ key, value }) => `${selectableText(key)}: ${selectableText(value)}`).join(", ")}}`
-    default:
-      return node.kind
-  }
-}
-
 /** Applies `body` to the value, or returns null if the value is null or empty. */
 function ifPresent(value: Uint8Array | null, body: (value: Buffer) => Uint8Array | null): Uint8Array | null {
   return value === null || value.length === 0 ? null : body(asBuffer(value))
@@ -513,68 +417,4 @@ function scalarEvaluator(
       operands.map((operand) => operand.evaluate(scope)),
       context.functions,
     )
-}
-
-/**
- * Converts map literals to UDT literals where appropriate. The parser reads `{a: 1}` as a map whose key is a column. As
- * a function argument or under a type hint it is a UDT value, and so are such literals nested in it, unless the hinted
- * type has a map at that position.
- */
-function mapsAsUdtLiterals(node: Selectable, type: CqlType | null = null): Selectable {
-  switch (node.kind) {
-    case "list":
-    case "set":
-    case "tuple":
-      return {
-        kind: node.kind,
-        elements: node.elements.map((element, index) => mapsAsUdtLiterals(element, partType(type, index))),
-      }
-    case "map": {
-      const entries = node.entries.map(({ key, value }) => ({
-        key: mapsAsUdtLiterals(key, partType(type, 0)),
-        value: mapsAsUdtLiterals(value, partType(type, 1)),
-      }))
-      const fields =
-        type?.kind === "map"
-          ? []
-          : entries.flatMap(({ key, value }) =>
-              key.kind === "column" && isTerm(value) ? [{ name: key.name, value }] : [],
-            )
-      return fields.length > 0 && fields.length === entries.length ? { kind: "udt", fields } : { kind: "map", entries }
-    }
-    default:
-      return node
-  }
-}
-
-function partType(type: CqlType | null, index: number): CqlType | null {
-  if (type?.kind === "map") return index === 0 ? type.key : type.value
-  if (type?.kind === "tuple") return type.elements[index] ?? null
-  return type?.kind === "list" || type?.kind === "set" || type?.kind === "vector" ? type.element : null
-}
-
-/**
- * Returns true if the node is a literal or bind marker without any column in it, so that its value is known before the
- * first row.
- */
-export function isTerm(node: Selectable): node is Term {
-  switch (node.kind) {
-    case "constant":
-    case "null":
-    case "marker":
-      return true
-    case "list":
-    case "set":
-    case "tuple":
-      return node.elements.every(isTerm)
-    case "map":
-      return node.entries.every(({ key, value }) => isTerm(key) && isTerm(value))
-    case "udt":
-      return node.fields.every(({ value }) => isTerm(value))
-    case "typeHint":
-    case "negation":
-      return false
-    default:
-      return false
-  }
 }

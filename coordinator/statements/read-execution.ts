@@ -1,0 +1,193 @@
+// Executes SELECT and SUBSCRIBE. A SELECT gets the plan that fits the client's masks and any query rewrite, and then
+// runs as a direct local read or as a loop of read commands (ReadRun).
+import type { DirectSelect, ReadPlan } from "../../cql/plan.ts"
+import type { QueryOptions, Reply } from "../../cql/request.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { Access } from "./access.ts"
+import { validateForRead } from "../cluster/consistency.ts"
+import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
+import type { CachedStatement } from "./prepared-cache.ts"
+import { copyOptions } from "./prior-reads.ts"
+import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
+import { ReadRun } from "./statement-runs.ts"
+import { SubscribeExecution } from "./subscribe-execution.ts"
+import type { TraceSession } from "./tracing.ts"
+import { ReadPlans } from "./read-plans.ts"
+import { chooseRewrite } from "./rewrite-choice.ts"
+import { CheckedRead } from "../views/scrub/checked-read.ts"
+import type { ViewReads } from "./view-reads.ts"
+import { replyOnFailure } from "./async-replies.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import type { RequestClock } from "./request-clock.ts"
+
+export class ReadExecution {
+  readonly #deps: ExecutorDeps
+  readonly #requestClock: RequestClock
+  readonly #latencies: RequestLatencies
+  readonly #guardrails: RequestGuardrails | null
+  readonly #readPlans: ReadPlans
+  readonly #maskedPaging: MaskedPaging
+  readonly #viewReads: ViewReads
+  readonly #readRuns: ReadRun[] = []
+  /** Created by the first SUBSCRIBE. */
+  #subscriptions: SubscribeExecution | null = null
+
+  constructor(
+    deps: ExecutorDeps,
+    requestClock: RequestClock,
+    latencies: RequestLatencies,
+    guardrails: RequestGuardrails | null,
+    access: Access | null,
+    viewReads: ViewReads,
+  ) {
+    this.#deps = deps
+    this.#requestClock = requestClock
+    this.#latencies = latencies
+    this.#guardrails = guardrails
+    this.#viewReads = viewReads
+    this.#readPlans = new ReadPlans(deps, access)
+    this.#maskedPaging = new MaskedPaging(deps, access)
+  }
+
+  /** Null until the first SUBSCRIBE. */
+  get liveQueries(): SubscribeExecution["queries"] | null {
+    return this.#subscriptions?.queries ?? null
+  }
+
+  select(
+    statement: CachedStatement,
+    plan: ReadPlan,
+    options: QueryOptions,
+    reply: Reply,
+    resultMetadataId: string | null,
+    session: TraceSession | null,
+  ): void {
+    const { needs } = statement.prepared
+    if (!this.#maskedPaging.appliesTo(needs, options)) {
+      return this.#select(statement, plan, options, reply, resultMetadataId, session)
+    }
+    const waiting = this.#maskedPaging.run(
+      plan,
+      needs,
+      options,
+      reply,
+      this.#selectCallback(statement, plan, resultMetadataId, session),
+    )
+    if (waiting !== null) replyOnFailure(waiting, reply, session)
+  }
+
+  #select(
+    statement: CachedStatement,
+    plan: ReadPlan,
+    options: QueryOptions,
+    reply: Reply,
+    resultMetadataId: string | null,
+    session: TraceSession | null,
+  ): void {
+    const chosenPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const viewPlan =
+      chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps.metadata.current(), session)
+    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
+    this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
+  }
+
+  /**
+   * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `#run` would make V8
+   * allocate the captured variables for every request.
+   */
+  #selectCallback(
+    statement: CachedStatement,
+    plan: ReadPlan,
+    id: string | null,
+    session: TraceSession | null,
+  ): PlainRead {
+    return (options, reply) => this.#select(statement, plan, options, reply, id, session)
+  }
+
+  #read(
+    requestedPlan: ReadPlan,
+    options: QueryOptions,
+    reply: Reply,
+    metadataChanged: boolean,
+    session: TraceSession | null,
+  ): void {
+    validateForRead(options.consistency)
+    const { table, checkedAgainst } = requestedPlan
+    let nowSeconds = this.#requestClock.nowSeconds(options)
+    if (table.view !== null) {
+      const buildWait = this.#viewReads.admit(table, options.consistency)
+      if (buildWait !== null)
+        return replyOnFailure(
+          buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),
+          reply,
+          session,
+        )
+      nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
+    }
+    const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
+    const direct = session === null && checkedAgainst === undefined ? plan.direct : null
+    if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
+    const select = plan.bind(options, nowSeconds)
+    const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.#latencies)
+    run.table = plan.table.id
+    run.reply = reply
+    run.select = select
+    run.warnings = plan.warnings
+    run.session = session
+    run.consistency = options.consistency
+    run.skipMetadata = options.skipMetadata
+    run.metadataChanged = metadataChanged
+    if (checkedAgainst !== undefined) run.checked = new CheckedRead(this.#deps.coordinator, checkedAgainst)
+    run.run()
+  }
+
+  /**
+   * The fast path for local reads: rows are written from the store straight into the response frame. Returns false,
+   * with nothing sent, if the read needs the general path.
+   */
+  #readDirect(
+    select: DirectSelect,
+    options: QueryOptions,
+    nowSeconds: number,
+    reply: Reply,
+    metadataChanged: boolean,
+  ): boolean {
+    const { coordinator } = this.#deps
+    const begunMs = this.#latencies.begin()
+    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds))
+      return false
+    const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
+    let pagingState: Buffer | null
+    try {
+      select.start(out)
+      if (!coordinator.readDirect(select, select)) {
+        reply.dropRows()
+        return false
+      }
+      pagingState = select.pagingState()
+    } catch (error) {
+      reply.dropRows()
+      throw error
+    }
+    reply.endRows(pagingState, select.count)
+    this.#latencies.done(select.table.id, OPERATION.read, begunMs, reply.statement)
+    return true
+  }
+
+  subscribe(
+    { prepared, resultMetadataId }: CachedStatement,
+    options: QueryOptions,
+    reply: Reply,
+    knownId: string | null,
+  ): void {
+    this.#subscriptions ??= new SubscribeExecution({
+      deps: this.#deps,
+      guardrails: this.#guardrails,
+      latencies: this.#latencies,
+      readPlans: this.#readPlans,
+      viewReads: this.#viewReads,
+    })
+    this.#subscriptions.page(prepared, options, reply, knownId !== null && knownId !== resultMetadataId)
+  }
+}

@@ -1,0 +1,67 @@
+// The stored description of a column. Property names are part of the format (schema.ts).
+import type { CqlType } from "./cql-type.ts"
+import type { ColumnId } from "./schema-ids.ts"
+
+export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
+/**
+ * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
+ * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
+ * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
+ * "rank" is the unselected rank of a top-N view, or its condition on ranked rows. "match" is the ON of a LEFT JOIN.
+ */
+export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank" | "match"
+
+export interface ColumnDescriptor {
+  readonly id: ColumnId
+  readonly name: string
+  readonly type: CqlType
+  readonly kind: ColumnKind
+  /** The index within the partition key or the clustering, or -1 for a non-key column. */
+  readonly position: number
+  /**
+   * True for a descending clustering column, and for a view's partition key column that is descending in the base
+   * table.
+   */
+  readonly reversed: boolean
+  /** The role of a hidden column, or null for an ordinary one. */
+  readonly hidden: HiddenRole | null
+  /** The column's MASKED WITH clause, if it has one. */
+  readonly mask?: MaskDescriptor
+  /**
+   * Set on a regular view column that stores no cells, and is instead computed from other view columns at read time.
+   */
+  readonly computed?: Computation
+  /** Set on a partition key column of a result table that holds key forms, and that views therefore compare by value. */
+  readonly isKeyForm?: true
+}
+
+/** A deterministic function of columns of one row. */
+export interface Computation {
+  /** A CQL selector in which the sources are called s0, s1 and so on. */
+  readonly text: string
+  readonly sources: readonly ColumnId[]
+}
+
+/**
+ * Evaluates a computation on the values of its sources, and keeps no reference to them. Returns null if the result is
+ * null or cannot be computed.
+ */
+export type Evaluator = (values: readonly (Buffer | null)[]) => Buffer | null
+
+/** A value that a view computes from base columns, for use in its key or its filters. */
+export interface ComputedColumn extends Computation {
+  /** An id of at least FIRST_COMPUTED_ID, which is used wherever the id of a base column would be. */
+  readonly id: ColumnId
+  readonly type: CqlType
+}
+
+/** A column mask (dynamic data masking): the function that is applied to the column's value. */
+export interface MaskDescriptor {
+  /** The function's keyspace, which is `system` for a built-in function. */
+  readonly keyspace: string
+  readonly name: string
+  /** The types of the arguments that follow the column's value. */
+  readonly argumentTypes: readonly CqlType[]
+  /** The values of those arguments, serialized and in base64. */
+  readonly arguments: readonly (string | null)[]
+}
