@@ -73,6 +73,18 @@ export class InvalidRequestError extends RequestError {
 }
 /** A view definition that one view cannot compute, but a chain of them may (schema/split-query.ts). */
 export class NeedsStageError extends InvalidRequestError {}
+/** A rejected view definition, with a corrected statement. */
+export class CorrectableError extends InvalidRequestError {
+  readonly problem: string
+  constructor(problem: string, statement: string) {
+    super(`${problem}. Try: ${statement}`)
+    this.problem = problem
+  }
+}
+/** Returns an error's message without any corrected statement. */
+export function problemOf(error: RequestError): string {
+  return error instanceof CorrectableError ? error.problem : error.message
+}
 /** A view's result cannot be stored as a stage. */
 export class UnstorableResultError extends InvalidRequestError {}
 export class EmptyKeyError extends InvalidRequestError {

@@ -5,7 +5,7 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { RequestError } from "../errors.ts"
+import { RequestError, problemOf } from "../errors.ts"
 import type { ExplainRow } from "../plan.ts"
 import { bareColumns } from "../select/select-having.ts"
 import { type Searchable, indexesFor } from "../select/select-index.ts"
@@ -70,7 +70,7 @@ function newView(filtered: FilteredQuery): ExplainRow[] | string {
         ...differences(filtered, view),
       ]
     // The corrected statement that an error may end with has another key, so it would not serve the query.
-    reason ||= view.message.replace(/\. Try: .*/s, "")
+    reason ||= problemOf(view)
   }
   if (reason.includes("more than one non-primary key column"))
     return `${reason} without materialized_view_extensions_enabled`

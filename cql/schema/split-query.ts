@@ -4,7 +4,7 @@
 // A query is first built as it is. If that fails with NeedsStageError, one part of it is stored, and the rest is tried
 // again. The stored part goes through the same loop. Every step keeps the query's meaning.
 import { pushAll } from "../../data/arrays.ts"
-import { InvalidRequestError, NeedsStageError, UnstorableResultError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError, UnstorableResultError, problemOf } from "../errors.ts"
 import { isStateFunction } from "../functions/partial-states.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { CreateViewStatement, JoinClause, ViewQuery } from "../language/ast-schema.ts"
@@ -25,11 +25,25 @@ const NO_KEY = { primaryKey: { partitionKey: [], clustering: [] }, clusteringOrd
 
 /** Adds the view, and any hidden views that it needs. Throws InvalidRequestError. */
 export function addInStages(draft: ViewDraft, statement: CreateViewStatement): void {
-  for (const node of nodesIn(statement as unknown as Selectable)) {
+  for (const node of expressionsIn(statement).flatMap(nodesIn)) {
     if (node.kind === "function" && isStateFunction(node.name))
       throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
   }
   new QuerySplitter(draft, statement).addView()
+}
+
+/** Returns the expressions of a query and its subqueries that may have aggregates. */
+function expressionsIn(query: ViewQuery): Selectable[] {
+  const { selectors, having = [], distinctOn = [], orderBy = [], qualify, subquery, unionAll = [], join } = query
+  const subqueries = [subquery, ...unionAll, join?.leftSubquery, ...(join?.steps ?? []).map((step) => step.subquery)]
+  return [
+    ...(selectors ?? []).map(({ selectable }) => selectable),
+    ...having.flatMap(({ operand, values }) => [operand, ...values]),
+    ...distinctOn,
+    ...orderBy.map(({ expression }) => expression),
+    ...(qualify === undefined ? [] : [qualify]),
+    ...subqueries.flatMap((each) => (each === undefined ? [] : expressionsIn(each))),
+  ]
 }
 
 class QuerySplitter implements Stages {
@@ -52,9 +66,9 @@ class QuerySplitter implements Stages {
       )
     } catch (error) {
       if (!(error instanceof InvalidRequestError) || this.#stored.length === 0) throw error
-      const message = error.message.replace(/\. Try: CREATE .*/s, "")
+      // A corrected statement would be that of one stage.
       throw new InvalidRequestError(
-        this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), message),
+        this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), problemOf(error)),
       )
     }
   }

@@ -14,7 +14,7 @@ import type {
   WrittenView,
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import { InvalidRequestError, NeedsStageError, RequestError } from "../errors.ts"
+import { CorrectableError, InvalidRequestError, NeedsStageError, RequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement, ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
@@ -97,10 +97,10 @@ function ofBranches(
   if (primaryKey.partitionKey.length === 0) return build(completedKey(branches, columns, primaryKey), statement)
   return withCorrection(
     () => build({ columns, primaryKey }, statement),
-    () => {
+    (problem) => {
       const keyed = completedKey(branches, columns, primaryKey)
       const corrected = withCompleteOrder({ ...statement, primaryKey: keyed.primaryKey })
-      return `Try: ${unionText(corrected, queries, build(keyed, corrected).views)}`
+      return new CorrectableError(problem, unionText(corrected, queries, build(keyed, corrected).views))
     },
   )
 }
@@ -122,12 +122,12 @@ function onView(statement: CreateViewStatement, context: UnionContext): Compiled
   const branches = storedParts(context.keyspace, union)
   return withCorrection(
     () => pushedDown(statement, branches, union.name, context),
-    () => {
+    (problem) => {
       const corrected = withCompleteOrder(correctedView(statement, resolveTable(union)))
       const [first] = pushedDown(corrected, branches, union.name, context).views
       return statement.subquery === undefined
-        ? `Try: ${viewText(corrected, first?.view as ViewDescriptor)}`
-        : keyAdvice(union)
+        ? new CorrectableError(problem, viewText(corrected, first?.view as ViewDescriptor))
+        : new InvalidRequestError(`${problem}. ${keyAdvice(union)}`)
     },
   )
 }
@@ -144,10 +144,10 @@ function onSubquery(
   const query = withoutUnion(statement)
   const { views, warnings } = withCorrection(
     () => pushedDown(query, unstored, "subquery", scope),
-    () => {
+    (problem) => {
       const union = inner[0] as TableDescriptor
       pushedDown(withCompleteOrder(correctedView(query, resolveTable(union))), unstored, "subquery", scope)
-      return keyAdvice(union)
+      return new InvalidRequestError(`${problem}. ${keyAdvice(union)}`)
     },
   )
   const withTexts = views.map((part, at) => {
@@ -191,18 +191,18 @@ function combined(
 }
 
 /** If `build` fails and `advise` succeeds, the advice joins the error. It replaces any for a single branch. */
-function withCorrection(build: () => CompiledView, advise: () => string): CompiledView {
+function withCorrection(build: () => CompiledView, advise: (problem: string) => InvalidRequestError): CompiledView {
   try {
     return build()
   } catch (error) {
     if (!(error instanceof InvalidRequestError) || error instanceof NeedsStageError) throw error
-    const sentences = error.message.split(". Try: ", 1)
+    let refusal = new InvalidRequestError(problemOf(error))
     try {
-      sentences.push(advise())
+      refusal = advise(refusal.message)
     } catch (other) {
       if (!(other instanceof RequestError)) throw other
     }
-    throw new InvalidRequestError(sentences.join(". "))
+    throw refusal
   }
 }
 

@@ -11,7 +11,7 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnId, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
+import { AlreadyExistsError, CorrectableError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
@@ -286,7 +286,7 @@ function buildOrSuggestCorrection(input: ViewInput): TableDescriptor {
     if (!(error instanceof InvalidRequestError)) throw error
     const statement = correctedView(input.statement, resolveTable(input.base))
     const correct = tryBuildView({ ...input, statement })
-    throw correct === null ? error : new InvalidRequestError(`${error.message}. Try: ${viewText(statement, correct)}`)
+    throw correct === null ? error : new CorrectableError(error.message, viewText(statement, correct))
   }
 }
 
