@@ -45,6 +45,7 @@ import { type MaskScope, checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { alteredOptions } from "./options.ts"
 import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
+import { checkQueryTexts } from "./split-text-checks.ts"
 import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "./view-dependencies.ts"
@@ -89,6 +90,8 @@ export function alterTable(
       next = withCurrentResults(withJoinMasks(withTables(next, altered(step, target, nowMicros))), table.id)
       if (step.kind === "rename") checkInnerRenames(target.keyspace, next, quoteIdentifier(step.columns[0]?.from ?? ""))
     }
+    if (["add", "drop", "rename"].includes(statement.alteration.kind))
+      checkQueryTexts(table, next, { schema, descriptor, nowMicros, functions })
     return changed(withKeyspace(descriptor, next), "UPDATED", "TABLE", keyspaceName, name)
   }
 }

@@ -1,6 +1,6 @@
 // One SELECT over a join, in the form in which split-query.ts rewrites it: without `*`, positions or references to
 // aliases, and with every column under its full name.
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, NeedsStageError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import { type CreateViewStatement, QUALIFIER_MARK, type ViewQuery } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -43,7 +43,7 @@ export interface ResolvedJoin {
 
 /** `statement` supplies the view's name and key. Throws InvalidRequestError. */
 export function resolvedJoin(query: ViewQuery, scope: JoinScope, statement: CreateViewStatement): ResolvedJoin {
-  const where = query.where.flatMap((relation) => conjunctsOf(scope.qualify(conditionOf(relation))))
+  const where = whereOf(query, scope)
   const columns = new Map<string, Selectable>()
   let length = 0
   const resolved = (written: Selectable): Selectable =>
@@ -54,7 +54,7 @@ export function resolvedJoin(query: ViewQuery, scope: JoinScope, statement: Crea
       checkExpressionLength((length += expressionCql(aliased).length))
       return asOperand(aliased)
     })
-  for (const { selectable, alias } of selectList(query, scope, where)) {
+  for (const { selectable, alias } of selectList(query, scope)) {
     const node = withoutParentheses(resolved(selectable))
     const name = alias ?? defaultName(node, scope)
     if (columns.has(name)) throw twoColumns(statement.view.name, name)
@@ -118,19 +118,24 @@ export function callNode(name: string, args: readonly Selectable[]): Extract<Sel
 }
 
 /** Of two columns that are joined with each other, `*` has the first. */
-function selectList(
-  query: ViewQuery,
-  scope: JoinScope,
-  where: readonly Selectable[],
-): NonNullable<ViewQuery["selectors"]> {
-  if (query.join?.starred !== undefined || (query.selectors !== null && query.hasStar !== true))
+export function selectList(query: ViewQuery, scope: JoinScope): NonNullable<ViewQuery["selectors"]> {
+  try {
     return withoutJoinStar(query, scope).selectors ?? []
+  } catch (error) {
+    // The tables have no common key.
+    if (!(error instanceof NeedsStageError)) throw error
+  }
+  const where = whereOf(query, scope)
   const repeated = equalities([...scope.on.flat(), ...where], scope).flatMap(([a, b]) => (a.kind === "column" ? b : []))
   const starred = scope.columns.filter(({ fullName }) => !isAmong(columnNode(fullName), repeated))
   return [
     ...starred.map(({ fullName, column }) => selectorOf(parseExpression(fullName), column.name)),
     ...(query.selectors ?? []),
   ]
+}
+
+function whereOf({ where }: ViewQuery, scope: JoinScope): Selectable[] {
+  return where.flatMap((relation) => conjunctsOf(scope.qualify(conditionOf(relation))))
 }
 
 /** A value that is the same throughout a group, such as a column of a table that is grouped by its key, is its min(). */

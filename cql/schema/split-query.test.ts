@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from "vitest"
+import { shownTable } from "../../data/shown-table.ts"
 import { createViewText } from "../describe/create-text-tables.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
@@ -17,6 +18,11 @@ beforeEach(() => {
 
 const create = (query: string): ReturnType<SchemaSandbox["run"]> =>
   sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query}`)
+
+function described(): string {
+  const view = sandbox.schema.tableById(sandbox.table("v").id)!
+  return createViewText(view, view, false)
+}
 
 test.each(["count(*)", "sum(x)", "avg(n)", "stddev(x)", "sum(n * price)", "sum(price)", "max_by(x, n)", "min(price)"])(
   "facts are aggregated before the join for %s",
@@ -37,13 +43,9 @@ test.each([
   `SELECT o.id, name, category ${STAR} PRIMARY KEY (id, customer, product)`,
   `SELECT category ${SOLD} GROUP BY category ORDER BY sum(x) DESC LIMIT 3`,
   "SELECT n, count(*) FROM (SELECT n, rank() OVER (ORDER BY x) AS r FROM o) s WHERE s.r < 9 GROUP BY n",
-  "SELECT * FROM (SELECT * FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
+  "SELECT * FROM (SELECT n, x FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
   "SELECT o.id, s.name FROM o LEFT JOIN (SELECT p.id, c.name FROM p LEFT JOIN c ON p.maker = c.id) s ON o.product = s.id",
 ])("DESCRIBE prints the query, and recreates the view: %s", (query) => {
-  const described = (): string => {
-    const view = sandbox.schema.tableById(sandbox.table("v").id)!
-    return createViewText(view, view, false)
-  }
   create(query)
   const text = described()
   expect(text).toContain(query)
@@ -51,6 +53,41 @@ test.each([
   sandbox.run("DROP MATERIALIZED VIEW v")
   sandbox.run(text)
   expect(described()).toBe(text)
+})
+
+test.each([
+  `SELECT * ${STAR}`,
+  `SELECT * ${SOLD} ORDER BY x LIMIT 3`,
+  `SELECT n * 2 AS twice, o.*, name ${STAR}`,
+  "SELECT*FROM(SELECT*FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
+  "SELECT * FROM (SELECT DISTINCT ON (customer) *, n FROM o ORDER BY customer, n) ORDER BY x LIMIT 3",
+  "SELECT * FROM o JOIN (SELECT product, count(*) AS sales FROM o GROUP BY product) s USING (product)",
+  "SELECT s.*, name FROM (SELECT * FROM o WHERE n > 0) s JOIN c ON s.customer = c.id",
+  "SELECT * FROM (SELECT * FROM o UNION ALL SELECT * FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
+  "SELECT s.*, name FROM (SELECT * FROM o, UNNEST(tags) AS tag) s JOIN c ON s.tag = c.id",
+])("DESCRIBE recreates the same columns after ALTER TABLE ADD: %s", (query) => {
+  const columns = (): string[] =>
+    shownTable(sandbox.schema.tableById(sandbox.table("v").id)!).columns.map(({ name, kind }) => `${name} ${kind}`)
+  sandbox.run('ALTER TABLE o ADD (tags frozen<set<int>>, "case" int, "Odd, *" int)')
+  create(query)
+  const before = columns()
+  sandbox.run("ALTER TABLE o ADD later int")
+  const text = described()
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  expect(sandbox.descriptor.keyspaces[0]?.tables).toHaveLength(3)
+  sandbox.run(text)
+  expect(columns()).toEqual(before)
+})
+
+test.each([
+  [`SELECT category, count(*) ${SOLD} GROUP BY category`, "ADD category text", "category is ambiguous"],
+  [`SELECT n + 1 AS m ${SOLD} QUALIFY rank() OVER (ORDER BY m) < 3`, "ADD m int", "would have another meaning"],
+  [`SELECT name FROM (SELECT id, customer FROM (SELECT * FROM o)) s JOIN c ON s.customer = c.id`, "DROP x", "view"],
+  [`SELECT category, count(*) ${SOLD} GROUP BY category`, "RENAME id TO k", "Cannot rename column id"],
+])("%s prevents %s", (query, change, message) => {
+  create(query)
+  sandbox.run("ALTER TABLE o ADD unrelated int")
+  expect(() => sandbox.run(`ALTER TABLE o ${change}`)).toThrow(message)
 })
 
 test("warnings are about the query as written", () => {

@@ -16,6 +16,7 @@ import { type Stages, resolvedJoin } from "./resolved-join.ts"
 import { withPartialAggregates } from "./split-aggregates.ts"
 import { overStoredJoin, overStoredPrefix } from "./split-join.ts"
 import { overStoredGroups } from "./split-ranking.ts"
+import { withoutStars } from "./split-text.ts"
 import { splitJoinWarnings } from "./split-warnings.ts"
 import type { ViewDraft } from "./view-draft.ts"
 
@@ -50,6 +51,8 @@ class QuerySplitter implements Stages {
   readonly #draft: ViewDraft
   readonly #statement: CreateViewStatement
   readonly #stored: string[] = []
+  /** The stored results of joined subqueries, by their syntax trees. */
+  readonly #joined = new Map<string, TableName>()
   /** Set while building the pieces of a join, whose own warnings would name generated columns. */
   #hasWarned = false
 
@@ -59,10 +62,9 @@ class QuerySplitter implements Stages {
   }
 
   addView(): void {
-    const { queryText } = this.#statement
     try {
       this.#build(this.#statement, (statement) =>
-        this.#draft.add(statement, this.#stored.length === 0 || queryText === undefined ? {} : { queryText }),
+        this.#draft.add(statement, this.#stored.length === 0 ? {} : { queryText: this.#queryText() }),
       )
     } catch (error) {
       if (!(error instanceof InvalidRequestError) || this.#stored.length === 0) throw error
@@ -182,11 +184,22 @@ class QuerySplitter implements Stages {
     }
     if (query.join === undefined) return query
     const { leftSubquery, ...join } = query.join
-    const baseTable = leftSubquery === undefined ? query.baseTable : this.store(leftSubquery)
+    const baseTable = leftSubquery === undefined ? query.baseTable : this.#storeOnce(leftSubquery)
     const steps = join.steps.map(({ subquery, ...step }) =>
-      subquery === undefined ? step : { ...step, table: this.store(subquery) },
+      subquery === undefined ? step : { ...step, table: this.#storeOnce(subquery) },
     )
     return { ...query, baseTable, join: { ...join, steps } }
+  }
+
+  #storeOnce(subquery: ViewQuery): TableName {
+    const key = JSON.stringify(subquery)
+    const table = this.#joined.get(key) ?? this.store(subquery)
+    this.#joined.set(key, table)
+    return table
+  }
+
+  #queryText(): string {
+    return withoutStars(this.#statement, this.#draft, (query) => this.scopeOf(this.#withoutJoinedSubqueries(query)))
   }
 
   #withQuery(query: ViewQuery): Omit<CreateViewStatement, keyof typeof NO_KEY> {
