@@ -64,7 +64,7 @@ export function resolvedJoin(query: ViewQuery, scope: JoinScope, statement: Crea
   const having = havingConditions(query, scope, shown)
   const groupBy = [...groupTerms(query, scope, shown).keys()]
   const ranking = withRankingTerms(query, resolved, (node) => {
-    const selected = node.kind === "constant" ? [...columns.values()][Number(node.text) - 1] : undefined
+    const selected = atPosition(node, [...columns.values()])
     return (node.kind === "column" ? columns.get(node.name) : selected) ?? resolved(node)
   })
   // Without PRIMARY KEY, CLUSTERING ORDER BY may name key columns that have yet to be added.
@@ -107,6 +107,11 @@ export function equalities(conditions: readonly Selectable[], scope: JoinScope):
 export function coversKey(terms: readonly Selectable[], side: number, scope: JoinScope): boolean {
   const key = scope.columns.filter((each) => each.side === side && each.column.position >= 0)
   return key.every(({ fullName }) => isAmong(columnNode(fullName), terms))
+}
+
+/** Returns the item of the select list that a term such as the 2 of `ORDER BY 2` refers to. */
+export function atPosition<T>(term: Selectable, list: readonly T[]): T | undefined {
+  return term.kind === "constant" && term.type === "integer" ? list[Number(term.text) - 1] : undefined
 }
 
 export function isAmong(node: Selectable, nodes: readonly Selectable[]): boolean {

@@ -63,6 +63,7 @@ test.each([
   "SELECT * FROM (SELECT DISTINCT ON (customer) *, n FROM o ORDER BY customer, n) ORDER BY x LIMIT 3",
   "SELECT * FROM o JOIN (SELECT product, count(*) AS sales FROM o GROUP BY product) s USING (product)",
   "SELECT s.*, name FROM (SELECT * FROM o WHERE n > 0) s JOIN c ON s.customer = c.id",
+  "SELECT s.*, name FROM (SELECT *, n FROM o) s JOIN c ON s.customer = c.id",
   "SELECT * FROM (SELECT * FROM o UNION ALL SELECT * FROM o ORDER BY n LIMIT 9) ORDER BY x LIMIT 3",
   "SELECT s.*, name FROM (SELECT * FROM o, UNNEST(tags) AS tag) s JOIN c ON s.tag = c.id",
 ])("DESCRIBE recreates the same columns after ALTER TABLE ADD: %s", (query) => {
@@ -90,6 +91,15 @@ test.each([
   expect(() => sandbox.run(`ALTER TABLE o ${change}`)).toThrow(message)
 })
 
+test.each([
+  ["ORDER BY o.customer LIMIT 2", "buyer"],
+  ["QUALIFY rank() OVER (ORDER BY customer) < 3", "buyer"],
+  ["ORDER BY customer LIMIT 2", "customer"],
+])("where an alias is named like a column, %s ranks by %s", (clause, column) => {
+  create(`SELECT customer AS buyer, sum(n) AS customer FROM o GROUP BY buyer ${clause}`)
+  expect(sandbox.schema.tableById(sandbox.table("v").id)?.clustering[0]?.name).toBe(column)
+})
+
 test("warnings are about the query as written", () => {
   expect(create(`SELECT category, count(*), sum(n) ${SOLD} GROUP BY category`).warnings).toEqual([
     expect.stringContaining("WHERE p.category IS NOT NULL"),
@@ -102,6 +112,8 @@ test.each([
   [`SELECT category, sum(nope) ${SOLD} GROUP BY category`, "Undefined column name nope"],
   [`SELECT n, "sum$merge"(0x00, x) FROM o GROUP BY n`, "Unknown function"],
   ["SELECT name FROM o LEFT JOIN p ON o.product = p.id LEFT JOIN c ON p.maker = c.id", "cannot LEFT JOIN on p.maker"],
+  [`SELECT * FROM (SELECT n FROM o GROUP BY n HAVING "sum$merge"(0x00, x) > 0)`, "Unknown function"],
+  [`SELECT -x AS y, o.* ${SOLD} ORDER BY 1 LIMIT 2`, "Position 1 is not in a select list without *"],
   ["SELECT name FROM c, p, o WHERE o.product = p.id AND o.customer = c.id", "change the order of the tables"],
 ])("%s is refused", (query, message) => {
   expect(() => create(query)).toThrow(message)

@@ -5,11 +5,8 @@
 // again. The stored part goes through the same loop. Every step keeps the query's meaning.
 import { pushAll } from "../../data/arrays.ts"
 import { InvalidRequestError, NeedsStageError, UnstorableResultError, problemOf } from "../errors.ts"
-import { isStateFunction } from "../functions/partial-states.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { CreateViewStatement, JoinClause, ViewQuery } from "../language/ast-schema.ts"
-import type { Selectable } from "../language/ast-terms.ts"
-import { nodesIn } from "../select/expression-tree.ts"
 import { aggregates, levelsOf, ranks } from "./flat-query-checks.ts"
 import { JoinScope } from "./join-scope.ts"
 import { type Stages, resolvedJoin } from "./resolved-join.ts"
@@ -19,6 +16,7 @@ import { overStoredGroups } from "./split-ranking.ts"
 import { withoutStars } from "./split-text.ts"
 import { splitJoinWarnings } from "./split-warnings.ts"
 import type { ViewDraft } from "./view-draft.ts"
+import { checkWrittenQuery } from "./written-query-checks.ts"
 
 /** Each stage adds a table, several writes for each change, and a delay. */
 const MAX_STAGES = 12
@@ -26,25 +24,8 @@ const NO_KEY = { primaryKey: { partitionKey: [], clustering: [] }, clusteringOrd
 
 /** Adds the view, and any hidden views that it needs. Throws InvalidRequestError. */
 export function addInStages(draft: ViewDraft, statement: CreateViewStatement): void {
-  for (const node of expressionsIn(statement).flatMap(nodesIn)) {
-    if (node.kind === "function" && isStateFunction(node.name))
-      throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
-  }
+  checkWrittenQuery(statement)
   new QuerySplitter(draft, statement).addView()
-}
-
-/** Returns the expressions of a query and its subqueries that may have aggregates. */
-function expressionsIn(query: ViewQuery): Selectable[] {
-  const { selectors, having = [], distinctOn = [], orderBy = [], qualify, subquery, unionAll = [], join } = query
-  const subqueries = [subquery, ...unionAll, join?.leftSubquery, ...(join?.steps ?? []).map((step) => step.subquery)]
-  return [
-    ...(selectors ?? []).map(({ selectable }) => selectable),
-    ...having.flatMap(({ operand, values }) => [operand, ...values]),
-    ...distinctOn,
-    ...orderBy.map(({ expression }) => expression),
-    ...(qualify === undefined ? [] : [qualify]),
-    ...subqueries.flatMap((each) => (each === undefined ? [] : expressionsIn(each))),
-  ]
 }
 
 class QuerySplitter implements Stages {

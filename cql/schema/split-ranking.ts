@@ -18,7 +18,7 @@ import { takeName } from "./derived-key.ts"
 import { usesRank } from "./flat-query.ts"
 import { isSameExpression } from "./join-keys.ts"
 import { propagatesNull, rejectsNull } from "./null-inputs.ts"
-import { type Stages, isAmong, withRankingTerms } from "./resolved-join.ts"
+import { type Stages, atPosition, isAmong, withRankingTerms } from "./resolved-join.ts"
 import { rankingTerms } from "./split-warnings.ts"
 import { withExpressions } from "./view-shorthands.ts"
 
@@ -43,15 +43,21 @@ export function overStoredGroups(
   const stored = selected.filter(({ selectable }) => !usesRank(selectable))
   const taken = new Set(selected.map(({ alias }) => alias))
   const groupBy = query.groupBy.map((node) => {
-    const position = node.kind === "constant" ? selected[Number(node.text) - 1] : undefined
+    const position = atPosition(node, selected)
     return position === undefined ? node : columnNode(position.alias)
   })
+  const isAlias = (node: Selectable): boolean =>
+    node.kind === "column" && selected.some(({ alias }) => alias === node.name)
+  // As in SQL, a column takes precedence over an alias, unless its bare name is a whole term of ORDER BY.
   const overGroups = (expression: Selectable): Selectable =>
-    replaceNodes(expression, (node) => {
+    replaceNodes(expression, (original) => {
+      const node = scope === null ? plain(original) : original
       if (node.kind === "constant" || usesRank(node)) return null
-      if (node.kind === "column" && selected.some(({ alias }) => alias === node.name)) return node
-      const found = stored.find(({ selectable }) => isSameExpression(selectable, node))
+      const found = stored.find(({ selectable }) =>
+        isSameExpression(isAlias(node) ? plain(selectable) : selectable, node),
+      )
       if (found !== undefined) return columnNode(found.alias)
+      if (isAlias(original)) return node
       const isWhole = isNativeAggregate(node) || (hasAggregate(node) && bareColumns(node).length === 0)
       if (!isWhole && plain(node).kind !== "column" && !isAmong(node, groupBy)) return null
       const alias = takeName(nameOf(node), "group", taken)
@@ -61,10 +67,8 @@ export function overStoredGroups(
   const selectors = selected.map(({ selectable, alias }) =>
     selectorOf(usesRank(selectable) ? overGroups(selectable) : columnNode(alias), alias),
   )
-  const ranking = withRankingTerms(
-    query,
-    overGroups,
-    (node) => (node.kind === "constant" ? selectors[Number(node.text) - 1]?.selectable : undefined) ?? overGroups(node),
+  const ranking = withRankingTerms(written, overGroups, (node) =>
+    isAlias(node) ? node : (atPosition(node, selectors)?.selectable ?? overGroups(node)),
   )
   const terms = rankingTerms(
     selectors.map(({ selectable }) => selectable),
