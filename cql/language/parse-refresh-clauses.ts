@@ -21,6 +21,14 @@ export function parseRefreshClauses(stream: TokenStream): Property[] {
   return properties
 }
 
+/** Parses PostgreSQL's optional WITH [NO] DATA at the end of a definition. */
+export function parseDataClause(stream: TokenStream): Property[] {
+  if (stream.takeWords("with", "data")) return [option("build", "immediate")]
+  if (!stream.takeWords("with", "no")) return []
+  stream.expectWord("data")
+  return [option("build", "deferred")]
+}
+
 function takeClause(stream: TokenStream): Property[] | null {
   if (stream.takeWord("build")) return [option("build", oneOf(stream, ["immediate", "deferred"]))]
   if (stream.takeWord("refresh")) return parseRefresh(stream)

@@ -11,6 +11,7 @@ import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-type
 import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
+import { parseSqlCast, takeCastOperator } from "./parse-sql-types.ts"
 import { withWindow } from "./parse-windows.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
@@ -80,7 +81,7 @@ function parseFactor(stream: TokenStream): Selectable {
   return negate(operand)
 }
 
-/** Parses an operand followed by any number of `.field`, `[key]` and `[from..to]` suffixes. */
+/** Parses an operand followed by any number of `.field`, `[key]`, `[from..to]` and, in SQL, `::type` suffixes. */
 function parseSuffixed(stream: TokenStream): Selectable {
   return (stream.isSql ? parseTypedLiteral(stream) : null) ?? parseSuffixes(stream, parseOperand(stream))
 }
@@ -90,6 +91,7 @@ function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {
   for (let links = 0; ; links++) {
     if (stream.takeSymbol(".")) operand = { kind: "field", operand, field: stream.identifier() }
     else if (stream.takeSymbol("[")) operand = parseSubSelection(stream, operand)
+    else if (takeCastOperator(stream)) operand = parseSqlCast(stream, operand)
     else {
       stream.unlink(links)
       return operand
@@ -196,9 +198,11 @@ function parseSpecialCall(stream: TokenStream): Selectable | null {
       stream.expectSymbol("(")
       const operand = parseSelectable(stream)
       stream.expectWord("as")
-      const type = parseNativeType(stream)
+      const cast: Selectable = stream.isSql
+        ? parseSqlCast(stream, operand)
+        : { kind: "cast", operand, type: parseNativeType(stream) }
       stream.expectSymbol(")")
-      return { kind: "cast", operand, type }
+      return cast
     }
     default:
       return stream.isSql ? parseKeywordCall(stream, () => parseConcatenation(stream, parseSum)) : null

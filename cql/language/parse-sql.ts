@@ -8,9 +8,9 @@
 //   text       = sum { "||" sum }
 //
 // A chain of OR, AND or || is one node, so that its length does not add to the depth of the tree.
-import { SyntaxError } from "../errors.ts"
 import type { Selectable, SqlNode, SqlOperator } from "./ast-terms.ts"
 import { isComparison, isCqlTerm, sqlNode } from "./conditions.ts"
+import { parseInterval } from "./parse-sql-types.ts"
 import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
 import { parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
@@ -41,11 +41,10 @@ export function parseCase(stream: TokenStream, parse: Parse): SqlNode | null {
   return operation(hasSubject ? "caseOf" : "case", operands)
 }
 
-/** Parses a literal such as `DATE '2024-01-01'` as a type hint. Returns null, consuming nothing, at any other token. */
+/** Parses a literal such as `DATE '2024-01-01'` or `INTERVAL '1' DAY`. Otherwise returns null, consuming nothing. */
 export function parseTypedLiteral(stream: TokenStream): Selectable | null {
   if (stream.kind(1) !== TOKEN.string) return null
-  if (stream.isWord("interval"))
-    throw new SyntaxError("INTERVAL is not supported in expressions: write a duration such as 1d or 2h30m")
+  if (stream.takeWord("interval")) return parseInterval(stream)
   if (!["date", "time", "timestamp"].some((word) => stream.isWord(word))) return null
   return { kind: "typeHint", type: parseNativeType(stream), operand: parseLeaf(stream) as Selectable }
 }

@@ -158,7 +158,7 @@ function parseCast(stream: TokenStream): Term {
 export function parseTypeHint(stream: TokenStream): ReturnType<typeof parseType> | null {
   if (stream.kind() !== TOKEN.string && stream.kind() !== TOKEN.word && stream.kind() !== TOKEN.quoted) return null
   const at = stream.at
-  const isType = skipType(stream) && stream.isSymbol(")") && startsSimpleTerm(stream, 1)
+  const isType = skipType(stream) && stream.isSymbol(")") && startsSimpleTerm(stream, 1) && !stream.isDoubleColon(1)
   stream.reset(at)
   if (!isType) return null
   const type = parseType(stream)

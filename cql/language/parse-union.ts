@@ -6,12 +6,7 @@ import { parseSelectable } from "./parse-selectables.ts"
 import { parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-const GROUPED = "SELECT x FROM (SELECT x, 1 AS side FROM a UNION ALL SELECT x, 2 FROM b) GROUP BY x"
-const REFUSALS = {
-  union: "UNION without ALL: write SELECT DISTINCT x FROM (SELECT x FROM a UNION ALL SELECT x FROM b)",
-  intersect: `INTERSECT: write ${GROUPED} HAVING min(side) = 1 AND max(side) = 2`,
-  except: `EXCEPT: write ${GROUPED} HAVING max(side) = 1`,
-}
+const REFUSALS = { union: "UNION without ALL", intersect: "INTERSECT", except: "EXCEPT" }
 
 /** Parses one or more SELECTs, each optionally in parentheses. A final ORDER BY and LIMIT apply to all of them. */
 export function parseUnion(stream: TokenStream, parseSelect: (stream: TokenStream) => ViewQuery): ViewQuery {
@@ -26,7 +21,7 @@ export function parseUnion(stream: TokenStream, parseSelect: (stream: TokenStrea
     pushAll(branches, query.unionAll ?? [query])
   } while (stream.takeWords("union", "all"))
   for (const [word, refusal] of Object.entries(REFUSALS))
-    if (stream.isWord(word)) throw new SetOperatorError(`Materialized views cannot have ${refusal}`)
+    if (stream.isWord(word)) throw new SyntaxError(`Materialized views cannot have ${refusal}: group a UNION ALL`)
   const [first] = branches as [ViewQuery]
   if (branches.length === 1) return first
   const ranking = isEnclosed ? parseRankingClauses(stream, parseSelectable) : takeFinalOrder(branches)
@@ -34,9 +29,6 @@ export function parseUnion(stream: TokenStream, parseSelect: (stream: TokenStrea
   const union = { ...all, unionAll: branches }
   return Object.keys(ranking).length === 0 ? union : { ...all, subquery: union, ...ranking }
 }
-
-/** A syntax error that already has its advice. */
-export class SetOperatorError extends SyntaxError {}
 
 function takeFinalOrder(branches: ViewQuery[]): Pick<ViewQuery, "orderBy" | "limit"> {
   const { orderBy, limit, ...last } = branches.pop() as ViewQuery

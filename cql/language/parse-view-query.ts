@@ -12,6 +12,7 @@ import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-win
 import type { TokenStream } from "./token-stream.ts"
 import { parseUnnestedFrom } from "./parse-unnest.ts"
 import { parseUnion } from "./parse-union.ts"
+import { parseWith } from "./parse-with.ts"
 
 type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest">
 
@@ -23,7 +24,9 @@ interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
 }
 
 export function parseViewQuery(stream: TokenStream): ViewQuery {
-  return stream.isSql ? parseUnion(stream, parseOneSelect) : parseOneSelect(stream)
+  if (!stream.isSql) return parseOneSelect(stream)
+  const parseBody = (): ViewQuery => parseUnion(stream, parseOneSelect)
+  return stream.takeWord("with") ? parseWith(stream, parseSubquery, parseBody) : parseBody()
 }
 
 function parseOneSelect(stream: TokenStream): ViewQuery {
@@ -69,7 +72,7 @@ function parseGroupBy(stream: TokenStream): Selectable[] {
   return takeClause(stream, "group") ? stream.list(parseSelectable) : []
 }
 
-function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isDistinct"> {
+export function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isDistinct"> {
   if (stream.isSql && stream.isWord("distinct") && stream.isSymbol("*", 1) && stream.isWord("from", 2))
     throw new SyntaxError(DISTINCT_STAR)
   if (!takeDistinct(stream)) return {}
@@ -80,7 +83,7 @@ function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isD
   return { distinctOn }
 }
 
-function parseSelectList(stream: TokenStream): SelectList {
+export function parseSelectList(stream: TokenStream): SelectList {
   if (!stream.isSql) return { selectors: parseSelectors(stream), starred: null }
   const selectors: Selector[] = []
   let starred: string | null = null

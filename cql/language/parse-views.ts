@@ -1,15 +1,16 @@
 // Parses CREATE and ALTER MATERIALIZED VIEW.
 import { SyntaxError } from "../errors.ts"
 import type { AlterViewStatement, CreateViewStatement, ViewQuery } from "./ast-schema.ts"
-import { parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
+import { parseQualifiedColumn } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties } from "./parse-properties.ts"
-import { parseRefreshClauses } from "./parse-refresh-clauses.ts"
+import { parseDataClause, parseRefreshClauses } from "./parse-refresh-clauses.ts"
 import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
-import type { TokenStream } from "./token-stream.ts"
+import { TokenStream } from "./token-stream.ts"
 import { parseViewQuery } from "./parse-view-query.ts"
-import { SetOperatorError } from "./parse-union.ts"
+import { withAdvice } from "./view-advice.ts"
+import { withColumnNames } from "./view-column-list.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -17,9 +18,7 @@ export function parseCreateView(stream: TokenStream): CreateViewStatement {
   try {
     return parseViewDefinition(stream)
   } catch (error) {
-    throw error instanceof SyntaxError && !(error instanceof SetOperatorError)
-      ? withAdvice(error, stream, start)
-      : error
+    throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
   }
 }
 
@@ -35,16 +34,24 @@ export function parseAlterView(stream: TokenStream): AlterViewStatement {
 function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const ifNotExists = takeIfNotExists(stream)
   const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
+  const names = stream.isSql && stream.takeSymbol("(") ? stream.listUntil(")", parseColumn) : null
   const properties = stream.isSql ? parseRefreshClauses(stream) : []
   stream.expectWord("as")
   const start = stream.at
-  const query = parseViewQuery(stream)
+  const written = parseViewQuery(stream)
+  const source = stream.sourceSince(start)
+  const named = names === null ? source : withColumnNames(source, names)
+  const query = names === null ? written : parseViewQuery(new TokenStream(named, true))
   const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
   const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
-  const text = stream.isSql || query.join !== undefined ? { queryText: stream.sourceSince(start) } : {}
+  const text =
+    stream.isSql || query.join !== undefined
+      ? { queryText: named + stream.sourceSince(start).slice(source.length) }
+      : {}
+  if (stream.isSql) for (const property of parseDataClause(stream)) addProperty(properties, property)
   const options = parseTableProperties(stream, parseName)
   for (const property of options.properties) addProperty(properties, property)
   // Check for the end here rather than in parse.ts, so that an error about trailing tokens also gets advice

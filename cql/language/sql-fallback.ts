@@ -5,6 +5,7 @@ import { SyntaxError } from "../errors.ts"
 import type { TableName } from "./ast-dml.ts"
 import { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { refuseOtherViews, withCharacterAdvice } from "./view-advice.ts"
 
 /** Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. */
 export type AcceptsSql = (table: TableName | null) => boolean
@@ -38,7 +39,8 @@ export function parseAsSql<T>(
   cqlError: SyntaxError,
 ): T {
   const stream = attempt(() => new TokenStream(text, true))
-  if (stream instanceof SyntaxError) throw cqlError
+  if (stream instanceof SyntaxError) throw accepts(null) ? (withCharacterAdvice(text, stream) ?? cqlError) : cqlError
+  if (accepts(null)) refuseOtherViews(stream)
   const isDefinition = stream.isWord("create") && stream.isWord("materialized", 1)
   const table = isDefinition ? null : queriedTable(stream)
   if ((!isDefinition && table === null) || !accepts(table)) throw cqlError

@@ -115,6 +115,11 @@ export class TokenStream {
     )
   }
 
+  /** Whether the token starts SQL's `::`, which is two colons without a space. */
+  isDoubleColon(ahead = 0): boolean {
+    return this.isSql && this.isSymbol(":", ahead) && this.#tokens.source[this.#token(ahead).end] === ":"
+  }
+
   isWord(word: string, ahead = 0): boolean {
     const { kind, text } = this.#token(ahead)
     return kind === TOKEN.word && text === word

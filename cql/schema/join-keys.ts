@@ -145,7 +145,7 @@ function noCommonKey(on: readonly Selectable[], sets: readonly EqualOperands[], 
   const alone = scope.aliases.findLast((_, side) => !joined.has(side))
   if (alone !== undefined)
     return new InvalidRequestError(
-      `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND`,
+      `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND. For a CROSS JOIN of small tables, join on a constant`,
     )
   const found = sets.map(({ operands }) => operands.map(({ text }) => text).join(" = ")).join("; ")
   return new NeedsStageError(

@@ -110,12 +110,6 @@ test.each([
   expect(sandbox.table("v").view?.union).toBeDefined()
 })
 
-test.each(["UNION", "UNION DISTINCT", "INTERSECT", "EXCEPT"])("%s has an alternative", (operator) => {
-  const [refusal, alternative = ""] = errorOf(BOTH.replace("UNION ALL", operator)).split(": write ")
-  expect(refusal).toContain(`cannot have ${operator.split(" ")[0]}`)
-  create(alternative)
-})
-
 test.each([
   [`${BOTH} UNION ALL SELECT x, y FROM b`, "(got 1, 1, 2)", BOTH],
   [

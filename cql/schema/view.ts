@@ -59,6 +59,7 @@ import { unnestedView } from "./unnested-view.ts"
 import { withDerivedJoinKey, withoutJoinStar } from "./join-shorthands.ts"
 import { type CompiledView, type UnionContext, involvesUnion, unionView } from "./union-view.ts"
 import { addInStages } from "./split-query.ts"
+import { explainingRefusals } from "./view-refusals.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -119,7 +120,8 @@ export function createView(
         }),
     })
     if (functions.hasViewExtensions === true) for (const table of tablesIn(statement)) draft.source(table.name)
-    if (functions.hasViewExtensions === true) addInStages(draft, statement)
+    if (functions.hasViewExtensions === true)
+      explainingRefusals(statement, keyspace, () => addInStages(draft, statement))
     else draft.add(statement)
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])

@@ -1,0 +1,125 @@
+// The SQL functions and operators that views lack, and what to write instead.
+import type { Refusal } from "./unsupported-clauses.ts"
+
+/** The first match wins. */
+export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
+  {
+    pattern: / (percentile_cont|percentile_disc|percentile|median|mode) \(/,
+    advice: "no view computes it, so count each value in a view, and find it from the sorted counts in the application",
+    example:
+      "SELECT customer, amount, count(*) AS n FROM orders GROUP BY customer, amount; SELECT amount, n FROM v WHERE customer = 1",
+  },
+  {
+    pattern: / (string_agg|group_concat|listagg|array_agg|jsonb?_agg|json_group_array|json_arrayagg) \(/,
+    advice: "no view collects a group into one value, so make each group a partition, and read its rows",
+    example:
+      "SELECT customer, status, id FROM orders PRIMARY KEY (customer, status, id); SELECT status FROM v WHERE customer = 1",
+  },
+  {
+    pattern: / (bool_and|bool_or|every) \(/,
+    advice: "use min for all rows, or max for any row",
+    example: "SELECT customer, min(paid) AS all_paid FROM orders GROUP BY customer",
+  },
+  {
+    pattern: / (approx_count_distinct) \(/,
+    advice: "use count(DISTINCT)",
+    example: "SELECT status, count(DISTINCT customer) AS n FROM orders GROUP BY status",
+  },
+  {
+    pattern: / (total|corr|covar_pop|covar_samp|regr_\w+) \(/,
+    advice: "compute it from sum, avg and stddev_pop",
+    example:
+      "SELECT customer, sum(amount) AS total, avg(amount * quantity) - avg(amount) * avg(quantity::double) AS covariance FROM orders GROUP BY customer",
+  },
+  {
+    pattern: / (age|julianday|datediff|unixepoch) \(/,
+    advice: "compute with the seconds since 1970",
+    example: "SELECT id, (EXTRACT(epoch FROM at) - EXTRACT(epoch FROM DATE '2024-01-01')) / 86400 AS days FROM orders",
+  },
+  {
+    pattern: / (nvl|ifnull) \(/,
+    advice: "use coalesce",
+    example: "SELECT id, coalesce(note, 'none') AS remark FROM orders",
+  },
+  {
+    pattern: / (iif|decode|nvl2|sign) \(/,
+    advice: "use CASE",
+    example: "SELECT id, CASE WHEN status = 'open' THEN 1 ELSE 0 END AS n FROM orders",
+  },
+  {
+    pattern: / (strftime|date|datetime|trunc|time_bucket|date_bin) \(/,
+    advice: "use to_char, date_trunc or floor",
+    example:
+      "SELECT id, to_char(at, 'YYYY-MM') AS month, date_trunc('day', at) AS day, floor(at, 5m) AS bucket FROM orders",
+  },
+  {
+    pattern: /(?<! (?:next|with)) (sysdate|systimestamp|current_date|current_timestamp|localtimestamp) (?!\()/,
+    advice: "a view does not change as time passes, so compare with the time when reading",
+    example:
+      "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id); SELECT * FROM v WHERE customer = 1 AND at > current_timestamp() - 7d",
+  },
+  { pattern: / (at time zone) /, advice: "add a fixed offset", example: "SELECT id, at + 2h AS local FROM orders" },
+  {
+    pattern: / (as|: :) (numeric|number|decimal|varchar2?|char|character( varying)?) \( _ /,
+    name: "a length or precision in a cast",
+    advice: "use round or left",
+    example: "SELECT id, round(CAST(amount AS decimal), 2) AS rounded, left(status, 2) AS code FROM orders",
+  },
+  {
+    pattern: / (: : interval|as interval \)) /,
+    name: "a cast to interval",
+    advice: "write INTERVAL before the text",
+    example: "SELECT id, at + INTERVAL '1 day' AS due FROM orders",
+  },
+  {
+    pattern: / (to_number) \(/,
+    advice: "text cannot be converted to a number, so store the number in a numeric column",
+    example: "SELECT id, quantity FROM orders",
+  },
+  {
+    pattern: / select all (?!from )[\w*]/,
+    name: "SELECT ALL",
+    advice: "remove ALL",
+    example: "SELECT id, quantity FROM orders",
+  },
+  {
+    pattern: / (~|!|similar to|(glob|regexp) _|regexp_\w+ \() /,
+    name: "regular expressions, SIMILAR TO or GLOB",
+    advice: "use LIKE, ILIKE or text functions such as split_part, or store the result in a column",
+    example: "SELECT id FROM orders WHERE status LIKE 'op%'",
+  },
+  {
+    pattern: / (collate) \w/,
+    advice: "text is compared by code point, so use lower to ignore case",
+    example: "SELECT id FROM orders WHERE lower(status) = 'open'",
+  },
+  {
+    pattern: / (- >|jsonb?_\w+ \(|: : jsonb?) /,
+    name: "JSON operators or functions",
+    advice: "store the fields in columns, a map or a user-defined type",
+    example: "SELECT id, details['colour'] AS colour FROM orders",
+  },
+  {
+    pattern: / ((any|(?<!union )all) \(|array \[|@) /,
+    name: "ARRAY, ANY, ALL or @>",
+    advice: "use IN for a list of values, and CONTAINS for a collection",
+    example: "SELECT id FROM orders WHERE status IN ('open', 'sent') AND tags CONTAINS 'gift'",
+  },
+  {
+    pattern: / (= =|isnull|notnull) /,
+    name: "==, ISNULL or NOTNULL",
+    advice: "write =, IS NULL or IS NOT NULL",
+    example: "SELECT id FROM orders WHERE status = 'open' AND note IS NOT NULL",
+  },
+  {
+    pattern: / ([&|^]|(power|pow|sqrt)(?= \()) /,
+    advice: "use arithmetic, exp and log, or store the result in a column",
+    example: "SELECT id, quantity * quantity AS square, quantity % 2 AS low_bit FROM orders",
+  },
+  {
+    pattern: / ` /,
+    name: "names in backticks",
+    advice: "use double quotes",
+    example: 'SELECT "id", "status" FROM orders',
+  },
+]
