@@ -75,7 +75,8 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
-  const isComputed = shape.computed.size > 0 && view.view?.groups?.isWhole !== true
+  // WHOLE_KEY is the only computed value that this file knows. A branch of a union has further constants in its key.
+  const isComputed = shape.computed.size > (view.view?.groups?.isWhole === true ? 1 : 0)
   if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || shape.unnest !== null) return null
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null

@@ -162,3 +162,13 @@ test("a job finds and repairs a result that differs without a mark", async () =>
   await scrub(session.cluster, "v", true)
   await expectTotals(session, 0, [0, 1, 2])
 })
+
+test("an aggregate of a whole union keeps the constants of its branches", async () => {
+  const session = await ViewSession.start(3, { nodes: 1 }, 1)
+  const union = "SELECT p, 'x' AS kind FROM k.t UNION ALL SELECT p, 'y' FROM k.t"
+  await session.run(`CREATE MATERIALIZED VIEW k.whole AS SELECT count(*) AS n, max(kind) AS last FROM (${union})`)
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.whole")
+  await session.run(ADD_TEN)
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.rows("SELECT n, last FROM k.v")).toEqual([{ n: 8, last: "y" }])
+})
