@@ -1,6 +1,6 @@
 // Checks that data written by earlier releases still opens. Each archive in testdata/ holds the directories of two
-// nodes. The commit in its name wrote them through write-stored-data.ts, which describes their contents. Never
-// regenerate an archive to make this test pass.
+// nodes. The commit in its name, or the first release of that feature level, wrote them through write-stored-data.ts,
+// which describes their contents. Never regenerate an archive to make this test pass.
 //
 // The nodes run in the simulator, where the clock can be set to the time of the archive, so that hints and TTLs do not
 // expire.
@@ -15,7 +15,9 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
+import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
 import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
+import { SQL_LATER_WRITES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
 
 const DAY_MS = 86_400_000
@@ -161,6 +163,32 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
       expect((await client.execute(query)).rows.map((row) => row.values().join(" ")).sort(), query).toEqual(after)
     }
   })
+})
+
+test("the views of feature level 4 open, agree with their tables and follow new writes", async () => {
+  const cluster = install("level4-views", 60_000)
+  const session = new ViewSession(cluster)
+  const expectViews = async (when: "stored" | "later"): Promise<void> => {
+    for (const { node } of cluster.running) {
+      for (const { name, columns, [when]: expected } of SQL_VIEWS) {
+        const rows = await session.rows(`SELECT ${columns} FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
+        expect(rows.map((row) => Object.values(row).map(String).join(" ")).sort(), `${name} on node ${node}`).toEqual(
+          expected,
+        )
+      }
+    }
+  }
+  // Node 1 has all writes. Node 2 needs its hints and view updates.
+  for (const node of [1, 2]) {
+    await cluster.wait(cluster.startNode(node))
+    if (node === 2) await cluster.sleep(15_000)
+    await expectViews("stored")
+  }
+  for (const { name } of SQL_VIEWS)
+    expect(await session.one(`REPAIR MATERIALIZED VIEW ks.${name} DRY RUN`), name).toMatchObject(NOTHING_FOUND)
+  for (const statement of SQL_LATER_WRITES) await session.run(statement)
+  for (const { name } of SQL_VIEWS) await session.run(`WAIT FOR VIEW ks.${name}`)
+  await expectViews("later")
 })
 
 test("a row that 9a3a0e9 stored under an unsorted set in a vector is read, changed and deleted by key", async () => {

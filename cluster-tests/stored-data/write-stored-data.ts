@@ -1,7 +1,7 @@
 // Creates an archive for stored-data.test.ts by running another release, which must be checked out with its
 // dependencies installed:
 //
-//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views | --vectors]
+//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views | --vectors | --sql]
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
 // node 1 ends up with hints and view updates for it, and with writes that are only in the commit log.
@@ -10,6 +10,7 @@
 //              with filter blocks
 //   --views    instead writes the views of outdated-views.ts and a backup of them
 //   --vectors  instead writes a row whose key has an unsorted set inside a vector
+//   --sql      instead writes the views of sql-views.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -18,6 +19,7 @@ import { join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { Client, errors, types } from "cassandra-driver"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
+import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
 
 /** Enough tables that the manifest is written with a base. */
@@ -27,7 +29,7 @@ const SETTLE_MS = 12_000
 
 const [checkout = "", archive = "", flag] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
-  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors]")
+  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql]")
 }
 const isBasic = flag === "--basic" || flag === "--vectors"
 const launcher = resolve(checkout, "node/launch.mjs")
@@ -36,7 +38,10 @@ const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "data
 const nodes: ChildProcess[] = []
 try {
   for (const node of [1, 2]) await startNode(node)
-  await (flag === "--views" ? writeViews() : flag === "--vectors" ? writeVectors() : writeFormats())
+  if (flag === "--views") await writeViews()
+  else if (flag === "--vectors") await writeVectors()
+  else if (flag === "--sql") await writeSqlViews()
+  else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
   writeFileSync(archive, packDirectory(directory, Date.now()))
@@ -85,6 +90,16 @@ async function writeFormats(): Promise<void> {
 async function writeViews(): Promise<void> {
   for (const statement of [...OUTDATED_SCHEMA, ...OUTDATED_ROWS]) await run("all", statement)
   belvedere("backup", "backup")
+}
+
+async function writeSqlViews(): Promise<void> {
+  const creates = SQL_VIEWS.map(({ name, query }) => `CREATE MATERIALIZED VIEW ks.${name} AS ${query}`)
+  const waits = SQL_VIEWS.map(({ name }) => `WAIT FOR VIEW ks.${name}`)
+  for (const statement of [...SQL_TABLES, ...creates, ...SQL_FLUSHED_WRITES, ...waits]) await run("all", statement)
+  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "flush", "ks")
+  await kill(nodes[1] as ChildProcess)
+  await setTimeout(SETTLE_MS)
+  for (const statement of SQL_LOGGED_WRITES) await run("one", statement)
 }
 
 async function writeVectors(): Promise<void> {
