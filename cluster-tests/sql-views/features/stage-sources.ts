@@ -22,7 +22,11 @@ const SOURCES = [
 export const FEATURE: Feature = { name: "stage-sources", draw, examples: [] }
 
 function draw(random: Random, name: string): View[] {
-  const cql = pick(random, SOURCES)
+  return drawCopies(random, name, pick(random, SOURCES))
+}
+
+/** Returns the source `cql`, which has an integer column `n`, and a chain of views on it. */
+export function drawCopies(random: Random, name: string, cql: string): View[] {
   const views = [
     { name, cql, sql: cql.replace("SELECT count", "SELECT 'all' AS scope, count") },
     sameView(`${name}_copy`, `SELECT * FROM ${name}`),

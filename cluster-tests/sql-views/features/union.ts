@@ -63,7 +63,7 @@ function draw(random: Random, name: string): View[] {
   return oneIn(random, 2) ? [union] : [union, drawOuter(random, `${name}_outer`, name)]
 }
 
-function drawBranch(random: Random, index: number): string {
+export function drawBranch(random: Random, index: number): string {
   const source = pick(random, SOURCES)
   // A column that is NULL in all branches would be text.
   const choices = { ...source, value: source.value.filter((each) => index > 0 || each !== "NULL") }
