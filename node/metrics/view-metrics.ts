@@ -3,9 +3,13 @@
 // An obligation is a pending view update, and an entry is a stored view row. A view scrub compares a view with its base
 // table in the background, and a dirty range is a token range that awaits one. A view job is a cluster-wide operation
 // such as a verification or refresh; a task is one node's part of it. See docs/reference/glossary.md.
+import { chainOf } from "../../coordinator/cluster/view-chain.ts"
 import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
 import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
+import type { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
+import type { StageReport } from "../../coordinator/views/stages/stages.ts"
 import { allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Family } from "./exposition.ts"
 import type { SystemSource } from "../system-tables/system-source.ts"
@@ -14,23 +18,24 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
   if (system.views === undefined) return []
   const snapshot = system.snapshot()
   const { viewJobs, viewPressure } = system.views()
-  const { views, shares: tasks } = viewJobs.ownReport()
+  const { views, stages = {}, shares: tasks } = viewJobs.ownReport()
   const all = allViews(snapshot).map((view) => ({
     view,
     report: views[view.id] as ViewReport,
     labels: { keyspace: view.keyspace, view: view.name },
   }))
-  const family = (name: string, help: string, samples: Family["samples"]): Family => ({
-    name: `belvedere_view_${name}`,
-    type: name.endsWith("_total") ? "counter" : "gauge",
-    help,
-    samples,
-  })
   const ofEach = (name: string, help: string, of: (report: ViewReport, view: TableSchema) => number): Family =>
     family(
       name,
       help,
       all.map(({ view, report, labels }) => ({ labels, value: of(report, view) })),
+    )
+  const maxOfStages = (view: TableSchema, of: (report: StageReport) => number): number =>
+    maxOf(
+      chainOf(snapshot.schema, view)
+        .flatMap(({ id }) => stages[id] ?? [])
+        .map(of),
+      0,
     )
   const mismatches = all.flatMap(({ report, labels }) =>
     MISMATCHES.map((kind) => ({ labels: { ...labels, class: kind }, value: report.mismatches[kind] })),
@@ -43,7 +48,16 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     ofEach(
       "oldest_obligation_age_seconds",
       "Age of this node's oldest pending update for the view.",
-      ({ oldestAgeMs }) => oldestAgeMs / 1000,
+      ({ oldestAgeMs }, view) =>
+        Math.max(
+          oldestAgeMs,
+          maxOfStages(view, (stage) => stage.oldestAgeMs),
+        ) / 1000,
+    ),
+    ofEach(
+      "stage_failing_seconds",
+      "How long a stage that the view depends on has been failing on this node, or 0.",
+      (_, view) => maxOfStages(view, ({ failure }) => failure?.ageMs ?? 0) / 1000,
     ),
     ofEach("dirty_ranges", "Token buckets, out of 4096, that await a view scrub.", ({ dirtyBuckets }) => dirtyBuckets),
     ofEach(
@@ -67,6 +81,12 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
       "Completed fraction of this node's part of a view job.",
       running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
     ),
+    ...pressureFamilies(viewPressure),
+  ]
+}
+
+function pressureFamilies(viewPressure: ViewPressure): Family[] {
+  return [
     family("pressure_ratio", "Largest view backlog of any node, divided by max_pending_view_updates.", [
       { labels: {}, value: viewPressure.level },
     ]),
@@ -77,4 +97,8 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
       { labels: {}, value: viewPressure.refused },
     ]),
   ]
+}
+
+function family(name: string, help: string, samples: Family["samples"]): Family {
+  return { name: `belvedere_view_${name}`, type: name.endsWith("_total") ? "counter" : "gauge", help, samples }
 }

@@ -75,6 +75,7 @@ export function wireViewWork(
     coordinator,
     messages: scrubber.messages,
     backlog: () => views.liveBacklog,
+    warn: (line) => base.log.warn(line),
   })
   return {
     scrubber,

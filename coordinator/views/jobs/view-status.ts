@@ -6,6 +6,7 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
+import { sourceOf } from "../stages/stage-inputs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
@@ -70,7 +71,27 @@ export function viewStatus(
     mismatches_stale: stale,
     mismatches_hiding: hiding,
     held_entries: sum("held"),
+    stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,
   }
+}
+
+/** Describes the oldest current failure of any stage of the chain. */
+function stageError(
+  { schema, nodes }: Snapshot,
+  chain: readonly TableSchema[],
+  answers: Responses<NodeReport>,
+): string | null {
+  const failures = [...answers].flatMap(([node, answer]) =>
+    chain.flatMap((result) => {
+      const failure = answer?.stages?.[result.id]?.failure
+      return failure === undefined ? [] : { ...failure, node, result }
+    }),
+  )
+  const [oldest] = failures.sort((a, b) => b.ageMs - a.ageMs)
+  if (oldest === undefined) return null
+  const { node, result, ageMs, text } = oldest
+  const stage = `${sourceOf(schema, result)?.name} on ${nodes.get(node)?.listenAddress}`
+  return `The stage of ${stage} has been failing for ${Math.round(ageMs / 1000)} s: ${text}`
 }

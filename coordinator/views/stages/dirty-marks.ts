@@ -6,6 +6,7 @@ import type { Token } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { type Buckets, bucketIndex, bucketOf, bucketsAt } from "../../cluster/ring-buckets.ts"
 import { ENTRY_BYTES, type GroupId, keyIn } from "./group-id.ts"
+import { type Failure, nextFailure, retryAtMs } from "./stage-failures.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
 const DELAY_MS = 100
@@ -15,7 +16,6 @@ const AWAITED_MS = 2000
 /** Writes of the result restart a mark's delay only until it is this old. */
 const MAX_RESTART_MS = 2000
 const MAX_PAUSE_MS = 10_000
-export const RETRY_MS = 250
 
 export interface Mark {
   readonly id: GroupId
@@ -23,7 +23,7 @@ export interface Mark {
   /** This node's index among the live replicas. */
   readonly rank: number
   number: number
-  readonly createdMs: number
+  createdMs: number
   /** When the delay began. */
   fromMs: number
   pauseMs: number
@@ -52,6 +52,8 @@ export class DirtyMarks {
   readonly #taken = new Map<GroupId, Mark>()
   /** The back-off of groups that have differed since their inputs last changed. It outlasts their marks. */
   readonly #pauses = new Map<GroupId, number>()
+  /** The marked groups whose last attempt failed, oldest failure first. */
+  readonly #failures = new Map<GroupId, Failure>()
   #waitingBytes = 0
   #pausesBytes = 0
   #waitingBuckets = NO_BUCKETS
@@ -77,6 +79,14 @@ export class DirtyMarks {
         nowMs,
       )
     )
+  }
+
+  get oldestFailure(): Failure | null {
+    return this.#failures.values().next().value ?? null
+  }
+
+  failedAttempts(id: GroupId): number {
+    return this.#failures.get(id)?.attempts ?? 0
   }
 
   has(id: GroupId, token: Token): boolean {
@@ -141,12 +151,20 @@ export class DirtyMarks {
   finish({ id }: Mark, restMs: number): void {
     this.#taken.delete(id)
     const next = this.#waiting.get(id)
-    if (next !== undefined) next.notBeforeMs = this.#options.clock.monotonicMs() + restMs
+    const hadFailed = this.#failures.delete(id)
+    if (next === undefined) return
+    next.notBeforeMs = this.#options.clock.monotonicMs() + restMs
+    if (hadFailed) this.#options.onGroupDue(this.#dueMs(next))
   }
 
-  retry(taken: Mark): void {
-    this.#mark(taken.id, (mark) => (mark.number = taken.number))
-    this.finish(taken, RETRY_MS)
+  /** Puts a taken mark back after an error. It keeps its number and its age. */
+  retry({ id, number, createdMs }: Mark, errorText: string): void {
+    this.#taken.delete(id)
+    this.#mark(id, (mark, nowMs) => {
+      mark.number = number
+      mark.createdMs = createdMs
+      this.#failures.set(id, nextFailure(this.#failures.get(id) ?? null, errorText, nowMs))
+    })
   }
 
   /** REQUIRES: the buckets that were taken before are finished. */
@@ -171,19 +189,25 @@ export class DirtyMarks {
   }
 
   get areBucketsAwaited(): boolean {
-    return this.#isAwaited(this.#waitingBuckets.number)
+    return this.isAwaited(this.#waitingBuckets.number)
   }
 
   delayMs(rank: number, number: number): number {
-    return (this.#isAwaited(number) ? AWAITED_DELAY_MS : DELAY_MS) * (1 + 3 * rank)
+    return (this.isAwaited(number) ? AWAITED_DELAY_MS : DELAY_MS) * (1 + 3 * rank)
   }
 
-  #isAwaited(number: number): boolean {
+  isAwaited(number: number): boolean {
     return number <= this.#awaited.number && this.#options.clock.monotonicMs() < this.#awaited.untilMs
   }
 
-  #dueMs({ rank, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
-    return Math.max(notBeforeMs, this.delayMs(rank, number) + (this.#isAwaited(number) ? createdMs : fromMs + pauseMs))
+  #dueMs({ id, rank, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
+    const failure = this.#failures.get(id)
+    const retryMs = failure === undefined ? 0 : retryAtMs(failure, this.isAwaited(number))
+    return Math.max(
+      notBeforeMs,
+      retryMs,
+      this.delayMs(rank, number) + (this.isAwaited(number) ? createdMs : fromMs + pauseMs),
+    )
   }
 
   #mark(id: GroupId, adjust: (mark: Mark, nowMs: number) => void): void {
@@ -210,6 +234,7 @@ export class DirtyMarks {
       bucketsAt(new Set(marks.map(({ token }) => bucketIndex(token.high)))),
       minOf(marks.map(({ number }) => number)),
     )
+    for (const { id } of marks) this.#failures.delete(id)
     this.#waiting.clear()
     this.#waitingBytes = 0
   }

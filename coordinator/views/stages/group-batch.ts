@@ -30,9 +30,7 @@ export interface StageParts {
 
 export async function runGroupBatch(parts: StageParts): Promise<void> {
   const { deps, pages, marks } = parts
-  const reads: Mark[][] = []
-  for (const all of Map.groupBy(marks.takeGroups(deps.sizes.stageBatchGroups), ({ id }) => partitionOf(id)).values())
-    while (all.length > 0) reads.push(all.splice(0, GROUPS_PER_READ))
+  const reads = takeReads(parts)
   const replicas = new StageReplicas(deps, pages.result.id)
   const work = async (): Promise<void> => {
     for (let groups = reads.shift(); groups !== undefined; groups = reads.shift()) {
@@ -40,8 +38,8 @@ export async function runGroupBatch(parts: StageParts): Promise<void> {
         const inputRows = await settleGroups(parts, groups, replicas)
         for (const mark of groups) marks.finish(mark, (REST_MS_PER_INPUT_ROW * inputRows) / groups.length)
       } catch (error) {
-        pages.failed(error)
-        for (const mark of groups) marks.retry(mark)
+        const text = pages.failed(error)
+        for (const mark of groups) marks.retry(mark, text)
       }
     }
   }
@@ -50,6 +48,18 @@ export async function runGroupBatch(parts: StageParts): Promise<void> {
 
 export function differingGroups({ differences }: Comparison, depth: number): Set<GroupId> {
   return new Set(differences.map(({ position: { key, prefix } }) => groupId(key, prefix, depth)))
+}
+
+/** Each failure halves the size of a read, so that a group that always fails stops holding back its neighbours. */
+function takeReads({ deps, marks }: StageParts): Mark[][] {
+  const reads: Mark[][] = []
+  const taken = marks.takeGroups(deps.sizes.stageBatchGroups)
+  for (const [attempts, alike] of Map.groupBy(taken, ({ id }) => marks.failedAttempts(id))) {
+    const size = Math.max(1, Math.floor(GROUPS_PER_READ / 2 ** attempts))
+    for (const all of Map.groupBy(alike, ({ id }) => partitionOf(id)).values())
+      while (all.length > 0) reads.push(all.splice(0, size))
+  }
+  return reads
 }
 
 /** Resolves with the number of input rows that the comparison read. */

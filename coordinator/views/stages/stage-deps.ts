@@ -27,6 +27,8 @@ export interface StageDeps {
   }
   /** Returns the number of this node's view updates that wait for live replicas. */
   readonly backlog: () => number
+  readonly log: (line: string) => void
+  readonly warn: (line: string) => void
   readonly reportBug: ReportBug
 }
 

@@ -14,8 +14,6 @@ import type { StageReplicas } from "./stage-replicas.ts"
 import { type PageEnd, StageRows } from "./stage-rows.ts"
 
 const MUTATION_BYTES = 64 << 10
-/** How long a failure is reported as the cause of a delay. */
-const FAILURE_MS = 5000
 
 export class StagePages {
   readonly result: TableSchema
@@ -26,7 +24,7 @@ export class StagePages {
   readonly #expiries: ReadTracker
   #rows: StageRows | null = null
   #lastTimestamp = 0
-  #failure: { readonly text: string; readonly atMs: number } | null = null
+  #lastBug: string | null = null
 
   constructor(deps: StageDeps, result: TableSchema, expiries: ReadTracker) {
     this.#deps = deps
@@ -43,18 +41,15 @@ export class StagePages {
     return this.#rows
   }
 
-  get recentFailure(): string | null {
-    const failure = this.#failure
-    return failure !== null && this.#deps.clock.monotonicMs() - failure.atMs < FAILURE_MS ? failure.text : null
-  }
-
-  failed(error: unknown): void {
+  /** Reports the error if it is a bug, and returns its text. */
+  failed(error: unknown): string {
     if (kindOfError(error) === "sharedState") throw error
-    if (this.isStopped) return
     const text = error instanceof Error ? error.message : String(error)
-    if (kindOfError(error) === "request" && text !== this.#failure?.text)
+    if (!this.isStopped && kindOfError(error) === "request" && text !== this.#lastBug) {
+      this.#lastBug = text
       this.#deps.reportBug(error, `the stage ${this.result.keyspace}.${this.result.name}`)
-    this.#failure = { text, atMs: this.#deps.clock.monotonicMs() }
+    }
+    return text
   }
 
   /** Returns this node's index among the token's live replicas, or -1 if it is not a replica. */

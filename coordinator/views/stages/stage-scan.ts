@@ -5,9 +5,9 @@ import { fractionWalked } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
-import { RETRY_MS } from "./dirty-marks.ts"
 import { type StageParts, differingGroups } from "./group-batch.ts"
 import type { Comparison } from "./row-differences.ts"
+import { type Failure, RETRY_MS, nextFailure, retryAtMs } from "./stage-failures.ts"
 import { tokenIn } from "./stage-pages.ts"
 import { StageReplicas } from "./stage-replicas.ts"
 
@@ -27,6 +27,8 @@ export interface ScanOptions {
 }
 
 export class StageScan {
+  /** Set while the current step fails. */
+  failure: Failure | null = null
   readonly #parts: StageParts
   readonly #options: ScanOptions
   #soloUntilMs = 0
@@ -46,11 +48,29 @@ export class StageScan {
     for (const [index, range] of ranges.entries()) {
       const extents = [extentOfRange(range)]
       while (extents.length > 0 && !pages.isStopped) {
-        const rows = isComplete() ? await this.#page(extents).catch((error: unknown) => pages.failed(error)) : undefined
+        const rows = isComplete() ? await this.attempt(() => this.#page(extents)) : await clock.sleep(RETRY_MS)
         build?.reached(fractionWalked(ranges, index, extents[0]?.after?.token ?? range.end))
-        if (rows === undefined) await clock.sleep(RETRY_MS)
-        else await (build?.wait(rows, () => !pages.isStopped) ?? turnEnd(clock))
+        if (rows !== undefined) await (build?.wait(rows, () => !pages.isStopped) ?? turnEnd(clock))
       }
+    }
+  }
+
+  /** Runs one step. If it fails, resolves with undefined once the next attempt is due. */
+  async attempt<T>(step: () => Promise<T>): Promise<T | undefined> {
+    const {
+      deps: { clock },
+      pages,
+      marks,
+    } = this.#parts
+    try {
+      const result = await step()
+      this.failure = null
+      return result
+    } catch (error) {
+      this.failure = nextFailure(this.failure, pages.failed(error), clock.monotonicMs())
+      while (!pages.isStopped && clock.monotonicMs() < retryAtMs(this.failure, marks.isAwaited(this.#options.number)))
+        await clock.sleep(RETRY_MS)
+      return undefined
     }
   }
 

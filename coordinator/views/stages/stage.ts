@@ -14,12 +14,13 @@ import { jobId } from "../../cluster/view-jobs.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import { allViews } from "../state/view-state.ts"
-import { DirtyMarks, RETRY_MS } from "./dirty-marks.ts"
+import { DirtyMarks } from "./dirty-marks.ts"
 import { ExpiryTimers } from "./expiry-timers.ts"
 import { type StageParts, runGroupBatch } from "./group-batch.ts"
 import { type GroupId, groupId } from "./group-id.ts"
 import { ScheduledTask } from "./scheduled-task.ts"
 import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
+import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
 import { StageScan } from "./stage-scan.ts"
@@ -49,6 +50,8 @@ export class Stage implements StageParts {
   readonly #batches: ScheduledTask
   readonly #scans: ScheduledTask
   readonly #listeners: ((() => void) | undefined)[] = []
+  readonly #failureLog: FailureLog
+  #scan: StageScan | null = null
   #build: { readonly id: string; readonly throttle: JobThrottle } | null = null
   #nextFullScanMs = Infinity
   #nextScanMs = 0
@@ -59,6 +62,7 @@ export class Stage implements StageParts {
     this.deps = deps
     this.source = source
     this.#ranges = ranges
+    this.#failureLog = new FailureLog(deps, `${source.keyspace}.${source.name}`)
     this.#depths = inputDepths(schema, source)
     this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
     this.depth = maxOf(this.#depths.values())
@@ -85,6 +89,13 @@ export class Stage implements StageParts {
     return !this.#inputs.some((table) => this.deps.coordinator.isIncompleteHere(table))
   }
 
+  /** The oldest failure among the groups and pages that have not succeeded since. */
+  get failure(): Failure | null {
+    const ofGroup = this.marks.oldestFailure
+    const ofScan = this.#scan?.failure ?? null
+    return (ofScan?.firstMs ?? Infinity) < (ofGroup?.firstMs ?? Infinity) ? ofScan : ofGroup
+  }
+
   /** The progress of the build, by job id. */
   get progress(): [string, JobProgress][] {
     return this.#build === null ? [] : [[this.#build.id, this.#build.throttle.progress]]
@@ -107,6 +118,7 @@ export class Stage implements StageParts {
       this.#listen(pages.result.id, this.depth, (id) => marks.resultChanged(id))
       this.#markEverything()
     }
+    this.#failureLog.follow(this.failure)
     const nowSeconds = secondsOf(clock.nowMicros())
     const due = this.#expiries.takeDue(nowSeconds)
     if (due !== "all") for (const id of due) marks.inputChanged(id)
@@ -170,8 +182,8 @@ export class Stage implements StageParts {
     if (this.phase !== "running" || marks.buckets === 0n) return
     if (startMs < this.#nextScanMs && !marks.areBucketsAwaited) return this.#scans.runAt(this.#nextScanMs)
     const { buckets, number } = marks.takeBuckets()
-    const scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
-    await scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
+    this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
+    await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
     marks.finishBuckets()
     // Resting as long as the scan took leaves half of the time to other work.
     const endMs = clock.monotonicMs()
@@ -191,22 +203,19 @@ export class Stage implements StageParts {
     )
     const id = jobId("build", reader?.id ?? view)
     this.#build = { id, throttle: new JobThrottle(id, this.deps) }
-    const scan = new StageScan(this, {
+    this.#scan = new StageScan(this, {
       number: Infinity,
       build: this.#build.throttle,
       isComplete: () => this.isComplete,
     })
-    await scan.run(this.#ranges.filter(({ end }) => pages.rankAt(end) === 0))
+    await this.#scan.run(this.#ranges.filter(({ end }) => pages.rankAt(end) === 0))
     for (let ms = 0; ms < DELIVERY_MS && !pages.isStopped && backlog() > 0; ms += BATCH_INTERVAL_MS)
       await clock.sleep(BATCH_INTERVAL_MS)
     while (!pages.isStopped && this.#build !== null) {
-      try {
+      await this.#scan.attempt(async () => {
         await metadata.propose({ kind: "viewBuild", view, node: self, status: "SUCCESS" })
         this.#build = null
-      } catch (error) {
-        pages.failed(error)
-        await clock.sleep(4 * RETRY_MS)
-      }
+      })
     }
   }
 }

@@ -39,6 +39,8 @@ export interface StageReport {
   readonly groups: number
   readonly dirtyBuckets: number
   readonly oldestAgeMs: number
+  /** Set while a group or page fails. */
+  readonly failure?: { readonly text: string; readonly ageMs: number }
 }
 
 export class Stages {
@@ -74,10 +76,12 @@ export class Stages {
   }
 
   reports(): Record<TableId, StageReport> {
-    const reportOf = ({ marks: { groups, buckets, oldestAgeMs } }: Stage): StageReport => ({
+    const nowMs = this.#deps.clock.monotonicMs()
+    const reportOf = ({ failure, marks: { groups, buckets, oldestAgeMs } }: Stage): StageReport => ({
       groups,
       oldestAgeMs,
       dirtyBuckets: buckets.toString(2).replaceAll("0", "").length,
+      ...(failure === null ? {} : { failure: { text: failure.text, ageMs: nowMs - failure.firstMs } }),
     })
     return Object.fromEntries([...this.#running].map(([id, { stage }]) => [id, reportOf(stage)]))
   }
@@ -91,16 +95,17 @@ export class Stages {
   poll({ result, tickets }: WaitRequest): WaitResponse {
     const running = this.#running.get(result)
     running?.stage.tick()
-    if (running?.stage.phase !== "running") return { ticket: null, obstacle: "is building a stage" }
+    const failure = running?.stage.failure ?? null
+    const failing = failure === null ? null : `cannot update a stage (${failure.text})`
+    if (running?.stage.phase !== "running") return { ticket: null, obstacle: failing ?? "is building a stage" }
     const {
-      stage: { marks, pages },
+      stage: { marks },
       instance,
     } = running
     const known = tickets[this.#deps.self]
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber }
     if (marks.hurry(ticket.number)) return { ticket, obstacle: null }
-    const failure = pages.recentFailure
-    return { ticket, obstacle: failure === null ? "has pending updates" : `cannot update a stage (${failure})` }
+    return { ticket, obstacle: failing ?? "has pending updates" }
   }
 
   #state(result: TableId): ReplicaState {

@@ -1,0 +1,61 @@
+// Work of a stage that keeps failing: its back-off, and what the log says about it. A stage never gives up, because
+// its result would stay wrong.
+import type { StageDeps } from "./stage-deps.ts"
+
+export const RETRY_MS = 250
+const MAX_RETRY_MS = 10_000
+/** Shorter failures are normal, for example until a dead replica is marked as down. */
+const STUCK_MS = 15_000
+const STUCK_ATTEMPTS = 3
+const WARNING_INTERVAL_MS = 300_000
+const MAX_TEXT_LENGTH = 300
+
+/** The consecutive failed attempts at one group or page. */
+export interface Failure {
+  /** The latest error. */
+  readonly text: string
+  readonly attempts: number
+  readonly firstMs: number
+  readonly lastMs: number
+}
+
+export function nextFailure(previous: Failure | null, text: string, nowMs: number): Failure {
+  return {
+    text: text.slice(0, MAX_TEXT_LENGTH),
+    attempts: (previous?.attempts ?? 0) + 1,
+    firstMs: previous?.firstMs ?? nowMs,
+    lastMs: nowMs,
+  }
+}
+
+/** Work that a client waits for does not back off, so that the wait ends soon after the cause is removed. */
+export function retryAtMs({ attempts, lastMs }: Failure, isAwaited: boolean): number {
+  return lastMs + (isAwaited ? RETRY_MS : Math.min(RETRY_MS * 2 ** (attempts - 1), MAX_RETRY_MS))
+}
+
+export class FailureLog {
+  readonly #deps: StageDeps
+  readonly #name: string
+  #warnedMs: number | null = null
+
+  constructor(deps: StageDeps, name: string) {
+    this.#deps = deps
+    this.#name = name
+  }
+
+  /** Takes the stage's oldest current failure. */
+  follow(failure: Failure | null): void {
+    const { clock, log, warn } = this.#deps
+    if (failure === null) {
+      if (this.#warnedMs !== null) log(`The stage of ${this.#name} is no longer failing`)
+      this.#warnedMs = null
+      return
+    }
+    const { text, attempts, firstMs, lastMs } = failure
+    if (attempts < STUCK_ATTEMPTS || lastMs - firstMs < STUCK_MS) return
+    if (this.#warnedMs !== null && clock.monotonicMs() - this.#warnedMs < WARNING_INTERVAL_MS) return
+    this.#warnedMs = clock.monotonicMs()
+    const seconds = Math.round((this.#warnedMs - firstMs) / 1000)
+    warn(`The stage of ${this.#name} has been failing for ${seconds} s, so the views that use it are behind: ${text}`)
+  }
+}
