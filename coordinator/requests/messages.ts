@@ -172,7 +172,7 @@ export class MessageRouter {
 
   /**
    * Sets the single listener that is called before each data or view message is handled. It ends the node's idle state,
-   * in which heartbeats are less frequent.
+   * in which heartbeats are less frequent. Watch messages do not count, because idle subscriptions exchange them too.
    */
   onWork(listener: () => void): void {
     this.#workListener = listener
@@ -246,7 +246,7 @@ export class MessageRouter {
       at: ENVELOPE_SIZE,
       trace,
     }
-    if (message.verb < VERB.heartbeat) this.#workListener()
+    if (message.verb < VERB.heartbeat && verb !== VERB.watch && verb !== VERB.watchNotice) this.#workListener()
     try {
       handler(message)
     } catch (error) {

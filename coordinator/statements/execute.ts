@@ -364,6 +364,8 @@ export class StatementExecutor implements Executor {
    */
   #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { client } = reply
+    const { plan, needs } = prepared
+    if (plan.kind !== "read" || plan.subscription === undefined) this.#deps.markActive()
     // Reset the budget of user-defined functions, so that this request is not charged for the previous one.
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
     if (this.audit !== null)
@@ -373,7 +375,6 @@ export class StatementExecutor implements Executor {
         prepared.text,
       )
     if (this.#access === null) return
-    const { plan, needs } = prepared
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
     this.#guardrails?.statement(prepared, options, reply)

@@ -26,6 +26,8 @@ export interface ExecutorDeps {
   /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
   readonly reportBug: ReportBug
+  /** Ends the node's idle state. Every statement calls it, but SUBSCRIBE only when its query runs. */
+  readonly markActive: () => void
   /** Runs user-defined functions. Absent if the node has no support for them. */
   readonly scripts?: Pick<ScriptHost, "begin">
   readonly guardrails?: GuardrailSettings

@@ -25,12 +25,12 @@ type HeldRequest = (handler: RequestHandler, reply: Reply) => void
 export class SchemaBarrier implements RequestHandler {
   readonly #executor: Executor
   readonly #metadata: ClusterMetadata
-  readonly #onClientActivity: () => void
+  readonly #onWait: () => void
   #mayBeStale = false
 
-  /** `onClientActivity` is called whenever data arrives from a client. */
-  constructor(executor: Executor, metadata: ClusterMetadata, onClientActivity: () => void) {
-    this.#onClientActivity = onClientActivity
+  /** `onWait` is called before a request waits for the metadata. */
+  constructor(executor: Executor, metadata: ClusterMetadata, onWait: () => void) {
+    this.#onWait = onWait
     this.#executor = executor
     this.#metadata = metadata
   }
@@ -40,7 +40,6 @@ export class SchemaBarrier implements RequestHandler {
    * socket read. A timer would not do: a process that was paused reads its sockets before its timers run.
    */
   readBegins(): void {
-    this.#onClientActivity()
     this.#mayBeStale = this.#metadata.mayBeStale(this.#executor.readBegins())
   }
   readEnds(): void {
@@ -84,6 +83,7 @@ export class SchemaBarrier implements RequestHandler {
    * one; the client receives it unless the schema has changed.
    */
   #wait(held: HeldRequest, reply: Reply, refusal: InvalidRequestError | null): void {
+    this.#onWait()
     const { schema } = this.#metadata.current()
     const reached = this.#metadata.catchUpToLatest()
     if (!isPromise(reached)) {

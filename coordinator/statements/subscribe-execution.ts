@@ -85,6 +85,7 @@ export class SubscribeExecution {
   async #read(prepared: Prepared, requested: ReadPlan, given: QueryOptions, watch: QueryWatch): Promise<QueryResult> {
     const { deps, guardrails, viewReads } = this.#parts
     const { metadata, clock } = deps
+    deps.markActive()
     // A run is shared, so no single request records it. Copying the values makes now() be evaluated again.
     const { observer: _, ...options } = copyOptions(given)
     const plan =

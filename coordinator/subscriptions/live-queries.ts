@@ -2,7 +2,8 @@
 // page is pending. Everything else is a cache: losing it costs a read or a reset, and never a change.
 //
 // One timer serves all heartbeats and expiry times, so that idle pages share wake-ups and socket writes. It runs only
-// while there are queries.
+// while there are queries: every SLOW_TICK_MS, and at a multiple of TICK_MS in between if a page needs that. Ticks are
+// aligned to the wall clock, because cells expire at whole seconds and the node's periodic timers wake it then anyway.
 import { InvalidRequestError, OverloadedError } from "../../cql/errors.ts"
 import type { ClientState } from "../../cql/request.ts"
 import type { Timer } from "../../runtime/clock.ts"
@@ -21,6 +22,9 @@ interface Subscriber {
 export const DEFAULT_LIVE_QUERY_LIMITS: LiveQueryLimits = { maxPerClient: 1024, maxBytes: 64 << 20 }
 
 const TICK_MS = 100
+const SLOW_TICK_MS = 500
+/** A heartbeat of at least this length is brought forward to a slow tick. */
+const LONG_HEARTBEAT_MS = 3 * SLOW_TICK_MS
 const QUERY_OVERHEAD_BYTES = 2048
 /** A query outlives its last request, because drivers visit other coordinators in between. */
 const KEPT_MS = 20_000
@@ -36,6 +40,7 @@ export class LiveQueries {
   readonly #queries = new Map<string, LiveQuery>()
   readonly #subscribers = new WeakMap<ClientState, Subscriber>()
   #timer: Timer | null = null
+  #nextTickMs = Infinity
   #isStopped = false
 
   constructor(deps: Omit<LiveQueryDeps, "resized">, limits: LiveQueryLimits) {
@@ -63,14 +68,15 @@ export class LiveQueries {
       )
     const query = this.#queries.get(name) ?? this.#open(name)
     const nowMs = clock.monotonicMs()
+    const wallMs = clock.nowMicros() / 1000
     const { heartbeatMs } = request.subscription
-    const deadlineMs = client.mayWait === false ? nowMs : nowMs + heartbeatMs
+    const deadlineMs = client.mayWait === false ? nowMs : nowMs + waitMs(heartbeatMs, wallMs)
     const page: PendingPage = { request, query, ended, deadlineMs, isConfirmed: false }
     pages.add(page)
     this.pending++
     query.keptUntilMs = nowMs + KEPT_MS + KEPT_HEARTBEATS * heartbeatMs
-    query.add(page, nowMs, clock.nowMicros() / 1e6)
-    this.#timer ??= clock.after(TICK_MS, this.#tick)
+    query.add(page, nowMs, wallMs / 1000)
+    this.#tickBy(page.isConfirmed ? deadlineMs : nowMs, nowMs, wallMs)
   }
 
   /** Ends all waiting, so that clients send their requests again. */
@@ -103,12 +109,27 @@ export class LiveQueries {
   readonly #tick = (): void => {
     const { clock } = this.#deps
     const nowMs = clock.monotonicMs()
-    const nowSeconds = clock.nowMicros() / 1e6
+    const wallMs = clock.nowMicros() / 1000
+    this.#timer = null
+    this.#nextTickMs = Infinity
+    let nextMs = Infinity
     this.#queries.forEach((query, name) => {
-      if (query.pages.size > 0) query.tick(nowMs + TICK_MS / 2, nowSeconds)
+      if (query.pages.size > 0) nextMs = Math.min(nextMs, query.tick(nowMs + TICK_MS / 2, wallMs / 1000))
       else if (nowMs >= query.keptUntilMs) this.#close(name, query)
     })
-    this.#timer = this.#queries.size === 0 ? null : clock.after(TICK_MS, this.#tick)
+    if (this.#queries.size > 0) this.#tickBy(nextMs, nowMs, wallMs)
+  }
+
+  /** Sets the timer for the future tick that is nearest to `dueMs`, unless an earlier one is due. */
+  #tickBy(dueMs: number, nowMs: number, wallMs: number): void {
+    const { clock } = this.#deps
+    const sinceTickMs = wallMs % TICK_MS
+    const ticks = Math.max(1, Math.round((dueMs - nowMs + sinceTickMs) / TICK_MS))
+    const delayMs = Math.min(ticks * TICK_MS - sinceTickMs, SLOW_TICK_MS - (wallMs % SLOW_TICK_MS))
+    if (nowMs + delayMs > this.#nextTickMs - TICK_MS / 2) return
+    if (this.#timer !== null) clock.cancel(this.#timer)
+    this.#nextTickMs = nowMs + delayMs
+    this.#timer = clock.after(Math.ceil(delayMs), this.#tick)
   }
 
   #open(name: string): LiveQuery {
@@ -139,6 +160,13 @@ export class LiveQueries {
       }
     }
   }
+}
+
+/** Returns how long a page waits. The margin keeps a page from a node whose clock is ahead from losing a slow tick. */
+function waitMs(heartbeatMs: number, wallMs: number): number {
+  if (heartbeatMs < LONG_HEARTBEAT_MS) return heartbeatMs
+  const longestMs = heartbeatMs + TICK_MS / 2
+  return longestMs - ((wallMs + longestMs) % SLOW_TICK_MS)
 }
 
 function sizeOf(name: string): number {

@@ -94,13 +94,20 @@ export class LiveQuery {
     if (!isCurrent || this.#needsRun(page, nowMs)) this.#schedule()
   }
 
-  /** Sends the heartbeats that are due by `dueMs`, and runs the query if time has outdated its result. */
-  tick(dueMs: number, nowSeconds: number): void {
+  /**
+   * Sends the heartbeats that are due by `dueMs`, and runs the query if time has outdated its result. Returns the time
+   * at which it needs the next tick.
+   */
+  tick(dueMs: number, nowSeconds: number): number {
+    let nextMs = Infinity
     for (const page of this.pages) {
       if (page.deadlineMs <= dueMs) this.hurry(page)
       else if (this.#needsRun(page, dueMs)) this.#schedule()
+      else nextMs = Math.min(nextMs, page.isConfirmed ? page.deadlineMs : dueMs)
     }
-    if (!this.#isCurrent(dueMs, nowSeconds)) this.#schedule()
+    if (this.#isCurrent(dueMs, nowSeconds)) return nextMs
+    this.#schedule()
+    return dueMs
   }
 
   /** Stops waiting for a change. The page ends now if it is confirmed, and otherwise after its run. */

@@ -62,6 +62,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
   const executor = new StatementExecutor({
     viewJobs: viewParts.viewJobs,
     viewPressure: viewParts.viewPressure,
+    markActive: heartbeats.quiescence.markActive,
     tightDisks: heartbeats.tightDisks,
     maxSubscriptionsPerClient: security.maxSubscriptionsPerClient,
     self,
