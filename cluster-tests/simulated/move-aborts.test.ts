@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { hold } from "./hold-moves.ts"
 import { JOBS, firstRows, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "./members.ts"
 
 const ROWS = 16
@@ -32,19 +33,6 @@ function alter(cluster: SimulatedCluster, factor: number): Promise<string[]> {
 
 function factorOf(cluster: SimulatedCluster): string | undefined {
   return cluster.state.schema.keyspaces[0]?.replication["replication_factor"]
-}
-
-/** Holds movements at the end of a step until the returned function is called. */
-function hold(cluster: SimulatedCluster, step: "copy" | "switch" = "copy"): () => void {
-  const spies = cluster.running.map(({ metadata, process: { clock } }) => {
-    const propose = metadata.propose.bind(metadata)
-    return vi
-      .spyOn(metadata, "propose")
-      .mockImplementation((change) =>
-        change.kind === "nextStep" && change.from === step ? clock.sleep(100).then(() => 0) : propose(change),
-      )
-  })
-  return () => spies.forEach((spy) => spy.mockRestore())
 }
 
 async function kill(cluster: SimulatedCluster, node: number): Promise<void> {

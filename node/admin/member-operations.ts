@@ -19,6 +19,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { ClockSkew } from "../members/clock-skew.ts"
 import { waitForMove } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
+import { type MoveRequest, beginOnce } from "./pending-moves.ts"
 import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 
@@ -146,7 +147,7 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     await parts.mover.handOver()
     return propose(metadata, { kind: "remove", node: self })
   }
-  await beginOwnMove(parts, "leave", (snapshot, ownDescriptor) => {
+  await beginOwnMove(parts, { kind: "leave", isForced }, (snapshot, ownDescriptor) => {
     const others = [...snapshot.nodes.values()].filter(
       ({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0,
     )
@@ -277,7 +278,7 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
   if (own === undefined || own.tokens.length === 0) throw new OperationError("This node has not joined the ring.")
   if (own.tokens.length > 1) throw new OperationError("This node has more than one token and cannot be moved thusly.")
   if ((own.nextTokens ?? own.tokens).includes(token)) return token
-  await beginOwnMove(parts, "tokens", (snapshot, ownDescriptor) => {
+  await beginOwnMove(parts, { kind: "tokens", token }, (snapshot, ownDescriptor) => {
     if ([...snapshot.nodes.values()].some((node) => node !== ownDescriptor && node.tokens.includes(token))) {
       throw new OperationError(`target token ${token} is already owned by another node.`)
     }
@@ -291,7 +292,7 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   const own = parts.metadata.current().nodes.get(parts.self)
   if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
   if (own.nextTokens !== undefined) return
-  await beginOwnMove(parts, "tokens", (_snapshot, ownDescriptor) => {
+  await beginOwnMove(parts, { kind: "tokens" }, (_snapshot, ownDescriptor) => {
     if (ownDescriptor.tokens.length > 0) throw new UsageError("This node has already joined the ring.")
     return { ...ownDescriptor, tokens: parts.newTokens() }
   })
@@ -338,15 +339,15 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
   }
 }
 
-/**
- * Starts a range movement for this node, after waiting for those in progress or queued. `prepare` validates the
- * movement against the cluster's state at that point, and returns the node's future descriptor, or null if it leaves.
- */
-async function beginOwnMove(
-  parts: MemberParts,
-  kind: MoveKind,
-  prepare: (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null,
-): Promise<void> {
+/** Validates a movement just before it begins, and returns the node's future descriptor, or null if it leaves. */
+type PrepareMove = (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null
+
+/** Starts a range movement for this node, after waiting for those in progress or queued. */
+function beginOwnMove(parts: MemberParts, request: MoveRequest, prepare: PrepareMove): Promise<void> {
+  return beginOnce(parts.metadata, request, () => waitAndBegin(parts, request.kind, prepare))
+}
+
+async function waitAndBegin(parts: MemberParts, kind: MoveKind, prepare: PrepareMove): Promise<void> {
   const { self, metadata, clock } = parts
   const deadlineMs = clock.monotonicMs() + WAIT_TIMEOUT_MS
   const isOver = ({ move, nodes }: Snapshot): boolean =>

@@ -17,6 +17,8 @@ const FRESH_MS = 4000
 const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
 const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 
+export const BOOTSTRAP_ABORTED =
+  "The bootstrap of this node was aborted. Remove its data directory to let it join again"
 export const LEFT = `This node has left the cluster, or was marked as lost, and cannot rejoin with its old data. ${REPLACE}`
 
 /** A peer's report that this node's data is stale: the verdict, and the peer that gave it. */

@@ -24,8 +24,9 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
-import type { Admission } from "./admission.ts"
+import { type Admission, BOOTSTRAP_ABORTED } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
+import { watchFormerMembers } from "./former-members.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "../support/log.ts"
 import { type MemberCheckParts, memberResponse } from "./member-request.ts"
@@ -149,6 +150,7 @@ export interface JoinResponder extends MemberCheckParts {
 
 /** Starts serving join requests and membership checks (member-request.ts) on the internode port. */
 export function serveJoinRequests(host: JoinResponder): void {
+  const formerMembers = watchFormerMembers(host.metadata)
   // Join requests are handled one at a time, so that no two nodes get the same number or tokens.
   let queue: Promise<void> = Promise.resolve()
   host.network.onAnonymous((bytes, reply) => {
@@ -161,7 +163,7 @@ export function serveJoinRequests(host: JoinResponder): void {
     if (question === null) return
     queue = queue.then(async () => {
       try {
-        reply(encodeControl(await admit(host, question)))
+        reply(encodeControl(await admit(host, question, formerMembers)))
       } catch (error) {
         // The requester will retry. An unavailable leader is normal while a cluster restarts, so it is not a warning.
         if (error instanceof MetadataUnavailableError) host.log.info(`A node is waiting to join: ${error.message}`)
@@ -234,7 +236,11 @@ function respondAsFollower(
 }
 
 /** Decides on a join request. On the leader, it proposes the metadata change that adds or updates the member. */
-async function admit(host: JoinResponder, question: JoinRequest): Promise<ControlMessage> {
+async function admit(
+  host: JoinResponder,
+  question: JoinRequest,
+  formerMembers: ReadonlySet<string>,
+): Promise<ControlMessage> {
   const { metadata, heartbeats, ports, log } = host
   const { node: requester, tokens, replaced } = question
   const matches = matchMembers(host, question)
@@ -245,6 +251,7 @@ async function admit(host: JoinResponder, question: JoinRequest): Promise<Contro
   if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
   if (known === undefined && question.hasJoined)
     return ["refused", "This node has left the cluster, and cannot rejoin with its old data"]
+  if (known === undefined && formerMembers.has(requester.hostId)) return ["refused", BOOTSTRAP_ABORTED]
   if (known?.lost !== undefined) return ["refused", "This node was marked as lost, and cannot rejoin with its old data"]
   // The rival is an earlier attempt to replace the same node, and its disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {

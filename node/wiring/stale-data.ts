@@ -3,7 +3,7 @@
 // it moves its files aside and streams its data again under a new host id (members/self-replacement.ts).
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
-import { LEFT, type Rejection } from "../members/admission.ts"
+import { BOOTSTRAP_ABORTED, LEFT, type Rejection } from "../members/admission.ts"
 import { askWhetherMember } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
 import { SupersededError, supersede } from "../members/self-replacement.ts"
@@ -19,7 +19,6 @@ const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
 const POLL_MS = 100
-const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join again"
 
 /** Opens and closes the client port. */
 export interface Clients {
