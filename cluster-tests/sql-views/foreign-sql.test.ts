@@ -6,7 +6,7 @@ import { parseStatement } from "../../cql/language/parse.ts"
 import { EXAMPLES_BY_MESSAGE, UNSUPPORTED_CLAUSES } from "../../cql/language/unsupported-clauses.ts"
 import { UNSUPPORTED_EXPRESSIONS } from "../../cql/language/unsupported-expressions.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { ACCEPTED, REFUSED, REWRITTEN } from "./dialect-cases.ts"
+import { ACCEPTED, REFUSED, REWRITTEN } from "./foreign-sql-cases.ts"
 import { type Row, expectRows } from "./harness/rows.ts"
 import { Session } from "./harness/session.ts"
 
