@@ -15,6 +15,7 @@ import { overStoredJoin, overStoredPrefix } from "./split-join.ts"
 import { overStoredGroups } from "./split-ranking.ts"
 import { withoutStars } from "./split-text.ts"
 import { splitJoinWarnings } from "./split-warnings.ts"
+import { checkAliases, selects } from "./unselected-keys.ts"
 import type { ViewDraft } from "./view-draft.ts"
 import { checkWrittenQuery } from "./written-query-checks.ts"
 
@@ -34,6 +35,8 @@ class QuerySplitter implements Stages {
   readonly #stored: string[] = []
   /** The stored results of joined subqueries, by their syntax trees. */
   readonly #joined = new Map<string, TableName>()
+  /** The columns that each stored subquery has without selecting them. */
+  readonly #unselected = new Map<string, readonly string[]>()
   /** Set while building the pieces of a join, whose own warnings would name generated columns. */
   #hasWarned = false
 
@@ -73,6 +76,7 @@ class QuerySplitter implements Stages {
 
   #build<T>(written: CreateViewStatement, add: (statement: CreateViewStatement) => T): T {
     const statement = this.#withoutJoinedSubqueries(written)
+    checkAliases(statement, (table, column) => this.#isUnselected(table, column))
     const [hasWarned, count] = [this.#hasWarned, this.#draft.warnings.length]
     try {
       const result = add(statement)
@@ -144,7 +148,7 @@ class QuerySplitter implements Stages {
   /** WHERE may have the limit of the subquery's ranking, and is then stored with it. */
   #overStored(outer: ViewQuery, subquery: ViewQuery): ViewQuery {
     if (aggregates(subquery) ? !ranks(subquery) : !levelsOf(subquery).some(ranks))
-      return { ...outer, baseTable: this.store(subquery) }
+      return { ...outer, baseTable: this.#storeSubquery(subquery) }
     const { baseTable, where, alias } = outer
     const filtered = {
       selectors: null,
@@ -154,7 +158,7 @@ class QuerySplitter implements Stages {
       groupBy: [],
       ...(alias === undefined ? {} : { alias }),
     }
-    return { ...outer, baseTable: this.store(filtered) }
+    return { ...outer, baseTable: this.#storeSubquery(filtered) }
   }
 
   #withoutJoinedSubqueries<Query extends ViewQuery>(query: Query): Query {
@@ -174,9 +178,25 @@ class QuerySplitter implements Stages {
 
   #storeOnce(subquery: ViewQuery): TableName {
     const key = JSON.stringify(subquery)
-    const table = this.#joined.get(key) ?? this.store(subquery)
+    const table = this.#joined.get(key) ?? this.#storeSubquery(subquery)
     this.#joined.set(key, table)
     return table
+  }
+
+  #storeSubquery(subquery: ViewQuery): TableName {
+    const stored = this.store(subquery)
+    const columnsOf = (table: string): string[] => this.#draft.source(table).columns.map(({ name }) => name)
+    const isInStar = (table: string, column: string): boolean =>
+      columnsOf(table).includes(column) && !this.#isUnselected(table, column)
+    this.#unselected.set(
+      stored.name,
+      columnsOf(stored.name).filter((name) => !selects(subquery, name, isInStar)),
+    )
+    return stored
+  }
+
+  #isUnselected(table: string, column: string): boolean {
+    return this.#unselected.get(table)?.includes(column) === true
   }
 
   #queryText(): string {

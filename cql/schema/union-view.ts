@@ -24,6 +24,7 @@ import { levelsOf } from "./flat-query-checks.ts"
 import { type Branch, branchOf, unionColumns } from "./union-branches.ts"
 import { type KeyedColumns, completedKey, constantsOf } from "./union-key.ts"
 import { combinedBranches } from "./union-layout.ts"
+import { checkAliases, selects } from "./unselected-keys.ts"
 import { correctedView, unionText, viewText } from "./view-correction.ts"
 import { storedParts } from "./view-dependencies.ts"
 import { rowKeyOf } from "./view-source.ts"
@@ -142,6 +143,9 @@ function onSubquery(
   const unstored = inner.map((branch) => ({ ...branch, name: `${branch.name}$from` }))
   const scope = { ...context, keyspace: { ...keyspace, tables: [...keyspace.tables, ...unstored] } }
   const query = withoutUnion(statement)
+  const isSelected = (name: string): boolean =>
+    selects(queries[0] as ViewQuery, name, (table) => hasColumn(context.selectedFrom(table), name))
+  checkAliases(query, (_, name) => hasColumn(inner[0] as TableDescriptor, name) && !isSelected(name))
   const { views, warnings } = withCorrection(
     () => pushedDown(query, unstored, "subquery", scope),
     (problem) => {
@@ -157,6 +161,10 @@ function onSubquery(
     return { ...part, view: { ...view, whereClause, written: { ...(written as WrittenView), outer } } }
   })
   return { views: withTexts, warnings }
+}
+
+function hasColumn({ columns }: TableDescriptor, name: string): boolean {
+  return columns.some((column) => column.name === name)
 }
 
 /** Compiles a query for each branch of the union that it knows as `name`. */
