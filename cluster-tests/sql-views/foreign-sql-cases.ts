@@ -48,6 +48,9 @@ export const ACCEPTED: readonly (readonly [string, string?])[] = [
   [
     "WITH r AS (SELECT id, rank() OVER (PARTITION BY customer ORDER BY amount) AS n FROM orders) SELECT id FROM r WHERE n = 1",
   ],
+  ["WITH t AS (SELECT customer, count(*) AS n FROM orders GROUP BY customer) SELECT * FROM t"],
+  ["WITH customers AS (SELECT customer, count(*) AS n FROM orders GROUP BY customer) SELECT * FROM customers"],
+  ["WITH t AS (SELECT * FROM customers) SELECT t.*, u.name AS other FROM t JOIN t u ON t.id = u.id"],
   ["WITH p AS (SELECT id FROM orders WHERE paid) SELECT id FROM p UNION ALL SELECT id FROM customers"],
   [
     "WITH p AS (SELECT * FROM orders WHERE paid) SELECT id FROM (WITH p AS (SELECT * FROM p WHERE id > 2) SELECT * FROM p)",

@@ -133,6 +133,8 @@ export interface ViewQuery {
   readonly selectors: readonly Selector[] | null
   /** Set if the select list has `*` in addition to `selectors`. */
   readonly hasStar?: true
+  /** The index of the token `*`, if the token stream `marksStars`. */
+  readonly starAt?: number
   readonly distinctOn?: readonly Selectable[]
   /** Set for SELECT DISTINCT. `groupBy` then lists all selectors. */
   readonly isDistinct?: true

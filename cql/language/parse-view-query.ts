@@ -18,7 +18,7 @@ type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnes
 
 const DISTINCT_STAR = "A materialized view cannot SELECT DISTINCT *: list the columns, or remove DISTINCT"
 
-interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar"> {
+interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar" | "starAt"> {
   /** The `t` of `t.*`. */
   readonly starred: string | null
 }
@@ -60,6 +60,13 @@ export function tablesIn({ subquery, baseTable, join, unionAll }: ViewQuery): Ta
   return sources.flatMap((each) => (each.subquery === undefined ? each.table : tablesIn(each.subquery)))
 }
 
+/** Returns the query and all queries within it. */
+export function queriesIn(query: ViewQuery): ViewQuery[] {
+  const { subquery, join, unionAll = [] } = query
+  const inner = [subquery, join?.leftSubquery, ...unionAll, ...(join?.steps ?? []).map((step) => step.subquery)]
+  return [query, ...inner.flatMap((each) => (each === undefined ? [] : queriesIn(each)))]
+}
+
 /** SELECT DISTINCT is a GROUP BY of everything that is selected. */
 function distinctGroups(stream: TokenStream, { selectors }: Pick<ViewQuery, "selectors">): Selectable[] {
   if (stream.isWord("group") || stream.isWord("having"))
@@ -84,20 +91,24 @@ export function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn"
 }
 
 export function parseSelectList(stream: TokenStream): SelectList {
-  if (!stream.isSql) return { selectors: parseSelectors(stream), starred: null }
+  const markOfStar = (): Pick<ViewQuery, "starAt"> =>
+    stream.marksStars && stream.isSymbol("*") ? { starAt: stream.at } : {}
+  if (!stream.isSql) return { ...markOfStar(), selectors: parseSelectors(stream), starred: null }
   const selectors: Selector[] = []
   let starred: string | null = null
   let hasStar = false
+  let mark = {}
   do {
     if (!hasStar && stream.isSymbol(".", 1) && stream.isSymbol("*", 2)) {
       starred = stream.identifier()
       stream.next()
     }
+    if (!hasStar) mark = markOfStar()
     if (!hasStar && stream.takeSymbol("*")) hasStar = true
     else selectors.push(parseSqlSelector(stream))
   } while (stream.takeSymbol(","))
-  if (selectors.length === 0) return { selectors: null, starred }
-  return hasStar ? { selectors, hasStar, starred } : { selectors, starred }
+  if (selectors.length === 0) return { selectors: null, starred, ...mark }
+  return hasStar ? { selectors, hasStar, starred, ...mark } : { selectors, starred }
 }
 
 /** A ranking function needs no AS before its alias. Without an alias, its column is named after the function. */

@@ -23,6 +23,8 @@ export class TokenStream {
   tableAlias: string | null = null
   /** Whether a ranking function may have OVER at this point (parse-windows.ts). */
   allowsWindows = false
+  /** Whether each SELECT of a view records the position of its `*`. */
+  marksStars = false
   readonly #tokens: Tokens
   #at = 0
   #current: Token

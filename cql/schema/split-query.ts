@@ -177,7 +177,7 @@ class QuerySplitter implements Stages {
   }
 
   #storeOnce(subquery: ViewQuery): TableName {
-    const key = JSON.stringify(subquery)
+    const key = JSON.stringify(subquery, (field, value: unknown) => (field === "starAt" ? undefined : value))
     const table = this.#joined.get(key) ?? this.#storeSubquery(subquery)
     this.#joined.set(key, table)
     return table

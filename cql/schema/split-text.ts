@@ -4,9 +4,9 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { CreateViewStatement, ViewQuery } from "../language/ast-schema.ts"
 import { tokenize } from "../language/lexer.ts"
-import { parseViewQuery } from "../language/parse-view-query.ts"
+import { parseViewQuery, queriesIn } from "../language/parse-view-query.ts"
 import { TokenStream } from "../language/token-stream.ts"
-import { TOKEN, tokenAt } from "../language/tokens.ts"
+import { tokenAt } from "../language/tokens.ts"
 import { expressionCql, selectorName } from "../select/expression-tree.ts"
 import type { JoinScope } from "./join-scope.ts"
 import { selectList } from "./resolved-join.ts"
@@ -26,13 +26,15 @@ export function withoutStars(
   const clauses = { kind, view, ifNotExists, primaryKey, clusteringOrder, compactStorage, properties }
   const [stream, tokens] = [new TokenStream(text, isSql), tokenize(text, isSql)]
   const offset = (at: number): number => tokenAt(tokens, at).start
-  let [result, copied, select] = ["", 0, 0]
+  // The text is parsed as a whole, because a name in FROM may be defined by WITH.
+  stream.marksStars = true
+  const byStar = new Map(queriesIn(parseViewQuery(stream)).map((query) => [query.starAt, query]))
+  stream.reset(0)
+  let [result, copied] = ["", 0]
   for (let at = 0; at < stream.count; at++) {
-    if (stream.isWord("select", at)) select = at
-    if (!stream.isSymbol("*", at) || !(stream.isSymbol(",", at + 1) || stream.isWord("from", at + 1))) continue
-    const query = parseViewQuery(new TokenStream(text.slice(offset(select), offset(endOfSelect(stream, at))), isSql))
+    const query = byStar.get(at)
     // The columns of a subquery are fixed by its own select list.
-    if (query.subquery !== undefined) continue
+    if (query === undefined || query.subquery !== undefined) continue
     const columns = query.join === undefined ? ofTable({ ...query, ...clauses }, draft) : ofJoin(query, scopeOf(query))
     const before = text.slice(copied, offset(stream.isSymbol(".", at - 1) ? at - 2 : at))
     copied = offset(at) + 1
@@ -40,16 +42,6 @@ export function withoutStars(
       before + (/\s$/.test(before) ? "" : " ") + columns.join(", ") + (/\w/.test(text.charAt(copied)) ? " " : "")
   }
   return result + text.slice(copied)
-}
-
-/** Returns the index of the first token after the SELECT that has the token `from` in its select list. */
-function endOfSelect(stream: TokenStream, from: number): number {
-  for (let at = from, depth = 0; ; at++) {
-    if (stream.isSymbol("(", at)) depth++
-    if (stream.isSymbol(")", at)) depth--
-    const isUnion = depth === 0 && stream.isWord("union", at) && stream.isWord("all", at + 1)
-    if (depth < 0 || isUnion || stream.kind(at) === TOKEN.end) return at
-  }
 }
 
 function ofTable(query: CreateViewStatement, draft: ViewDraft): string[] {
