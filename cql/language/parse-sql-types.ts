@@ -53,6 +53,8 @@ export function takeCastOperator(stream: TokenStream): boolean {
 export function parseInterval(stream: TokenStream): Selectable {
   const parts = stream.string().trim().toLowerCase().split(/\s+/)
   if (parts.length === 1 && stream.kind() === TOKEN.word) parts.push(stream.next())
+  else if (stream.kind() === TOKEN.word && UNITS.has(stream.text()))
+    throw new SyntaxError("INTERVAL takes units inside the quotes or after them, not both. For an alias, write AS")
   let text = ""
   for (let at = 0; at < parts.length; at += 2) {
     const [count = "", word = ""] = parts.slice(at, at + 2)

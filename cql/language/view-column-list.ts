@@ -11,7 +11,8 @@ import { TOKEN } from "./tokens.ts"
 export function withColumnNames(query: string, names: readonly string[]): string {
   const stream = new TokenStream(query, true)
   for (let depth = 0; depth > 0 || !stream.takeWord("select"); stream.next()) {
-    if (stream.kind() === TOKEN.end) throw refusal("cannot apply to a query in parentheses")
+    if (stream.kind() === TOKEN.end || (depth === 0 && stream.takeWords("union", "all")))
+      throw refusal("cannot apply to a query in parentheses")
     depth += Number(stream.isSymbol("(")) - Number(stream.isSymbol(")"))
   }
   parseDistinct(stream)
@@ -20,6 +21,7 @@ export function withColumnNames(query: string, names: readonly string[]): string
   const after = query.slice(stream.sourceSince(0).length)
   if (selectors === null || hasStar === true) throw refusal("cannot apply to *")
   if (selectors.length !== names.length) throw refusal(`has ${names.length} names for ${selectors.length} columns`)
+  if (new Set(names).size < names.length) throw refusal("repeats a name")
   // Unlike the names of a column list, aliases are visible within the query, so they must not change what it refers to.
   const uses = countNames([before + after, ...selectors.map(({ text }) => text)].join(" "))
   const list = names.map((name, at) => {
