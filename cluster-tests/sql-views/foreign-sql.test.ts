@@ -121,6 +121,20 @@ test("WITH rejects unused names, repeated names and exponential growth", async (
   expect(await refusal(run, `${first}, ${doubling.join()} SELECT * FROM t50`)).toContain("more than 64 queries")
 })
 
+test.for([
+  ["CREATE MATERIALIZED VIEW v (k) AS (SELECT id FROM orders) UNION ALL SELECT id FROM customers", "in parentheses"],
+  ["CREATE MATERIALIZED VIEW v (k, k) AS SELECT id, id FROM orders", "repeats a name"],
+  ["SELECT id, at + INTERVAL '90 minutes' HOUR FROM orders", "not both"],
+  ["SELECT o.quantity % 2 AS quantity, count(*) FROM orders o GROUP BY o.quantity", "hides o.quantity"],
+  ["SELECT lower(e.v) AS v, count(*) FROM orders, UNNEST(details) AS e(k, v) GROUP BY e.v", "hides e.v"],
+  [
+    "CREATE MATERIALIZED VIEW v (k, customer) AS SELECT o.customer, count(*) FROM orders o GROUP BY 1 HAVING o.customer > 2",
+    "hides o.customer",
+  ],
+] as const)("refuses rather than misreads %s", async ([definition, message]) => {
+  expect(await refusal(await start(), definition)).toContain(message)
+})
+
 test("queries on tables, and definitions without the extensions, keep Cassandra's errors", async () => {
   const run = await start()
   for (const selector of ["id::text", "CAST(id AS integer)", "at + INTERVAL '1' DAY", "id & 1"])

@@ -2,7 +2,9 @@
 import { InvalidRequestError } from "../errors.ts"
 import { isStateFunction } from "../functions/partial-states.ts"
 import type { ViewQuery } from "../language/ast-schema.ts"
-import { nodesIn } from "../select/expression-tree.ts"
+import { withoutParentheses } from "../language/conditions.ts"
+import { expressionCql, nodesIn, replaceNodes, withoutQualifier } from "../select/expression-tree.ts"
+import { isNativeAggregate } from "../select/select-having.ts"
 
 /** Throws InvalidRequestError. */
 export function checkWrittenQuery(query: ViewQuery): void {
@@ -24,7 +26,26 @@ export function checkWrittenQuery(query: ViewQuery): void {
     if (node.kind === "function" && isStateFunction(node.name))
       throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
   }
+  if (join === undefined) checkQualifiedGroups(query, query.alias ?? query.baseTable.name)
+  if (query.unnest?.alias !== undefined) checkQualifiedGroups(query, query.unnest.alias)
   const joined = [join?.leftSubquery, ...(join?.steps ?? []).map(({ subquery }) => subquery)]
   for (const each of [query.subquery, ...(query.unionAll ?? []), ...joined])
     if (each !== undefined) checkWrittenQuery(each)
+}
+
+/** Without a join, `t.a` is compiled as `a`, which in GROUP BY and HAVING would mean an alias of that name. */
+function checkQualifiedGroups({ selectors, groupBy, having = [] }: ViewQuery, table: string): void {
+  const terms = groupBy.map(withoutParentheses).filter((node) => withoutQualifier(node, table).kind === "column")
+  for (const expression of [...terms, ...having.map(({ operand }) => operand)]) {
+    replaceNodes(expression, (node) => {
+      if (isNativeAggregate(node)) return node
+      if (node.kind !== "field" || node.operand.kind !== "column" || node.operand.name !== table) return null
+      const named = selectors?.find((each) => each.alias === node.field)?.selectable ?? node
+      const plain = withoutParentheses(withoutQualifier(named, table))
+      if (plain.kind === "column" && plain.name === node.field) return node
+      throw new InvalidRequestError(
+        `A view column of the same name hides ${expressionCql(node)} in GROUP BY or HAVING: give it another name`,
+      )
+    })
+  }
 }
