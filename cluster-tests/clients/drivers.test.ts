@@ -26,6 +26,7 @@ const SCHEMA = [
   "CREATE TABLE shop.vectors (id int PRIMARY KEY, v vector<float, 3>)",
   "CREATE TABLE shop.altered (id int PRIMARY KEY, m int, z text)",
   "CREATE TABLE shop.paged (id int, c int, PRIMARY KEY (id, c))",
+  "CREATE TABLE shop.scores (game text, player text, points int, PRIMARY KEY (game, player))",
   "CREATE TABLE shop.batched (id int PRIMARY KEY, v text)",
   "CREATE TABLE shop.counted (id int PRIMARY KEY, n counter)",
   "CREATE TABLE shop.conditional (id int PRIMARY KEY, v text)",
@@ -48,6 +49,7 @@ const LINES = [
   "with a column more: a=first id=1 m=5 z=last",
   "with a column less: a=first id=1 z=last",
   "rows: 1000, 1000 of them different, in pages of 70",
+  ...["", "b1", "a2 b1", "a2 b3", "b3"].map((rows) => `subscribed: [${rows}]`),
   "batches: 4 rows, counter at 2",
   "applied",
   "not applied to one",
@@ -103,4 +105,4 @@ driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-drive
   "view ",
 ])
 driver("Java driver", ["java", "mvn"], async () => [...(await buildJava()), "Driver"])
-driver("Rust driver", ["cargo"], buildRust, ["people_by_name", "view "])
+driver("Rust driver", ["cargo"], buildRust, ["people_by_name", "view ", "subscribed"])

@@ -97,6 +97,7 @@ func main() {
 	vectors(session)
 	schemaChange(session)
 	pages(session)
+	subscription(session)
 	batches(session)
 	conditions(session)
 	compression()
@@ -208,6 +209,47 @@ func pages(session *gocql.Session) {
 		check(iter.Close())
 	}
 	fmt.Printf("rows: %d, %d of them different, in pages of %d\n", rows, len(seen), largest)
+}
+
+// subscription prints each new result, and makes the next change after a page without changes.
+func subscription(session *gocql.Session) {
+	writes := []string{
+		"UPDATE scores SET points = 1 WHERE game = 'chess' AND player = 'b'",
+		"UPDATE scores SET points = 2 WHERE game = 'chess' AND player = 'a'",
+		"UPDATE scores SET points = 3 WHERE game = 'chess' AND player = 'b'",
+		"DELETE FROM scores WHERE game = 'chess' AND player = 'a'",
+	}
+	// gocql does not prepare SUBSCRIBE, so it cannot bind values.
+	iter := session.Query("SUBSCRIBE TO (SELECT player, points FROM scores WHERE game = 'chess')").Iter()
+	var op, player, shown string
+	var points int
+	var from, to *int
+	var rows, key []string
+	for awaitsChange := true; iter.Scan(&op, &player, &points, &from, &to, &key); {
+		if op == "reset" {
+			rows = nil
+		}
+		if from != nil {
+			rows = slices.Delete(rows, *from, *from+1)
+		}
+		if to != nil {
+			rows = slices.Insert(rows, *to, fmt.Sprint(player, points))
+		}
+		if op != "progress" {
+			continue
+		}
+		if text := fmt.Sprint(rows); text != shown {
+			shown, awaitsChange = text, false
+			fmt.Println("subscribed:", text)
+			if len(writes) == 0 {
+				break
+			}
+		} else if !awaitsChange {
+			check(session.Query(writes[0]).Exec())
+			writes, awaitsChange = writes[1:], true
+		}
+	}
+	check(iter.Close())
 }
 
 func batches(session *gocql.Session) {

@@ -77,6 +77,7 @@ public class Driver {
     vector();
     schemaChange();
     pages();
+    subscription();
     batches();
     conditions();
     compression();
@@ -167,6 +168,33 @@ public class Driver {
       for (int left = page.getAvailableWithoutFetching(); left > 0; left--, rows++) seen.add(page.one().getInt(0));
     } while (state != null);
     System.out.println("rows: " + rows + ", " + seen.size() + " of them different, in pages of " + largest);
+  }
+
+  /** Prints each new result, and makes the next change after a page without changes. */
+  static void subscription() {
+    Iterator<String> writes = List.of(
+        "UPDATE scores SET points = 1 WHERE game = 'chess' AND player = 'b'",
+        "UPDATE scores SET points = 2 WHERE game = 'chess' AND player = 'a'",
+        "UPDATE scores SET points = 3 WHERE game = 'chess' AND player = 'b'",
+        "DELETE FROM scores WHERE game = 'chess' AND player = 'a'").iterator();
+    PreparedStatement scores = session.prepare("SUBSCRIBE TO (SELECT player, points FROM scores WHERE game = ?)");
+    List<String> copy = new ArrayList<>(), shown = null;
+    boolean awaitsChange = true;
+    for (Row row : session.execute(scores.bind("chess"))) {
+      if (row.getString("op").equals("reset")) copy.clear();
+      if (!row.isNull("op_from")) copy.remove(row.getInt("op_from"));
+      if (!row.isNull("op_to")) copy.add(row.getInt("op_to"), row.getString("player") + row.getInt("points"));
+      if (!row.getString("op").equals("progress")) continue;
+      if (!copy.equals(shown)) {
+        shown = List.copyOf(copy);
+        awaitsChange = false;
+        System.out.println("subscribed: [" + String.join(" ", copy) + "]");
+        if (!writes.hasNext()) return;
+      } else if (!awaitsChange) {
+        session.execute(writes.next());
+        awaitsChange = true;
+      }
+    }
   }
 
   static void batches() {
