@@ -4,12 +4,15 @@
 //   npm run bench -- subscriptions [--subscriptions 1000] [--seconds 60] [--changes 200] [--heartbeat 5s]
 //     [--only table,view,aggregate] [--address A] [--profile DIRECTORY]
 //
-// Like a driver, each subscriber fetches every page from the next node.
+// Like a driver, each subscriber fetches every page from the next node. The background view scrub is paused, because
+// it would check the new rows during the measurement, with or without subscribers.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Connection } from "../cli/client/connection.ts"
 import type { Prepared, Result } from "../cli/client/response.ts"
+import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
 import { CONSISTENCY } from "../cql/errors.ts"
+import { DEFAULTS } from "../node/settings/config.ts"
 import { addressAfter, allCpuUs } from "./cluster.ts"
 import { int32 } from "./cql-connection.ts"
 import { median, printTable } from "./report.ts"
@@ -56,6 +59,7 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
       connections.push(await Connection.open({ host: node.address, port: node.port, ...TIMEOUTS }))
     }
     await createBenchKeyspace(nodes[0]!, SCHEMA)
+    await pauseScrubs(values.address)
     for (let key = 0; key < count; key++) await write(connections[0]!, key, 0)
     const rows = []
     for (const [name, query] of Object.entries(QUERIES)) {
@@ -86,6 +90,16 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
     for (const connection of connections) connection.close()
     await Promise.all(nodes.map((node) => node.stop()))
   }
+}
+
+async function pauseScrubs(address: string): Promise<void> {
+  const operate = async (path: string): Promise<unknown> => {
+    const response = await fetch(`http://${address}:${DEFAULTS.adminPort}/operations/${path}`, { method: "POST" })
+    if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
+    return response.json()
+  }
+  const { rows } = (await operate("viewjobs")) as { rows: JobStatus[] }
+  for (const job of rows) if (job.kind === "scrub") await operate(`viewpause?job=${job.job_id}`)
 }
 
 function write(connection: Connection, key: number, points: number): Promise<Result> {
