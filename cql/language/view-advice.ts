@@ -60,6 +60,8 @@ const CQL_ADVICE: Advice = [
   ],
 ]
 
+/** Longer definitions get no advice, because some patterns take quadratic time. */
+const MAX_EXAMINED_LENGTH = 8192
 const PLAIN_EXAMPLE = "CREATE MATERIALIZED VIEW v AS SELECT * FROM orders WHERE paid"
 /** The words that other databases allow between CREATE and VIEW. */
 const VIEW_MODIFIERS = ["or", "replace", "temp", "temporary", "recursive", "force", "editionable", "materialized"]
@@ -71,6 +73,7 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
   let tokenText = " "
   for (stream.reset(start); stream.kind() !== TOKEN.end; stream.next()) {
     tokenText += stream.kind() === TOKEN.word || stream.kind() === TOKEN.symbol ? `${stream.text()} ` : "_ "
+    if (tokenText.length > MAX_EXAMINED_LENGTH) return error
   }
   const advice =
     (stream.isSql ? (exampleFor(error.message) ?? refusalOf(tokenText)) : undefined) ??
