@@ -13,6 +13,7 @@ import type { Extension } from "../../../simulation/operator/extension.ts"
 import type { Machine } from "../../../simulation/operator/fleet.ts"
 import type { Operator } from "../../../simulation/operator/operator.ts"
 import { type Plan, drawPlan } from "../../../simulation/operator/plan.ts"
+import { addMissingNodes } from "../../../simulation/operator/ring-operations.ts"
 import { runOperator } from "../../../simulation/operator/run-operator.ts"
 import { HOUR_MS, timeText } from "../../../simulation/operator/world.ts"
 import { injectFaults } from "./faults.ts"
@@ -97,6 +98,8 @@ class ViewWorkload implements Extension {
 
   /** Follows docs/operations/recovery.md: a newer copy can have view rows whose base rows no copy has. */
   async afterRestore(): Promise<void> {
+    // A view scrub reads at ALL, which needs as many nodes as the replication factor.
+    await addMissingNodes(this.#operator)
     const rows = await this.#session.rows("SELECT view_name FROM system_schema.views WHERE keyspace_name = 'ks'")
     for (const { name } of [...this.#early, ...this.#late]) {
       if (!rows.some((row) => row["view_name"] === name)) continue
