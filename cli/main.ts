@@ -1,4 +1,5 @@
 // The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
+import type { DialectName } from "../data/dialect.ts"
 import { existsSync } from "node:fs"
 import { Command, InvalidArgumentError, Option } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
@@ -271,6 +272,7 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly userDefinedFunctions: boolean
   readonly functionTimeout: number
   readonly dynamicDataMasking: boolean
+  readonly dialect: DialectName
   readonly materializedViewExtensions: boolean
   readonly guardrail?: GuardrailSettings
   readonly readTimeout: number
@@ -342,6 +344,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     autoSnapshot: options.autoSnapshot,
     autoRepair: options.autoRepair,
     hasColumnMasks: options.dynamicDataMasking,
+    dialect: options.dialect,
     hasViewExtensions: options.materializedViewExtensions,
     userDefinedFunctions: options.userDefinedFunctions
       ? { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: options.functionTimeout }

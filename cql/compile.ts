@@ -1,4 +1,5 @@
 // Compiles CQL text into a plan: parses it, then passes the syntax tree to the compiler for that kind of statement.
+import { dialectOf } from "../data/dialect.ts"
 import { assert, md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema.ts"
 import { InvalidRequestError } from "./errors.ts"
@@ -41,11 +42,13 @@ export function compileStatement(
   hidesMasked = false,
 ): Prepared {
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
-  const { statement, tokenCount } = parseCounted(text, (table) => acceptsSql(table, context))
+  const dialect = dialectOf(functions)
+  const { statement, tokenCount } = parseCounted(text, (table) => acceptsSql(table, context), dialect)
   const plan = compilePlan(statement, context)
   return {
     id: md5((keyspace ?? "") + text),
     text,
+    dialect,
     tokenCount,
     keyspace,
     plan,

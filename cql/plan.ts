@@ -1,5 +1,6 @@
 // The interfaces of plans. A plan is a statement compiled against one schema version, ready for the coordinator to
 // execute. Compiling is a cold path; binding values is a hot path.
+import type { Dialect } from "../data/dialect.ts"
 import type { ByteWriter } from "../data/bytes.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import type { MutationWriter } from "../data/mutation.ts"
@@ -16,6 +17,8 @@ import type { BatchType, BoundValues, QueryOptions, SchemaEvent } from "./reques
 /** A compiled statement, whether it came by PREPARE or QUERY. */
 export interface Prepared extends PreparedDescription {
   readonly text: string
+  /** The dialect in which the text was parsed. */
+  readonly dialect: Dialect
   /** The number of lexical tokens in the text, used to estimate the plan's memory footprint. */
   readonly tokenCount: number
   /** The session's keyspace when the statement was compiled. */

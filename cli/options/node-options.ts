@@ -1,4 +1,5 @@
 // The options of `belvedere node`, except those for storage and security, which node/settings/ defines.
+import { DEFAULT_DIALECT, DIALECT_NAMES } from "../../data/dialect.ts"
 import { type Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
@@ -96,6 +97,11 @@ function addFeatureOptions(command: Command): void {
       "time limit for user-defined functions, per write or row",
       integer(1, 60_000),
       DEFAULT_SCRIPT_LIMITS.failTimeoutMs,
+    )
+    .addOption(
+      new Option("--dialect <name>", "the CQL dialect of the cluster")
+        .choices(DIALECT_NAMES)
+        .default(DEFAULT_DIALECT.name),
     )
     .option("--dynamic-data-masking", "allow columns to be MASKED WITH a function", false)
     .option("--no-materialized-view-extensions", "reject the views that Cassandra rejects, with its messages")

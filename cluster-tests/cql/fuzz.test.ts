@@ -48,6 +48,7 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
     const file = files[(SEED + round) % files.length] as (typeof files)[number]
     const random = new SimulatedRandom(SEED * 1000 + round)
     const backEnd = await SimulatedBackEnd.start({
+      dialect: file.dialect,
       seed: SEED + round,
       nodes: 1,
       replicationFactor: 1,

@@ -16,7 +16,10 @@
 //    `logins` to that line enables authentication and authorisation.
 // 4. A file that starts with `extensions`, alone or on the `cluster` line, uses views that Cassandra rejects, and is
 //    not run against Cassandra.
+// 5. A file that starts with `dialect name=cassandra-6`, or has `dialect=cassandra-6` on its `cluster` or `extensions`
+//    line, runs in that dialect.
 import { readFileSync, readdirSync, writeFileSync } from "node:fs"
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 
 export interface GoldenCase {
   /** The leading # lines, each with its line feed. */
@@ -38,6 +41,7 @@ export interface GoldenFile {
   /** The cluster that the file requires, or null if it runs on any. */
   readonly cluster: { readonly nodes: number; readonly replicationFactor: number; readonly logins: boolean } | null
   readonly hasViewExtensions: boolean
+  readonly dialect: DialectName
 }
 
 const FOLDER = new URL("./", import.meta.url)
@@ -66,7 +70,15 @@ function readGoldenFile(name: string): GoldenFile {
           logins: first.arguments.has("logins"),
         }
       : null
-  return { name, url, cases, cluster, hasViewExtensions: first?.head.split(" ").includes("extensions") === true }
+  const dialect = dialectNamed(first?.arguments.get(first.command === "dialect" ? "name" : "dialect")).name
+  return {
+    name,
+    url,
+    cases,
+    cluster,
+    dialect,
+    hasViewExtensions: first?.head.split(" ").includes("extensions") === true,
+  }
 }
 
 function parseCase(block: string, file: string, firstLine: number): GoldenCase {
@@ -118,7 +130,7 @@ export function statementsOf(input: string): string[] {
   for (const line of input.split("\n")) {
     lines.push(line)
     const text = lines.join("\n")
-    if (!line.endsWith(";") || (/^BEGIN\b/i.test(text) && !/APPLY BATCH;$/i.test(text))) continue
+    if (!line.endsWith(";") || (/^BEGIN\b/i.test(text) && !/(APPLY BATCH|COMMIT TRANSACTION);$/i.test(text))) continue
     statements.push(text.slice(0, -1))
     lines = []
   }

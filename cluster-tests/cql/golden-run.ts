@@ -115,6 +115,7 @@ class Run {
     switch (one.command) {
       case "":
       case "cluster":
+      case "dialect":
       case "extensions":
         return []
       case "cql":

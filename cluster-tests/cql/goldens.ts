@@ -22,12 +22,13 @@ export function testGoldens(nodes: number): void {
       if (file.cluster !== null && file.cluster.nodes !== nodes) continue
       const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
       test(`${file.name}${variant}`, { tags: flushAfterWrites && nodes > 1 ? ["bulk"] : [] }, async () => {
-        const { cluster, hasViewExtensions } = file
+        const { cluster, dialect, hasViewExtensions } = file
         const backEnd = await SimulatedBackEnd.start({
           seed: 1,
           nodes,
           replicationFactor: cluster?.replicationFactor ?? nodes,
           flushAfterWrites,
+          dialect,
           hasViewExtensions,
           logins: cluster?.logins === true,
           slowDisk: flushAfterWrites && nodes > 1,

@@ -1,5 +1,6 @@
 // A back end that runs golden files on simulated nodes with the real storage engine. Clients speak the native protocol
 // to each node's server through function calls instead of sockets.
+import { DEFAULT_DIALECT, type DialectName } from "../../data/dialect.ts"
 import type { ByteConnection } from "../../runtime/byte-listener.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { run as password } from "../../node/security/password-job.ts"
@@ -24,6 +25,7 @@ export interface SimulatedBackEndOptions {
   readonly replicationFactor: number
   /** Flushes all memtables after every write, so that reads are served from SSTables. */
   readonly flushAfterWrites: boolean
+  readonly dialect?: DialectName
   /** The setting materialized_view_extensions_enabled. Defaults to false. */
   readonly hasViewExtensions?: boolean
   /**
@@ -68,7 +70,12 @@ export class SimulatedBackEnd implements BackEnd {
   static async start(options: SimulatedBackEndOptions): Promise<SimulatedBackEnd> {
     const { seed, nodes, onError, hasViewExtensions = false, logins = false, sizes = DEFAULT_SIZES } = options
     const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "cassandra", hashRounds: 4 }
-    const configure = (): Partial<NodeConfig> => ({ hasViewExtensions, sizes, ...(logins ? { security } : {}) })
+    const configure = (): Partial<NodeConfig> => ({
+      dialect: options.dialect ?? DEFAULT_DIALECT.name,
+      hasViewExtensions,
+      sizes,
+      ...(logins ? { security } : {}),
+    })
     const cluster = await SimulatedCluster.start({
       seed,
       nodes,

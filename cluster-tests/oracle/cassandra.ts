@@ -8,9 +8,12 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import type { DialectName } from "../../data/dialect.ts"
 import { connect } from "../../simulation/client/socket-client.ts"
 
 export const CASSANDRA_VERSION = process.env["CASSANDRA_VERSION"] ?? "5.0.6"
+/** The dialect in which Belvedere is compared with that version. */
+export const ORACLE_DIALECT: DialectName = CASSANDRA_VERSION.startsWith("6.") ? "cassandra-6" : "cassandra-5"
 const CACHE = join(import.meta.dirname, "../../node_modules/.cache", `cassandra-${CASSANDRA_VERSION}`)
 const START_TIMEOUT_MS = 300_000
 const STOP_TIMEOUT_MS = 20_000

@@ -6,6 +6,9 @@
 // both there and on one simulated Belvedere node. Prints each statement whose rows, types, warnings, error codes or
 // messages differ.
 //
+// CASSANDRA_VERSION selects the server, and with it the dialect and its files. A file of another dialect is compared
+// only if it is named, and is never written.
+//
 // A case with `differs=ID` must differ, and COMPAT.md explains why under that ID. A case with `apart=ID` is not run on
 // Cassandra at all. Exits with 1 if anything else differs.
 //
@@ -16,7 +19,7 @@ import { parseArgs } from "node:util"
 import { type GoldenCase, type GoldenFile, goldenFiles, writeGoldenFile } from "../cql/golden-file.ts"
 import { type GoldenRun, type StatementRun, outputOf, runGoldenFile } from "../cql/golden-run.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
-import { CASSANDRA_VERSION, Cassandra } from "./cassandra.ts"
+import { CASSANDRA_VERSION, Cassandra, ORACLE_DIALECT } from "./cassandra.ts"
 import { comparable, withoutWarnings } from "./comparable.ts"
 import { ServerBackEnd } from "./server-back-end.ts"
 
@@ -27,10 +30,10 @@ const { values, positionals } = parseArgs({
   options: { at: { type: "string" }, write: { type: "boolean" } },
 })
 const files = goldenFiles().filter(
-  ({ name, cluster, hasViewExtensions }) =>
+  ({ name, cluster, dialect, hasViewExtensions }) =>
     !hasViewExtensions &&
     (cluster === null || cluster.nodes === 1) &&
-    (positionals.length === 0 || positionals.includes(name)),
+    (positionals.length === 0 ? dialect === ORACLE_DIALECT : positionals.includes(name)),
 )
 const compatibility = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
 const tally = { statements: 0, differing: 0, listed: 0 }
@@ -54,6 +57,7 @@ async function compareFile(file: GoldenFile, address: string): Promise<void> {
   const ours = await runGoldenFile(
     file,
     await SimulatedBackEnd.start({
+      dialect: ORACLE_DIALECT,
       seed: 1,
       nodes: 1,
       replicationFactor: 1,
@@ -63,7 +67,7 @@ async function compareFile(file: GoldenFile, address: string): Promise<void> {
   )
   const theirs = await onServer(file, address)
   file.cases.forEach((one, index) => compareCase(file, one, ours[index] ?? [], theirs[index] ?? []))
-  if (values.write === true)
+  if (values.write === true && file.dialect === ORACLE_DIALECT)
     writeGoldenFile(
       file,
       file.cases.map((one, index) =>

@@ -75,7 +75,8 @@ export class RequestGuardrails {
     // Reads of system tables are exempt, because drivers could not connect if their own queries were rejected.
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
     const guard = new Guard(this.#settings, reply)
-    const usage = this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text, () => true).statement, plan)
+    const usage =
+      this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text, () => true, prepared.dialect).statement, plan)
     this.#usages.set(prepared, usage)
     for (const feature of usage.features) guard.feature(feature)
     guard.values("table_properties", usage.properties)

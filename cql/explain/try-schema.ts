@@ -42,7 +42,7 @@ export function trySchema(
   const others = [...schema.keyspaces.values()].filter((each) => each.name !== keyspace)
   try {
     for (const text of statements) {
-      const statement = parseStatement(text)
+      const statement = parseStatement(text, undefined, context.functions.dialect)
       assert(statement.kind === "createView" || statement.kind === "createIndex", "a view or an index is suggested")
       const { transform } = compileSchemaStatement(statement, keyspace, context.functions)
       descriptor = transform(schema, descriptor, context.functions.nowMicros(), () => PLACEHOLDER_UUID).next

@@ -1,3 +1,4 @@
+import type { Dialect } from "../../data/dialect.ts"
 import type { ScriptHost } from "../scripts/script-host.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 
@@ -9,6 +10,8 @@ export interface FunctionContext {
   /** Microseconds since 1970. */
   nowMicros(): number
   randomBytes(count: number): Buffer
+  /** The CQL dialect of the cluster. Read it with `dialectOf`, which supplies the default. */
+  readonly dialect?: Dialect
   /** Whether column masks are enabled (dynamic_data_masking_enabled). Defaults to false. */
   readonly hasColumnMasks?: boolean
   /**

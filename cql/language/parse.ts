@@ -1,5 +1,6 @@
 // The entry point of the CQL parser, which turns text into a syntax tree. It is a recursive descent parser that mostly
 // needs only a few tokens of look-ahead.
+import type { Dialect } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import type { Statement } from "./ast.ts"
 import type { ExplainStatement, SelectStatement } from "./ast-dml.ts"
@@ -54,19 +55,19 @@ interface Counted {
  * Parses one statement, with or without a trailing semicolon. Without `acceptsSql`, it must be plain CQL. Throws
  * SyntaxError.
  */
-export function parseStatement(text: string, acceptsSql?: AcceptsSql): Statement {
-  return parseCounted(text, acceptsSql).statement
+export function parseStatement(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Statement {
+  return parseCounted(text, acceptsSql, dialect).statement
 }
 
 /** Like `parseStatement`, but also returns the number of tokens. */
-export function parseCounted(text: string, acceptsSql?: AcceptsSql): Counted {
+export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   try {
-    const parsed = parseChecked(new TokenStream(text))
+    const parsed = parseChecked(new TokenStream(text, false, dialect))
     const isSql = parsed.statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
-    return isSql ? parseChecked(new TokenStream(text, true)) : parsed
+    return isSql ? parseChecked(new TokenStream(text, true, dialect)) : parsed
   } catch (error) {
     if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error
-    return parseAsSql(text, parseChecked, acceptsSql, error)
+    return parseAsSql(text, parseChecked, acceptsSql, error, dialect)
   }
 }
 

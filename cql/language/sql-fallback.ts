@@ -1,6 +1,7 @@
 // Chooses between the two grammars. Text is parsed as CQL first, so that valid CQL keeps its meaning and no word
 // becomes reserved. Only after a syntax error is it parsed again with the SQL extensions of materialized views, and
 // only if they are allowed. Otherwise the error is Cassandra's.
+import type { Dialect } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import type { TableName } from "./ast-dml.ts"
 import { TokenStream } from "./token-stream.ts"
@@ -37,8 +38,9 @@ export function parseAsSql<T>(
   parse: (stream: TokenStream) => T,
   accepts: AcceptsSql,
   cqlError: SyntaxError,
+  dialect?: Dialect,
 ): T {
-  const stream = attempt(() => new TokenStream(text, true))
+  const stream = attempt(() => new TokenStream(text, true, dialect))
   if (stream instanceof SyntaxError) throw accepts(null) ? (withCharacterAdvice(text, stream) ?? cqlError) : cqlError
   if (accepts(null)) refuseOtherViews(stream)
   const isDefinition = stream.isWord("create") && stream.isWord("materialized", 1)

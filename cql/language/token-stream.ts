@@ -2,6 +2,7 @@
 //
 // `is…` methods only peek. `take…` methods consume the token if it matches, and `expect…` methods throw if it does not.
 // Words are compared in lower case.
+import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import { tokenize } from "./lexer.ts"
 import { RESERVED_WORDS } from "./reserved-words.ts"
@@ -19,6 +20,7 @@ const MAX_LINKS = 1000
 export class TokenStream {
   /** Whether the SQL extensions of materialized views are parsed (sql-fallback.ts). */
   readonly isSql: boolean
+  readonly dialect: Dialect
   /** The alias of a query's table, which may qualify its columns. */
   tableAlias: string | null = null
   /** Whether a ranking function may have OVER at this point (parse-windows.ts). */
@@ -33,7 +35,8 @@ export class TokenStream {
   #links = 0
   #totalLinks = 0
 
-  constructor(source: string, isSql = false) {
+  constructor(source: string, isSql = false, dialect: Dialect = DEFAULT_DIALECT) {
+    this.dialect = dialect
     this.isSql = isSql
     this.#tokens = tokenize(source, isSql)
     this.#current = tokenAt(this.#tokens, 0)

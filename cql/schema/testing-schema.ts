@@ -26,7 +26,7 @@ export class SchemaSandbox {
 
   /** Parses, compiles and applies one schema statement. If it throws a RequestError, the schema is unchanged. */
   run(text: string): SchemaOutcome {
-    const statement = parseStatement(text, () => this.functions.hasViewExtensions === true)
+    const statement = parseStatement(text, () => this.functions.hasViewExtensions === true, this.functions.dialect)
     const plan = compileSchemaStatement(statement as SchemaStatement, this.keyspace, this.functions)
     const newUuid = (): string => `00000000-0000-4000-8000-${String(++this.#uuids).padStart(12, "0")}`
     const outcome = plan.transform(this.schema, this.descriptor, this.nowMicros, newUuid, this.cluster)

@@ -237,7 +237,11 @@ export class SelectSandbox extends SchemaSandbox {
 
   compile(text: string): { plan: SelectPlan; variables: BindVariables } {
     const variables = new BindVariables()
-    const statement = parseStatement(text, (table) => acceptsSql(table, this)) as SelectStatement
+    const statement = parseStatement(
+      text,
+      (table) => acceptsSql(table, this),
+      this.functions.dialect,
+    ) as SelectStatement
     return {
       plan: compileSelect(statement, {
         schema: this.schema,

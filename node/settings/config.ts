@@ -1,5 +1,6 @@
 // The configuration of one node, resolved from the command line, the environment and the defaults.
 
+import type { DialectName } from "../../data/dialect.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { AggregateSizes } from "../../data/view-groups.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
@@ -109,6 +110,8 @@ export interface NodeConfig {
   readonly security?: SecuritySettings
   /** Whether columns may be masked (dynamic_data_masking_enabled). Defaults to false. */
   readonly hasColumnMasks?: boolean
+  /** The CQL dialect, which is the same on every node of a cluster. Defaults to cassandra-5. */
+  readonly dialect?: DialectName
   /** Whether views may use features that Cassandra lacks (materialized_view_extensions_enabled). Defaults to true. */
   readonly hasViewExtensions?: boolean
   /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */

@@ -1,4 +1,5 @@
 // Wires what serves a client's statements: logins, the statement executor and the native protocol server.
+import { dialectNamed } from "../../data/dialect.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
 import type { Prepared } from "../../cql/plan.ts"
@@ -156,6 +157,7 @@ export function functionContext({ ports: { clock, random }, config, sizes }: Bas
   const nowMicros = (): number => clock.nowMicros()
   const context = {
     nowMicros,
+    dialect: dialectNamed(config.dialect),
     hasColumnMasks,
     hasViewExtensions,
     sizes,

@@ -1,0 +1,82 @@
+// The CQL dialects, and every way in which they differ.
+//
+// Each difference is a named predicate. Other code asks for the predicate, and never compares dialect names. No
+// predicate holds in `cassandra-5`, the default.
+
+export const DIALECT_NAMES = ["cassandra-5", "cassandra-6", "scylla"] as const
+export type DialectName = (typeof DIALECT_NAMES)[number]
+
+const CASSANDRA_6: readonly DialectName[] = ["cassandra-6"]
+const SCYLLA: readonly DialectName[] = ["scylla"]
+const BOTH: readonly DialectName[] = [...CASSANDRA_6, ...SCYLLA]
+
+/** The dialects in which each predicate holds. */
+const PREDICATES = {
+  // WHERE clauses
+  /** `BETWEEN a AND b` on a column, a tuple of clustering columns or a token. */
+  hasBetween: CASSANDRA_6,
+  /** `!=`, `NOT CONTAINS` and `NOT CONTAINS KEY`. */
+  hasNegatedRelations: CASSANDRA_6,
+  /** `NOT IN`. */
+  hasNotIn: BOTH,
+
+  // LIKE
+  /** LIKE works without an index, with ALLOW FILTERING. */
+  hasLikeFilter: BOTH,
+  /** A LIKE pattern may have `%` and `_` anywhere, and `\` escapes them. */
+  hasLikeWildcards: SCYLLA,
+
+  // Indexes
+  /** `SELECT ... WITH included_indexes = {...} AND excluded_indexes = {...}`. */
+  hasIndexHints: CASSANDRA_6,
+
+  // Constraints
+  /** `CHECK` and `NOT NULL` on columns. */
+  hasConstraints: CASSANDRA_6,
+
+  // Schema statements
+  /** `CREATE TABLE ... LIKE`. */
+  hasCreateTableLike: CASSANDRA_6,
+  /** `COMMENT ON` and `SECURITY LABEL ON`. */
+  hasSchemaAnnotations: CASSANDRA_6,
+
+  // Functions, roles and transactions
+  /** `BEGIN TRANSACTION` is parsed, and then rejected because Accord is disabled. */
+  parsesTransactions: CASSANDRA_6,
+
+  // ScyllaDB's clauses and options
+  /** `USING TIMEOUT` sets a request's deadline. */
+  hasUsingTimeout: SCYLLA,
+  /** `SELECT ... BYPASS CACHE`. */
+  hasBypassCache: SCYLLA,
+  /** `CREATE INDEX ON t ((partition key), column)`. */
+  hasLocalIndexes: SCYLLA,
+}
+
+export type DialectPredicate = keyof typeof PREDICATES
+export type Dialect = { readonly name: DialectName } & Readonly<Record<DialectPredicate, boolean>>
+
+export const DIALECTS: Readonly<Record<DialectName, Dialect>> = {
+  "cassandra-5": createDialect("cassandra-5"),
+  "cassandra-6": createDialect("cassandra-6"),
+  scylla: createDialect("scylla"),
+}
+
+export const DEFAULT_DIALECT: Dialect = DIALECTS["cassandra-5"]
+
+/** Returns the dialect with the given name, or the default. Throws RangeError for an unknown name. */
+export function dialectNamed(name: string = DEFAULT_DIALECT.name): Dialect {
+  const known = DIALECT_NAMES.find((each) => each === name)
+  if (known === undefined) throw new RangeError(`Unknown dialect '${name}': choose ${DIALECT_NAMES.join(", ")}`)
+  return DIALECTS[known]
+}
+
+/** Returns the dialect of a context in which it is optional. */
+export function dialectOf(context: { readonly dialect?: Dialect }): Dialect {
+  return context.dialect ?? DEFAULT_DIALECT
+}
+
+function createDialect(name: DialectName): Dialect {
+  const predicates = Object.entries(PREDICATES).map(([predicate, names]) => [predicate, names.includes(name)])
+  return { name, ...Object.fromEntries(predicates) }
+}
