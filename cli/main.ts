@@ -261,7 +261,7 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly onStaleData?: NodeConfig["onStaleData"]
   readonly nodeNumber?: number
   readonly clusterName: string
-  readonly releaseVersion: string
+  readonly releaseVersion?: string
   readonly dataCenter: string
   readonly rack: string
   readonly tokens: number

@@ -43,6 +43,16 @@ const PREDICATES = {
   // Functions, roles and transactions
   /** `BEGIN TRANSACTION` is parsed, and then rejected because Accord is disabled. */
   parsesTransactions: CASSANDRA_6,
+  /** `length`, `octet_length`, `format_bytes` and `format_time`. */
+  hasLengthAndFormatFunctions: CASSANDRA_6,
+  /** `LIST SUPERUSERS`. */
+  hasListSuperusers: CASSANDRA_6,
+  /** `GENERATED PASSWORD` and `CREATE GENERATED ROLE`. */
+  hasGeneratedCredentials: CASSANDRA_6,
+  /** Errors about syntax, terms and values have Cassandra 6's wording. */
+  hasRewordedTermErrors: CASSANDRA_6,
+  /** Nodes report the release, the CQL version and the system tables of Cassandra 6. */
+  reportsCassandra6: CASSANDRA_6,
 
   // ScyllaDB's clauses and options
   /** `USING TIMEOUT` sets a request's deadline. */

@@ -73,9 +73,8 @@ function addMembershipOptions(command: Command): void {
     .option("--cluster-name <name>", "cluster name; nodes with a different one are rejected", DEFAULTS.clusterName)
     .option(
       "--release-version <version>",
-      "Cassandra version reported to clients",
+      `Cassandra version reported to clients (default: ${DEFAULTS.releaseVersion}, or that of the dialect)`,
       releaseVersion,
-      DEFAULTS.releaseVersion,
     )
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
     .option("--rack <name>", "rack", DEFAULTS.rack)

@@ -10,7 +10,8 @@ import type { Disk } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { LogFile } from "../raft/log-file.ts"
-import { DEFAULTS, type NodeConfig } from "../settings/config.ts"
+import { releaseVersionOf } from "../settings/reported-versions.ts"
+import type { NodeConfig } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../support/state-file.ts"
 import { isWildcard, parseEndpoint } from "../../runtime/endpoint.ts"
 
@@ -102,7 +103,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
     listenPort: config.listenPort,
     nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config),
     nativePort: config.broadcastNativePort ?? config.nativePort,
-    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion,
+    releaseVersion: releaseVersionOf(config),
     featureLevel: OWN_FEATURE_LEVEL,
     tokens: [],
     epoch: 0,

@@ -103,9 +103,9 @@ export interface NodeConfig {
   /**
    * The Cassandra version reported to clients. Drivers choose their queries by it, and cqlsh warns unless it is exactly
    * the version that cqlsh was packaged with. A node reports its own setting for all of its peers too. Defaults to
-   * DEFAULTS.releaseVersion.
+   * the dialect's release.
    */
-  readonly releaseVersion?: string
+  readonly releaseVersion?: string | undefined
   /** If unset, there is no authentication or authorization. */
   readonly security?: SecuritySettings
   /** Whether columns may be masked (dynamic_data_masking_enabled). Defaults to false. */

@@ -1,5 +1,6 @@
 // Connects each virtual system table to the function that computes its rows. A table that is listed neither here nor in
 // auth-rows.ts is empty, either because Belvedere has nothing equivalent to report or because no client needs it yet.
+import { dialectOf } from "../../data/dialect.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -150,7 +151,7 @@ function operationRows(source: SystemSource, operation: Operation): SystemRow[] 
 /** Creates every virtual table of `systemKeyspaces()`, keyed by table id. */
 export function createVirtualTables(source: SystemSource): ReadonlyMap<TableId, VirtualTable> {
   const tables = new Map<TableId, VirtualTable>()
-  for (const keyspace of systemKeyspaces()) {
+  for (const keyspace of systemKeyspaces(source.dialect)) {
     for (const table of keyspace.tables.values()) {
       if (table.kind === "virtual") tables.set(table.id, virtualTable(table, source))
     }
@@ -175,10 +176,20 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
 function rowsOf(name: string, source: SystemSource): VirtualRowsSource {
   const stored = STORED_SCHEMA_ROWS[name]
   if (stored !== undefined)
-    return schemaRows(source, (keyspaces) => stored(keyspaces.filter((keyspace) => !keyspace.virtual)))
+    return schemaRows(source, (keyspaces) =>
+      stored(
+        keyspaces.filter((keyspace) => !keyspace.virtual),
+        dialectOf(source),
+      ),
+    )
   const virtual = VIRTUAL_SCHEMA_ROWS[name]
   if (virtual !== undefined)
-    return schemaRows(source, (keyspaces) => virtual(keyspaces.filter((keyspace) => keyspace.virtual)))
+    return schemaRows(source, (keyspaces) =>
+      virtual(
+        keyspaces.filter((keyspace) => keyspace.virtual),
+        dialectOf(source),
+      ),
+    )
   const auth = AUTH_ROWS[name]
   if (auth !== undefined) return { rows: () => auth(source.snapshot().roles), version: () => source.snapshot().roles }
   const rows = NODE_ROWS[name]
@@ -186,11 +197,11 @@ function rowsOf(name: string, source: SystemSource): VirtualRowsSource {
 }
 
 function schemaRows(source: SystemSource, rows: SchemaRows): VirtualRowsSource {
-  return { rows: () => rows(allKeyspaces(source)), version: () => source.snapshot().schema }
+  return { rows: () => rows(allKeyspaces(source), dialectOf(source)), version: () => source.snapshot().schema }
 }
 
 function allKeyspaces(source: SystemSource): readonly KeyspaceSchema[] {
-  const byName = new Map(systemKeyspaces().map((keyspace) => [keyspace.name, keyspace]))
+  const byName = new Map(systemKeyspaces(source.dialect).map((keyspace) => [keyspace.name, keyspace]))
   for (const keyspace of source.snapshot().schema.keyspaces.values()) byName.set(keyspace.name, keyspace)
   return [...byName.values()]
 }

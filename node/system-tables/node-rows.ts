@@ -1,8 +1,10 @@
 // Rows of system.local, system.peers, system.peers_v2, system_views.gossip_info, and the tables that show view builds.
 // Those leave out hidden views, which Belvedere creates internally as a join's right side or a rebuild's copy.
+import { dialectOf } from "../../data/dialect.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { CQL_VERSION, NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
+import { cqlVersionOf } from "../settings/reported-versions.ts"
+import { NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
@@ -17,7 +19,7 @@ export function localRows(source: SystemSource): SystemRow[] {
     key: "local",
     bootstrapped: node !== undefined && node.state !== "joining" ? "COMPLETED" : "IN_PROGRESS",
     cluster_name: snapshot.clusterName,
-    cql_version: CQL_VERSION,
+    cql_version: cqlVersionOf(dialectOf(source)),
     gossip_generation: source.generation,
     native_protocol_version: NATIVE_PROTOCOL_VERSION,
     partitioner: PARTITIONER,

@@ -2,6 +2,7 @@
 // others only in system_schema. A view appears in `views` and not in `tables`. Hidden views (a join's right side or a
 // rebuild's copy) are not listed. Nor are hidden columns (stored columns that CQL cannot name), except those of COMPACT
 // STORAGE tables.
+import type { Dialect } from "../../data/dialect.ts"
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
 import { rootTables, lookupInKeyspace } from "../../data/stages.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
@@ -16,7 +17,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
-export type SchemaRows = (keyspaces: readonly KeyspaceSchema[]) => SystemRow[]
+export type SchemaRows = (keyspaces: readonly KeyspaceSchema[], dialect: Dialect) => SystemRow[]
 
 export const keyspacesRows: SchemaRows = (keyspaces) =>
   keyspaces.map((keyspace) => ({

@@ -1,7 +1,9 @@
 // The built-in system keyspaces. They are defined by the release, are the same on all nodes, and are not part of the
 // metadata log.
+import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { KeyspaceSchema, TableDescriptor } from "../../data/schema.ts"
+import { tablesInDialect } from "./dialect-tables.ts"
 import { AUTH_TABLES, DISTRIBUTED_TABLES, TRACES_TABLES } from "./distributed-keyspaces.ts"
 import { SCHEMA_TABLES } from "./schema-keyspace.ts"
 import { SYSTEM_TABLES } from "./system-keyspace.ts"
@@ -38,22 +40,24 @@ const DEFINITIONS: readonly Definition[] = [
   { name: "system_views", replication: LOCAL, tables: VIEWS_TABLES, virtual: true },
 ]
 
-let resolved: readonly KeyspaceSchema[] | null = null
+const resolved = new Map<Dialect, readonly KeyspaceSchema[]>()
 
-/** Returns the schemas of the system keyspaces. Every call returns the same objects. */
-export function systemKeyspaces(): readonly KeyspaceSchema[] {
-  resolved ??= DEFINITIONS.map(resolveDefinition)
-  return resolved
+/** Returns the schemas of the system keyspaces. Every call for a dialect returns the same objects. */
+export function systemKeyspaces(dialect: Dialect = DEFAULT_DIALECT): readonly KeyspaceSchema[] {
+  const keyspaces = resolved.get(dialect) ?? DEFINITIONS.map((definition) => resolveDefinition(definition, dialect))
+  resolved.set(dialect, keyspaces)
+  return keyspaces
 }
 
-function resolveDefinition(definition: Definition): KeyspaceSchema {
+function resolveDefinition(definition: Definition, dialect: Dialect): KeyspaceSchema {
+  const tables = tablesInDialect(definition.name, definition.tables, dialect)
   const { stored = false } = definition
   const isStored = (name: string): boolean => (typeof stored === "boolean" ? stored : stored.includes(name))
   return {
     name: definition.name,
     durableWrites: true,
     replication: definition.replication,
-    tables: new Map(definition.tables.map((table) => [table.name, resolveTable(table, [], !isStored(table.name))])),
+    tables: new Map(tables.map((table) => [table.name, resolveTable(table, [], !isStored(table.name))])),
     types: new Map(),
     functions: [],
     aggregates: [],

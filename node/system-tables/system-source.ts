@@ -10,6 +10,7 @@ import type { Hints } from "../../coordinator/hints/hints.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import type { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
 import type { ViewManager } from "../../coordinator/views/view-manager.ts"
+import type { Dialect } from "../../data/dialect.ts"
 import type { RunningCompaction, TableStats } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Encryption } from "../../runtime/byte-listener.ts"
@@ -18,7 +19,6 @@ import type { RealJobs } from "../../runtime/real/real-jobs.ts"
 import type { WsNetwork } from "../../runtime/real/ws-network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 
-export const CQL_VERSION = "3.4.7"
 export const NATIVE_PROTOCOL_VERSION = "5"
 export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
 
@@ -53,6 +53,7 @@ export interface SizeEstimator {
 export interface SystemSource {
   /** The Cassandra version reported to clients; see NodeConfig.releaseVersion. */
   readonly releaseVersion: string
+  readonly dialect?: Dialect
   /** Returns this node's current view of the cluster metadata. */
   snapshot(): Snapshot
   /** This node's number. The snapshot may not contain it until the node has joined. */

@@ -1,5 +1,6 @@
 // Wires a node's message router, membership, and metadata service, which holds the schema and topology and replicates
 // them with Raft.
+import { dialectNamed } from "../../data/dialect.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import { truncateThenPersist } from "../../coordinator/cluster/schema-follower.ts"
@@ -62,7 +63,7 @@ export function wireCluster(
     router,
     clock,
     random,
-    system: systemKeyspaces(),
+    system: systemKeyspaces(dialectNamed(config.dialect)),
     isAlive: (node) => members.heartbeats.isAlive(node),
     failed: failures.metadataFailed,
     save,

@@ -1,4 +1,5 @@
 // Wires the request path on top of the cluster and the store: the coordinator, repairs, streaming and statements.
+import { dialectNamed } from "../../data/dialect.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import type { ProtocolServer } from "../../cql/protocol/server.ts"
 import type { RequestHandler } from "../../cql/request.ts"
@@ -7,7 +8,8 @@ import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import type { StatementExecutor } from "../../coordinator/statements/execute.ts"
 import { snapshotBeforeCleanup } from "./auto-snapshot.ts"
-import { DEFAULTS, settingRows } from "../settings/config.ts"
+import { releaseVersionOf } from "../settings/reported-versions.ts"
+import { settingRows } from "../settings/config.ts"
 import type { Logins } from "../security/logins.ts"
 import { stateFile } from "../support/state-file.ts"
 import { maxMutationBytes } from "../settings/storage-settings.ts"
@@ -46,7 +48,8 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   const { operations } = store
   const activity = nodeActivity(base, cluster, storage, () => executor)
   const system: SystemSource = {
-    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion,
+    releaseVersion: releaseVersionOf(config),
+    dialect: dialectNamed(config.dialect),
     snapshot: () => metadata.current(),
     self,
     liveness: heartbeats,

@@ -18,6 +18,7 @@ import { Logins } from "../security/logins.ts"
 import { rateLimited } from "../security/rate-limit.ts"
 import type { NodeStore } from "../ports.ts"
 import { OPEN } from "../settings/security-settings.ts"
+import { cqlVersionOf } from "../settings/reported-versions.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
@@ -133,6 +134,7 @@ export function wireProtocol(
     beforeWrite: () => store.writeOut(),
     hasUnwritten: () => store.hasUnwritten?.() === true,
     reportBug: bugs.report,
+    cqlVersion: cqlVersionOf(dialectNamed(config.dialect)),
     authenticator: logins,
     maxFrameSize: security.maxFrameBytes,
     maxTotalBytes: security.maxBytesInFlight,
