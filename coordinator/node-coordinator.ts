@@ -1,6 +1,6 @@
 // One node's coordinator. It wires together the write and read paths, logged batches, counters, Paxos, and the replica
 // side that serves other coordinators.
-import { CONSISTENCY, type Consistency, UnavailableError, type WriteType } from "../cql/errors.ts"
+import { CONSISTENCY, type Consistency, ReadTimeoutError, UnavailableError, type WriteType } from "../cql/errors.ts"
 import type { CasRequest } from "../cql/plan.ts"
 import type { AggregatesSink } from "../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
@@ -48,6 +48,7 @@ import { Watches } from "./subscriptions/watches.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 import { isIncompleteHere } from "./reads/incomplete-views.ts"
+import { runUntil } from "./requests/deadline.ts"
 
 /**
  * A copy of rows from other nodes into this node's store. It remembers the metadata epoch (the version of the cluster
@@ -174,6 +175,18 @@ export class NodeCoordinator implements Coordinator {
   }
 
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
+    if (command.deadlineMs === undefined) this.#read(command, consistency, sink, completion)
+    else this.#readUntil(command.deadlineMs, command, consistency, sink, completion)
+  }
+
+  #readUntil(deadlineMs: number, command: ReadCommand, level: Consistency, sink: RowSink, whole: Completion): void {
+    const { kind, keyspace } = command.table
+    const required = kind === "virtual" ? 1 : this.#view.requiredForRead(keyspace, level)
+    const timeout = (): ReadTimeoutError => new ReadTimeoutError(level, 0, required, false)
+    runUntil(this.#clock, deadlineMs, whole, timeout, (bounded) => this.#read(command, level, sink, bounded))
+  }
+
+  #read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
     else if (command.aggregateLevel === SCAN_LEVEL)
@@ -272,8 +285,9 @@ export class NodeCoordinator implements Coordinator {
     serial: Consistency,
     commit: Consistency,
     nowSeconds: number,
+    deadlineMs?: number,
   ): Promise<boolean> {
-    return this.#paxos.update(request, serial, commit, nowSeconds)
+    return this.#paxos.update(request, serial, commit, nowSeconds, deadlineMs)
   }
 
   /**

@@ -25,6 +25,7 @@ import type { CompileContext } from "./terms/term.ts"
 import { compileViewJob } from "./schema/view-job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
+import { compileRequestClauses } from "./terms/request-clauses.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -44,6 +45,7 @@ export function compileStatement(
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
   const dialect = dialectOf(functions)
   const { statement, tokenCount } = parseCounted(text, (table) => acceptsSql(table, context), dialect)
+  const clauses = compileRequestClauses(statement, context)
   const plan = compilePlan(statement, context)
   return {
     id: md5((keyspace ?? "") + text),
@@ -52,6 +54,7 @@ export function compileStatement(
     tokenCount,
     keyspace,
     plan,
+    clauses,
     schemaVersion: schema.version,
     usesCompileTime: context.variables.usesCompileTime,
     userFunctions: context.variables.userFunctions,

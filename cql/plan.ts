@@ -35,6 +35,14 @@ export interface Prepared extends PreparedDescription {
   readonly userFunctions: readonly { readonly keyspace: string; readonly name: string }[]
   readonly warnings: readonly string[]
   readonly needs: Needs
+  readonly clauses?: RequestClauses | undefined
+}
+
+/** The USING TIMEOUT and BYPASS CACHE of a statement that has either. */
+export interface RequestClauses {
+  readonly bypassesCache: boolean
+  /** Returns the timeout, which for a batch is the shortest in it, or undefined. Throws InvalidRequestError. */
+  timeoutMs(values: BoundValues): number | undefined
 }
 
 export type Plan =

@@ -47,6 +47,9 @@ export interface QueryOptions {
   readonly nowSeconds: number
   /** Set only by fault injection; see `Completion.replicaLimit`. */
   readonly replicaLimit?: number
+  /** This and the next option are set by the executor, from USING TIMEOUT and BYPASS CACHE; see `ReadClauses`. */
+  readonly deadlineMs?: number | undefined
+  readonly bypassesCache?: boolean
 }
 
 /**

@@ -36,7 +36,15 @@ export type ReadOmissions =
   | { readonly kind: "hiddenEntries" }
   | { readonly kind: "collections"; readonly columns: readonly ColumnId[] }
 
-export interface ReadCommand {
+/** A statement's USING TIMEOUT and BYPASS CACHE. Every command that is derived from another must inherit them. */
+export interface ReadClauses {
+  /** The time, on the coordinator's monotonic clock, that replaces the configured timeouts. It is not encoded. */
+  readonly deadlineMs?: number | undefined
+  /** If true, the data blocks that the read loads are not added to the block cache. */
+  readonly bypassesCache?: boolean | undefined
+}
+
+export interface ReadCommand extends ReadClauses {
   readonly table: TableSchema
   /** The coordinator's time at the start of the request. Every replica uses it to decide what is live. */
   readonly nowSeconds: number
@@ -101,6 +109,15 @@ export interface ReadCommand {
 }
 
 export const NO_LIMIT = 0x7fffffff
+
+export function hasReadClauses({ deadlineMs, bypassesCache }: ReadClauses): boolean {
+  return deadlineMs !== undefined || bypassesCache === true
+}
+
+/** Returns the command with the clauses of `from`, or the same object if there are none. */
+export function withReadClauses(command: ReadCommand, from: ReadClauses): ReadCommand {
+  return hasReadClauses(from) ? { ...command, deadlineMs: from.deadlineMs, bypassesCache: from.bypassesCache } : command
+}
 
 /**
  * Returns a copy of the command with its own buffers, for a read that outlives the message that carried the command.

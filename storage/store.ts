@@ -240,9 +240,12 @@ export class Store implements LocalStore {
       const commandCopy = copyReadCommand(command)
       const { high, low } = target.token
       const key = asBuffer(commandCopy.target.kind === "partition" ? commandCopy.target.key : target.key)
-      const waiting = loadMissingPartitionBlocks(table, (sstable, into) =>
-        sstable.missing(table.schema, high, low, key, commandCopy.slices ?? EVERY_ROW, commandCopy.reversed, into),
-      )
+      const waiting = loadMissingPartitionBlocks(table, (sstable, into) => {
+        const find = (): void =>
+          sstable.missing(table.schema, high, low, key, commandCopy.slices ?? EVERY_ROW, commandCopy.reversed, into)
+        if (commandCopy.bypassesCache === true) this.#state.cache.bypassing(find)
+        else find()
+      })
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(commandCopy, sink, null))
     }
     return this.#run(command, sink, null)
@@ -432,7 +435,7 @@ export class Store implements LocalStore {
     const table = this.#table(command.table.id, "a read")
     if (this.#areFilesClosed && table.sstables.length > 0) throw new StoreClosedError("the store is closed")
     try {
-      return run.run(table)
+      return command.bypassesCache === true ? this.#state.cache.bypassing(run.run.bind(run, table)) : run.run(table)
     } catch (error) {
       throw this.#failures.report(error)
     }

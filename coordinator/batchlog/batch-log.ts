@@ -113,9 +113,10 @@ export class BatchLog {
     const logNodes = this.#batchLogNodes()
     const name = batch.id.toString("latin1")
     this.#open.add(name)
-    const { replicaLimit } = completion
+    const { replicaLimit, deadlineMs } = completion
     const written: Completion = {
       replicaLimit,
+      deadlineMs,
       done: (error) => {
         this.#open.delete(name)
         // After a failure or a partial write the row stays in the batch log, so that replay completes the batch.
@@ -129,6 +130,7 @@ export class BatchLog {
       },
     }
     const stored: Completion = {
+      deadlineMs,
       done: (error) => {
         if (error !== null) {
           this.#open.delete(name)

@@ -11,6 +11,7 @@
 //    it may have been applied, so the client gets a timeout. A message that the network duplicates is applied once.
 //
 //   counterWrite   u32 requiredEpoch, u8 consistency, mutation
+//                  Flag 1 in the envelope: its timeout is the statement's own, and also applies to the leader's write
 //   counterFailed  u8 kind (1 unavailable, 2 timeout, 3 failure), u16 required, u16 received or alive
 import {
   type Consistency,
@@ -41,8 +42,10 @@ import { unavailableForWrite } from "../writes/write-availability.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { CounterLeader } from "./counter-leader.ts"
+import { runUntil, timeLeftMs } from "../requests/deadline.ts"
 
 const never = (): boolean => false
+const OWN_TIMEOUT_FLAG = 1
 const FAILED = { unavailable: 1, timeout: 2, failure: 3 } as const
 
 /** An in-flight update that was forwarded to another node as its leader. */
@@ -97,9 +100,19 @@ export class CounterWrites {
     const group = count === 1 ? completion : new GroupCompletion(count, completion)
     for (let at = 0; at < mutations.length;) {
       const size = mutationSizeAt(mutations, at)
-      this.#writeOne(keyspace, Buffer.from(mutations.subarray(at, at + size)), consistency, group)
+      const mutation = Buffer.from(mutations.subarray(at, at + size))
+      if (group.deadlineMs === undefined) this.#writeOne(keyspace, mutation, consistency, group)
+      else this.#writeUntil(group.deadlineMs, keyspace, mutation, consistency, group)
       at += size
     }
+  }
+
+  #writeUntil(deadlineMs: number, keyspace: string, mutation: Buffer, level: Consistency, whole: Completion): void {
+    const required = this.#view.requiredForWrite(keyspace, level)
+    const timeout = (): RequestError => new WriteTimeoutError(level, 0, required, "COUNTER")
+    runUntil(this.#deps.clock, deadlineMs, whole, timeout, (bounded) =>
+      this.#writeOne(keyspace, mutation, level, bounded, () => bounded.isUnwanted === true),
+    )
   }
 
   #writeOne(
@@ -124,10 +137,16 @@ export class CounterWrites {
     }
     const request = new ForwardedUpdate(consistency, required, completion)
     const { router, timeouts } = this.#deps
-    const timeoutMs = timeouts.counterWriteMs ?? timeouts.writeMs
-    this.#requests.add(request, timeoutMs)
+    const { deadlineMs } = completion
+    const timeoutMs = timeLeftMs(this.#deps.clock, deadlineMs, timeouts.counterWriteMs ?? timeouts.writeMs)
+    this.#requests.add(request, timeoutMs, deadlineMs)
     try {
-      const out = router.begin(VERB.counterWrite, 0, request.requestId, timeoutMs)
+      const out = router.begin(
+        VERB.counterWrite,
+        deadlineMs === undefined ? 0 : OWN_TIMEOUT_FLAG,
+        request.requestId,
+        timeoutMs,
+      )
       out.uint32(requiredEpoch(mutation, snapshot, placement))
       out.uint8(consistency)
       out.bytes(mutation)
@@ -176,6 +195,7 @@ export class CounterWrites {
         }
         const written: Completion = {
           replicaLimit: completion.replicaLimit,
+          deadlineMs: completion.deadlineMs,
           done: (error) => {
             const again = error === null ? this.#truncatedPart(mutation, resolved.readEpoch) : null
             // Replicas went down after the local increment. UnavailableError would imply that nothing was added, and
@@ -243,6 +263,8 @@ export class CounterWrites {
       return
     }
     const answered: Completion = {
+      deadlineMs:
+        (message.flags & OWN_TIMEOUT_FLAG) === 0 ? undefined : this.#deps.clock.monotonicMs() + waiting.leftMs,
       done: (error) => {
         trace?.end()
         if (waiting.end()) this.#respond(from, requestId, error)

@@ -14,7 +14,13 @@ import {
   shardToken,
 } from "../../data/index-table.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import { type ClusteringSlice, type IndexSearch, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import {
+  type ClusteringSlice,
+  type IndexSearch,
+  NO_LIMIT,
+  type ReadCommand,
+  type ReadClauses,
+} from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -38,7 +44,7 @@ export interface EntrySearchDeps {
   readonly latency: ReplicaLatency
 }
 
-export interface EntryQuery {
+export interface EntryQuery extends ReadClauses {
   readonly search: IndexSearch
   readonly nowSeconds: number
   readonly consistency: Consistency
@@ -110,6 +116,8 @@ export class EntrySearch {
       const command: ReadCommand = {
         table: query.search.index.table,
         nowSeconds: query.nowSeconds,
+        deadlineMs: query.deadlineMs,
+        bypassesCache: query.bypassesCache,
         target: query.target,
         slices: query.slices,
         reversed: false,

@@ -179,6 +179,8 @@ export class IndexReads {
       search,
       trace,
       nowSeconds: command.nowSeconds,
+      deadlineMs: command.deadlineMs,
+      bypassesCache: command.bypassesCache,
       consistency,
       placement,
       isLocal: isLocalReadEnough(this.#view, command.table.keyspace, placement, consistency),

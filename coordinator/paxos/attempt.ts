@@ -30,5 +30,7 @@ export interface Attempt extends Voting {
   required: number
   /** The deadline, on the monotonic clock, after which no new round starts. */
   untilMs: number
+  /** The deadline of USING TIMEOUT. It bounds every phase, and `untilMs` is then never extended. */
+  readonly deadlineMs?: number | undefined
   readonly trace: Trace | null
 }

@@ -37,7 +37,7 @@ export class Commits {
     if (this.#view.snapshot().schema.tableById(table.id) === null) return
     trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
     const write = (completion: Completion): void => this.#write(attempt, proposal, consistency, completion)
-    return this.#deps.router.tracing.run(trace, () => completed(write))
+    return this.#deps.router.tracing.run(trace, () => completed(write, attempt.deadlineMs))
   }
 
   /**
@@ -87,10 +87,12 @@ export class Commits {
     await this.#send(attempt, repair, record)
   }
 
-  async #send({ table, trace }: Attempt, { commit, nodes }: Repair, mutation: Buffer): Promise<void> {
+  async #send({ table, trace, deadlineMs }: Attempt, { commit, nodes }: Repair, mutation: Buffer): Promise<void> {
     const send = async (node: number): Promise<void> =>
-      completed((completion) =>
-        this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion),
+      completed(
+        (completion) =>
+          this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion),
+        deadlineMs,
       )
     await Promise.all(this.#deps.router.tracing.run(trace, () => nodes.map(send)))
   }

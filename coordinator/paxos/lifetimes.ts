@@ -11,6 +11,8 @@ import type { Ballot } from "./ballot.ts"
 const MIN_TTL_SECONDS = 3 * 3600
 /** An acceptor promises a ballot only if a proposal accepted under it would be remembered for at least this long. */
 const MIN_REMAINING_SECONDS = 3600
+/** The limit on USING TIMEOUT for Paxos, so that a round cannot outlast the promises that it relies on. */
+export const MAX_ATTEMPT_MS = (MIN_REMAINING_SECONDS * 1000) / 2
 /** The replay window for tables with gc_grace_seconds = 0: long enough for a commit that is still in transit. */
 const MIN_REPLAY_SECONDS = 60
 

@@ -54,9 +54,9 @@ export class PaxosExchange<Effect> implements InFlight {
     this.#resendTimer = { requestId: 0, expire: () => this.#resend() }
   }
 
-  start(timeoutMs: number): void {
+  start(timeoutMs: number, deadlineMs?: number): void {
     this.#timeoutMs = timeoutMs
-    this.#requests.add(this, timeoutMs)
+    this.#requests.add(this, timeoutMs, deadlineMs)
     this.#requests.add(this.#resendTimer, RESEND_MS)
     const { requestId } = this
     for (const node of this.round.waiting) this.request.send(node, requestId, timeoutMs)

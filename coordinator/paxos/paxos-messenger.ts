@@ -26,6 +26,7 @@ import { type PendingRound, PaxosExchange, type PaxosRequest } from "./paxos-exc
 import type { PaxosReplica } from "./paxos-replica.ts"
 import type { Effect, ProposerRound } from "./proposer-round.ts"
 import { ownedSince } from "./voters.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 const LOCAL_DECLINE: ProposeResponse = { accepted: false, superseded: false, ballot: null }
 
@@ -141,7 +142,11 @@ export class PaxosMessenger {
     return out
   }
 
-  #runPhase<E extends Effect>({ trace }: Attempt, round: PendingRound<E>, request: PaxosRequest<E>): Promise<E> {
+  #runPhase<E extends Effect>(
+    { trace, deadlineMs }: Attempt,
+    round: PendingRound<E>,
+    request: PaxosRequest<E>,
+  ): Promise<E> {
     const { tracing } = this.#deps.router
     const traced = (): PaxosRequest<E> => ({
       ...request,
@@ -149,7 +154,8 @@ export class PaxosMessenger {
     })
     return new Promise((resolve) => {
       new PaxosExchange(round, trace === null ? request : traced(), this.#view.self, this.#requests, resolve).start(
-        this.#deps.timeouts.writeMs,
+        timeLeftMs(this.#deps.clock, deadlineMs, this.#deps.timeouts.writeMs),
+        deadlineMs,
       )
     })
   }

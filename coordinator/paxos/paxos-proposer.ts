@@ -47,7 +47,7 @@ import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, reportUnexpected } from "../requests/failure.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
-import { PartitionQueue } from "../requests/partition-queue.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 import { ResponseWriter, digestResponse, replayResponse } from "../reads/read-response.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { RequestTable } from "../requests/request-table.ts"
@@ -57,6 +57,8 @@ import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
 import type { Attempt, SerialOperation } from "./attempt.ts"
 import { type Ballot, ballotText, equalBallots, laterBallot } from "./ballot.ts"
+import { AttemptQueue } from "./attempt-queue.ts"
+import { MAX_ATTEMPT_MS } from "./lifetimes.ts"
 import { Ballots } from "./ballots.ts"
 import { Commits } from "./commits.ts"
 import { readFastPathRows } from "./fast-path-rows.ts"
@@ -112,7 +114,7 @@ export class PaxosProposer {
   readonly #replica: PaxosReplica
   readonly #timestamps: WriteTimestamps
   readonly #messenger: PaxosMessenger
-  readonly #queue = new PartitionQueue()
+  readonly #queue: AttemptQueue
   readonly #ballots: Ballots
 
   constructor(
@@ -127,6 +129,7 @@ export class PaxosProposer {
     this.#deps = deps
     this.#timestamps = timestamps
     this.#view = view
+    this.#queue = new AttemptQueue(deps.clock, view)
     this.#requests = requests
     this.#commits = new Commits(deps, view, writes, coordinator)
     this.#coordinator = coordinator
@@ -136,11 +139,17 @@ export class PaxosProposer {
   }
 
   /** Runs a conditional update. Resolves with whether its conditions held, or rejects with a RequestError. */
-  async update(request: CasRequest, serial: Consistency, commit: Consistency, nowSeconds: number): Promise<boolean> {
+  async update(
+    request: CasRequest,
+    serial: Consistency,
+    commit: Consistency,
+    nowSeconds: number,
+    deadlineMs?: number,
+  ): Promise<boolean> {
     const { table, key } = request
     const { trace } = this.#deps.router.tracing
     let applied = false
-    const attempt = this.#attempt(table, key, serial, commit, {
+    const attempt = this.#attempt(table, key, serial, commit, deadlineMs, {
       read: () => {
         trace?.event("Reading existing values for CAS precondition")
         return request.read()
@@ -193,7 +202,7 @@ export class PaxosProposer {
       return { command, sink: response }
     }
     try {
-      await this.#run(this.#attempt(table, key, serial, null, { read, decide: () => NO_UPDATE }))
+      await this.#run(this.#attempt(table, key, serial, null, command.deadlineMs, { read, decide: () => NO_UPDATE }))
     } catch (error) {
       if (error instanceof WriteTimeoutError) throw new ReadTimeoutError(serial, error.received, error.required, false)
       throw error
@@ -206,6 +215,7 @@ export class PaxosProposer {
     key: Buffer,
     serial: Consistency,
     commit: Consistency | null,
+    requestedDeadlineMs: number | undefined,
     operation: SerialOperation,
   ): Attempt {
     const {
@@ -215,7 +225,11 @@ export class PaxosProposer {
         tracing: { trace },
       },
     } = this.#deps
-    const untilMs = clock.monotonicMs() + (timeouts.casContentionMs ?? CAS_CONTENTION_MS)
+    const deadlineMs =
+      requestedDeadlineMs === undefined
+        ? undefined
+        : Math.min(requestedDeadlineMs, clock.monotonicMs() + MAX_ATTEMPT_MS)
+    const untilMs = deadlineMs ?? clock.monotonicMs() + (timeouts.casContentionMs ?? CAS_CONTENTION_MS)
     return {
       table,
       key,
@@ -228,6 +242,7 @@ export class PaxosProposer {
       contentions: 0,
       required: 0,
       untilMs,
+      deadlineMs,
       trace,
     }
   }
@@ -238,7 +253,7 @@ export class PaxosProposer {
    */
   async #run(attempt: Attempt): Promise<Decided> {
     try {
-      const deciding = this.#queue.run(attempt.table.id, attempt.key, () => {
+      const deciding = this.#queue.run(attempt, () => {
         return andThen(
           isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null,
           (alone) => alone ?? this.#rounds(attempt),
@@ -247,7 +262,7 @@ export class PaxosProposer {
       const decided = isPromise(deciding) ? await deciding : deciding
       // The partition's next attempt proceeds during this sync. It also waits for the disk before responding, so no
       // client can observe this update before it is durable.
-      if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests)))
+      if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests, attempt.deadlineMs)))
         throw casTimeout(attempt.serial, 0, 1, 0)
       return decided
     } catch (error) {
@@ -267,7 +282,7 @@ export class PaxosProposer {
     const heldBack = this.#replica.heldBack(table, key)
     if (heldBack !== null) {
       if (this.#deps.clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, 1, 0)
-      return within(this.#requests, OWN_DISK_MS, heldBack).then(() =>
+      return this.#onOwnDisk(attempt, heldBack).then(() =>
         isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null,
       )
     }
@@ -346,7 +361,7 @@ export class PaxosProposer {
       if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
       // Extend the deadline. On slow links a declined fast path would use up the time for the full round that follows.
       const tookMs = clock.monotonicMs() - begunMs
-      if (isFastPath && tookMs < timeouts.writeMs) attempt.untilMs += tookMs
+      if (isFastPath && tookMs < timeouts.writeMs && attempt.deadlineMs === undefined) attempt.untilMs += tookMs
       if (effect.kind === "finished") continue
       if (effect.kind === "outrun") {
         attempt.newest = effect.newest
@@ -354,7 +369,7 @@ export class PaxosProposer {
       }
       if (effect.kind === "uncertain") {
         // The first uncertain proposal starts a new timeout for resolving its outcome.
-        if (!wasUncertain) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
+        if (!wasUncertain) attempt.untilMs = attempt.deadlineMs ?? clock.monotonicMs() + timeouts.writeMs
         wasUncertain = true
         if (isFastPath) attempt.own.addFastPath(effect.proposal, effect.accepted)
         else attempt.own.add(effect.proposal, effect.accepted)
@@ -364,7 +379,7 @@ export class PaxosProposer {
       if (isFastPath && (effect.newest === null || equalBallots(effect.newest, ballot))) continue
       attempt.contentions++
       attempt.trace?.event("Some replicas have already promised a higher ballot than ours; retrying")
-      await clock.sleep(random.float() * MAX_BACKOFF_MS)
+      await clock.sleep(Math.min(random.float() * MAX_BACKOFF_MS, timeLeftMs(clock, attempt.deadlineMs, Infinity)))
     }
   }
 
@@ -391,9 +406,8 @@ export class PaxosProposer {
     const { epoch } = this.#view.snapshot()
     trace?.event(`Preparing ${ballotText(ballot)}`)
     try {
-      const promise = await within(
-        this.#requests,
-        OWN_DISK_MS,
+      const promise = await this.#onOwnDisk(
+        attempt,
         tracing.run(trace, () => this.#replica.prepare(table, key, ballot)),
       )
       if (promise === null) return FAST_PATH_SKIPPED
@@ -402,7 +416,7 @@ export class PaxosProposer {
       if (isUnfinished(promise)) return FAST_PATH_SKIPPED
       const { command, sink } = operation.read()
       const reading = tracing.run(trace, () => readFastPathRows(store, command))
-      const rows = isPromise(reading) ? await within(this.#requests, OWN_DISK_MS, reading) : reading
+      const rows = isPromise(reading) ? await this.#onOwnDisk(attempt, reading) : reading
       if (rows === null || this.#hasChanged(attempt, epoch, since)) return FAST_PATH_SKIPPED
       replayResponse(rows, sink)
       const update = operation.decide(ballot)
@@ -489,11 +503,17 @@ export class PaxosProposer {
     }
   }
 
-  #read({ operation, serial, trace }: Attempt): MaybePromise<void> {
+  /** Waits for this node's disk. Resolves with null if that takes too long. */
+  #onOwnDisk<T>({ deadlineMs }: Attempt, work: Promise<T>): Promise<T | null> {
+    const isSooner = timeLeftMs(this.#deps.clock, deadlineMs, Infinity) < OWN_DISK_MS
+    return within(this.#requests, OWN_DISK_MS, work, isSooner ? deadlineMs : undefined)
+  }
+
+  #read({ operation, serial, trace, deadlineMs }: Attempt): MaybePromise<void> {
     const { command, sink } = operation.read()
     return this.#deps.router.tracing.run(trace, () =>
       completed((completion) =>
-        this.#coordinator.read({ ...command, isSerial: true }, quorumOf(serial), sink, completion),
+        this.#coordinator.read({ ...command, isSerial: true, deadlineMs }, quorumOf(serial), sink, completion),
       ),
     )
   }

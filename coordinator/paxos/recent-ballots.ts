@@ -2,8 +2,8 @@
 // acceptor state loses this once a later proposal is accepted. With this record, a late proposal can be rejected as
 // "never accepted", so that its proposer can safely retry.
 //
-// A promise is remembered for 10 to 20 seconds, longer than any proposer waits. A ballot that is not remembered may
-// have been accepted.
+// A promise is remembered for 10 to 20 seconds, longer than a proposer waits by default. A ballot that is not
+// remembered may have been accepted.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Ballot } from "./ballot.ts"
 

@@ -7,12 +7,16 @@ import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
 /**
  * Resolves with true once everything read or written on this node so far is durable, or with false after the write
- * timeout.
+ * timeout, or at `deadlineMs` if that is given.
  */
-export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: RequestTable): Promise<boolean> {
+export function untilDurable(
+  { store, timeouts }: CoordinatorDeps,
+  requests: RequestTable,
+  deadlineMs?: number,
+): Promise<boolean> {
   return new Promise((resolve) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(false) }
-    requests.add(waiting, timeouts.writeMs)
+    requests.add(waiting, timeouts.writeMs, deadlineMs)
     store.onDurable(
       store.lastPosition(),
       () => {
@@ -25,11 +29,16 @@ export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: Req
   })
 }
 
-/** Settles as `work` does, or resolves with null after `timeoutMs`. */
-export function within<T>(requests: RequestTable, timeoutMs: number, work: Promise<T>): Promise<T | null> {
+/** Settles as `work` does, or resolves with null after `timeoutMs`, or at `deadlineMs` if that is given. */
+export function within<T>(
+  requests: RequestTable,
+  timeoutMs: number,
+  work: Promise<T>,
+  deadlineMs?: number,
+): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(null) }
-    requests.add(waiting, timeoutMs)
+    requests.add(waiting, timeoutMs, deadlineMs)
     const ending =
       <V>(settle: (value: V) => void) =>
       (value: V): void => {
@@ -48,12 +57,12 @@ export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) =
  * Runs an operation that reports to a Completion callback. Returns nothing if it succeeds before `start` returns, and
  * otherwise a promise of its outcome.
  */
-export function completed(start: (completion: Completion) => void): MaybePromise<void> {
+export function completed(start: (completion: Completion) => void, deadlineMs?: number): MaybePromise<void> {
   let outcome: RequestError | null | undefined
   let done = (error: RequestError | null): void => {
     outcome = error
   }
-  start({ done: (error) => done(error) })
+  start({ done: (error) => done(error), deadlineMs })
   if (outcome === null) return
   return new Promise((resolve, reject) => {
     done = (error) => (error === null ? resolve() : reject(error))

@@ -80,7 +80,7 @@ export class Exchanges {
       this.admission,
     )
     exchange.startedMs = this.#deps.clock.monotonicMs()
-    this.#requests.add(exchange, this.#timeoutMs(command))
+    this.#requests.add(exchange, this.#timeoutMs(exchange), command.deadlineMs)
     try {
       this.#askContacts(exchange, replicas, digests)
     } catch (error) {
@@ -93,7 +93,7 @@ export class Exchanges {
     // Send to remote replicas first, so that they work while this node reads.
     const { self } = this.#view
     const { contacts } = replicas
-    const timeoutMs = this.#timeoutMs(exchange.command)
+    const timeoutMs = this.#timeoutMs(exchange)
     // Mark all contacts as waiting before sending, or an immediate failure would make the exchange look hopeless.
     for (let index = contacts.length - 1; index >= 0; index--) exchange.waiting.push(contacts[index] as NodeId)
     for (let index = contacts.length - 1; index >= 0 && !exchange.isDone; index--) {
@@ -103,7 +103,9 @@ export class Exchanges {
     if (contacts.includes(self) && !exchange.isDone) this.#readLocalReplica(exchange)
   }
 
-  #timeoutMs({ target }: ReadCommand): number {
+  /** The time from the start of the exchange to its expiry. */
+  #timeoutMs({ command: { target, deadlineMs }, startedMs }: ReadExchange): number {
+    if (deadlineMs !== undefined) return Math.max(1, Math.ceil(deadlineMs - startedMs))
     const { rangeMs, readMs } = this.#deps.timeouts
     return target.kind === "range" ? rangeMs : readMs
   }
@@ -143,7 +145,7 @@ export class Exchanges {
         exchange,
         node,
         digest,
-        Math.max(exchange.startedMs + this.#timeoutMs(exchange.command) - this.#deps.clock.monotonicMs(), 1),
+        Math.max(exchange.startedMs + this.#timeoutMs(exchange) - this.#deps.clock.monotonicMs(), 1),
       )
   }
 

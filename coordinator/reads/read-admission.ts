@@ -16,6 +16,7 @@ import { OverloadedError } from "../../cql/errors.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 /**
  * The default limit. It is low because a few concurrent large reads are as fast as many, and small reads then queue
@@ -74,9 +75,10 @@ export class ReadAdmission {
     return this.#bytes >= this.#maxBytes && this.#averageBytes.has(table)
   }
 
-  wait(read: WaitingRead): void {
+  /** Queues a read. `deadlineMs` is that of USING TIMEOUT; a read waits for at most half of its time. */
+  wait(read: WaitingRead, deadlineMs?: number): void {
     const queue = read.holdsPart ? this.#priorityQueue : this.#normalQueue
-    const timer = this.#clock.after(this.#timeoutMs, () => {
+    const timer = this.#clock.after(timeLeftMs(this.#clock, deadlineMs, 2 * this.#timeoutMs) / 2, () => {
       queue.delete(read)
       read.refuse(overloadedByReads())
     })

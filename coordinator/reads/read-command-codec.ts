@@ -6,7 +6,7 @@
 //   u32  nowSeconds
 //   u32  limit, u32 perPartitionLimit
 //   u8   flags           1: range (otherwise one partition), 2: reversed, 4: has slices, 8: has after,
-//                        16: after has a clustering, 32: return partial aggregates,
+//                        16: after has a clustering, 32: return partial aggregates, 64: BYPASS CACHE,
 //                        128: return the keys of the nearest rows (nearest-response.ts)
 //   partition:    i64 token, u16 keySize, key
 //   range:        i64 start, i64 end
@@ -45,7 +45,16 @@ export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 
 const MAX_SHORT = 0xffff
 const OMITTED = { hiddenEntries: 1, collections: 2 } as const
-const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, aggregates: 32, nearest: 128 } as const
+const FLAG = {
+  range: 1,
+  reversed: 2,
+  slices: 4,
+  after: 8,
+  clustering: 16,
+  aggregates: 32,
+  bypass: 64,
+  nearest: 128,
+} as const
 const WANTS_EXPIRY = 64
 const FLAGS_AT = 20
 const BATCH_FLAGS = FLAG.aggregates | FLAG.nearest
@@ -65,6 +74,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       (after !== null ? FLAG.after : 0) |
       (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
       (command.aggregateLevel !== undefined ? FLAG.aggregates : 0) |
+      (command.bypassesCache === true ? FLAG.bypass : 0) |
       (command.nearestKeys !== undefined ? FLAG.nearest : 0),
   )
   if (target.kind === "partition") {
@@ -149,6 +159,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     aggregateLevel: level === undefined ? undefined : level & ~WANTS_EXPIRY,
     wantsExpiry: ((level ?? 0) & WANTS_EXPIRY) === 0 ? undefined : true,
     omissions,
+    bypassesCache: (flags & FLAG.bypass) === 0 ? undefined : true,
   }
 }
 

@@ -212,20 +212,23 @@ export class ReadPath {
     const { trace } = tracing
     trace?.event("Waiting for other large reads")
     const copy = copyReadCommand(command)
-    this.#exchanges.admission.wait({
-      get isUnwanted() {
-        return completion.isUnwanted === true
+    this.#exchanges.admission.wait(
+      {
+        get isUnwanted() {
+          return completion.isUnwanted === true
+        },
+        holdsPart: completion.holdsPart === true,
+        begin: () => {
+          try {
+            tracing.run(trace, () => this.#readAgain(copy, consistency, sink, completion))
+          } catch (error) {
+            this.#failHere(error, consistency, completion)
+          }
+        },
+        refuse: (error) => completion.done(error),
       },
-      holdsPart: completion.holdsPart === true,
-      begin: () => {
-        try {
-          tracing.run(trace, () => this.#readAgain(copy, consistency, sink, completion))
-        } catch (error) {
-          this.#failHere(error, consistency, completion)
-        }
-      },
-      refuse: (error) => completion.done(error),
-    })
+      command.deadlineMs,
+    )
   }
 
   /** Starts a read using the current metadata. Throws UnavailableError. */

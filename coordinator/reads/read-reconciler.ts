@@ -194,6 +194,7 @@ export class ReadReconciler {
           new Promise<void>((resolve, reject) => {
             const fail = (error: RequestError): void => reject(withFailedReplica(error, node))
             const completion: Completion = {
+              deadlineMs: command.deadlineMs,
               done: (error) => {
                 if (error === null) resolve()
                 else if (error instanceof WriteTimeoutError)

@@ -15,6 +15,9 @@ export class GroupCompletion implements Completion {
     this.#whole = whole
   }
 
+  get deadlineMs(): number | undefined {
+    return this.#whole.deadlineMs
+  }
   get replicaLimit(): number | undefined {
     return this.#whole.replicaLimit
   }

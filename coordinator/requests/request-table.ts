@@ -6,6 +6,7 @@
 // 2. There are few distinct timeouts, so each has a FIFO queue that is naturally ordered by deadline. A finished
 //    request stays in its queue until it reaches the head, and only the heads are examined.
 // 3. The timer is set to the earliest deadline among the heads.
+// 4. Clients choose the deadlines of USING TIMEOUT freely, so such a request has a timer of its own instead.
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -30,6 +31,7 @@ export class RequestTable {
   #timer: Timer | null = null
   #timerAtMs = Infinity
   #stopped = false
+  readonly #ownTimers = new Map<InFlight, Timer>()
   /**
    * Maps the old id of each renumbered request to its replacement, since the deadline queue keeps the original id. It
    * is almost always empty.
@@ -48,12 +50,38 @@ export class RequestTable {
     return this.#open
   }
 
-  add(request: InFlight, timeoutMs: number): number {
+  /** Adds a request that expires at `ownDeadlineMs` if that is given, and otherwise after `timeoutMs`. */
+  add(request: InFlight, timeoutMs: number, ownDeadlineMs?: number): number {
     const id = this.#assignId(request)
+    if (ownDeadlineMs === undefined) this.#enqueue(id, timeoutMs)
+    else this.#startOwnTimer(request, ownDeadlineMs)
+    return id
+  }
+
+  /** Replaces a request's own deadline, if it has one, with a timeout that starts now. */
+  dropDeadline(request: InFlight, timeoutMs: number): void {
+    if (this.#cancelOwnTimer(request)) this.#enqueue(request.requestId, timeoutMs)
+  }
+
+  #startOwnTimer(request: InFlight, deadlineMs: number): void {
+    if (this.#stopped) return
+    const timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () => {
+      this.remove(request)
+      this.#expireOne(request)
+    })
+    this.#ownTimers.set(request, timer)
+  }
+
+  #cancelOwnTimer(request: InFlight): boolean {
+    const timer = this.#ownTimers.get(request)
+    if (timer !== undefined) this.#clock.cancel(timer)
+    return this.#ownTimers.delete(request)
+  }
+
+  #enqueue(id: number, timeoutMs: number): void {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     this.#queue(timeoutMs).push(id, deadlineMs)
     if (deadlineMs < this.#timerAtMs) this.#arm(deadlineMs)
-    return id
   }
 
   get(id: number): InFlight | null {
@@ -67,14 +95,19 @@ export class RequestTable {
    */
   renumber(request: InFlight): number {
     const old = request.requestId
-    this.remove(request)
+    this.#freeSlot(request)
     const id = this.#assignId(request)
-    this.#renumbered.set(old, id)
+    if (!this.#ownTimers.has(request)) this.#renumbered.set(old, id)
     return id
   }
 
   /** REQUIRES: the request is in flight. */
   remove(request: InFlight): void {
+    if (this.#ownTimers.size > 0) this.#cancelOwnTimer(request)
+    this.#freeSlot(request)
+  }
+
+  #freeSlot(request: InFlight): void {
     const slot = request.requestId & this.#mask
     assert(this.#slots[slot] === request, "a request is removed once")
     this.#slots[slot] = null
@@ -85,6 +118,7 @@ export class RequestTable {
   /** Stops the timer, so that no more requests expire. */
   stop(): void {
     this.#stopped = true
+    for (const request of this.#ownTimers.keys()) this.#cancelOwnTimer(request)
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timer = null
   }

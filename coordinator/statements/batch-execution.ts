@@ -116,7 +116,7 @@ export class BatchExecution {
     const { coordinator, metadata } = this.#deps
     const planReads = (): PriorRows[] =>
       writes.map(({ plan, values }) => plan.prior(values, this.#requestClock.nowSeconds(options)))
-    const { prior, readEpoch } = await runPriorReads(coordinator, metadata, planReads, options.consistency)
+    const { prior, readEpoch } = await runPriorReads(coordinator, metadata, planReads, options)
     const context = this.#writes.encodeContext(options)
     let count = 0
     writes.forEach(({ plan, values }, index) => {

@@ -7,6 +7,7 @@ import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { RequestLatencies } from "../requests/request-latencies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 export class ConditionalExecution {
   readonly #deps: ExecutorDeps
@@ -32,18 +33,24 @@ export class ConditionalExecution {
   /** Runs a conditional update and sends its result. On failure it rejects, and the caller sends the error. */
   async conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
     // `options` is only valid until the first await.
-    const { serialConsistency, consistency, observer } = options
+    const { serialConsistency, consistency, observer, deadlineMs } = options
     const nowSeconds = this.#requestClock.nowSeconds(options)
     validateForCas(serialConsistency)
     validateForCasCommit(consistency)
     const { clock, coordinator } = this.#deps
     const delayMs = this.#deps.viewPressure.admit([request])
-    if (delayMs > 0) await clock.sleep(delayMs)
+    if (delayMs > 0) await clock.sleep(Math.min(delayMs, timeLeftMs(clock, deadlineMs, Infinity)))
     const begunMs = clock.monotonicMs()
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const guarded = this.#guardrails?.conditional(request, reply) ?? request
     const observed = observer?.conditional(guarded) ?? guarded
-    const applied = await coordinator.conditionalUpdate(observed, serialConsistency, consistency, nowSeconds)
+    const applied = await coordinator.conditionalUpdate(
+      observed,
+      serialConsistency,
+      consistency,
+      nowSeconds,
+      deadlineMs,
+    )
     this.#latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
     const { metadata, count, rows } = request.result(applied, hidesMasked)
     reply.rows(metadata, false, false, null, count, rows)

@@ -38,6 +38,7 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import { RequestClock } from "./request-clock.ts"
 import { WriteExecution } from "./write-execution.ts"
 import { ReadExecution } from "./read-execution.ts"
+import { withClauses } from "./clause-options.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -267,7 +268,10 @@ export class StatementExecutor implements Executor {
     reply.statement = texts
     if (session !== null) session.statements = texts
     const statements = entries.map((entry) => this.#batchStatement(entry, keyspace, texts, options, reply))
-    this.#batchExecution.runEntries(type, statements, options, reply, session)
+    let timed = options
+    for (const { clauses, values } of statements)
+      if (clauses !== undefined) timed = withClauses(timed, clauses, values, this.#deps.clock)
+    this.#batchExecution.runEntries(type, statements, timed, reply, session)
   }
 
   /** Compiles or looks up one statement of a BATCH message, authorizes it, and appends its text to `texts`. */
@@ -277,7 +281,7 @@ export class StatementExecutor implements Executor {
     texts: string[],
     options: QueryOptions,
     reply: Reply,
-  ): ConditionalEntry {
+  ): ConditionalEntry & Pick<Prepared, "clauses"> {
     if (query !== null) texts.push(query)
     const { prepared } =
       query === null ? this.#prepared.find(preparedId ?? "", reply.client, false) : this.#compiled(query, keyspace)
@@ -291,7 +295,7 @@ export class StatementExecutor implements Executor {
     const markers = prepared.bindVariables.length
     if (query !== null && markers !== values.count)
       throw new InvalidRequestError(`There were ${markers} markers(?) in CQL but ${values.count} bound variables`)
-    return { plan, values }
+    return { plan, values, clauses: prepared.clauses }
   }
 
   /** Runs `run` within the trace session, and finishes the session if the statement is rejected synchronously. */
@@ -306,15 +310,17 @@ export class StatementExecutor implements Executor {
 
   #run(
     statement: CachedStatement,
-    options: QueryOptions,
+    requested: QueryOptions,
     reply: Reply,
     resultMetadataId: string | null,
     session: TraceSession | null,
   ): void {
     const { prepared } = statement
-    const { plan } = prepared
+    const { plan, clauses } = prepared
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
-    this.#admit(prepared, options, reply)
+    this.#admit(prepared, requested, reply)
+    const options =
+      clauses === undefined ? requested : withClauses(requested, clauses, requested.values, this.#deps.clock)
     switch (plan.kind) {
       case "write":
         this.#writes.write(plan, options, reply, session)
@@ -350,10 +356,18 @@ export class StatementExecutor implements Executor {
         finishAsync(this.#roles(plan, reply), reply, session)
         return
       case "viewJob":
-        finishAsync(executeViewJob(this.#deps.viewJobs, plan, options.values, reply), reply, session)
+        finishAsync(
+          executeViewJob(this.#deps.viewJobs, plan, options.values, reply, clauses?.timeoutMs(options.values)),
+          reply,
+          session,
+        )
         return
       case "truncate":
-        finishAsync(executeTruncate({ ...this.#deps, access: this.#access }, plan, reply), reply, session)
+        finishAsync(
+          executeTruncate({ ...this.#deps, access: this.#access }, plan, reply, options.deadlineMs),
+          reply,
+          session,
+        )
         return
     }
     session?.finish()

@@ -17,6 +17,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { Completion } from "../requests/coordinator.ts"
+import { withReadClauses } from "../../data/read-command.ts"
 
 /** Throws InvalidRequestError for consistency level ANY, which does not support reads. */
 export function validateForPriorReads(consistency: Consistency): void {
@@ -40,7 +41,7 @@ export async function runPriorReads(
   coordinator: NodeCoordinator,
   metadata: ClusterMetadata,
   planReads: () => readonly PriorRows[],
-  consistency: Consistency,
+  options: QueryOptions,
 ): Promise<FoundRows> {
   const { trace } = coordinator.tracing
   for (;;) {
@@ -50,7 +51,9 @@ export async function runPriorReads(
     for (const { command, sink } of reads) {
       await new Promise<void>((resolve, reject) => {
         const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)) }
-        coordinator.tracing.run(trace, () => coordinator.read(command, consistency, sink, completion))
+        coordinator.tracing.run(trace, () =>
+          coordinator.read(withReadClauses(command, options), options.consistency, sink, completion),
+        )
       })
     }
     const snapshot = metadata.current()

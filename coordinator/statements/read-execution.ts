@@ -20,6 +20,7 @@ import type { ViewReads } from "./view-reads.ts"
 import { replyOnFailure } from "./async-replies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
+import { hasReadClauses } from "../../data/read-command.ts"
 
 export class ReadExecution {
   readonly #deps: ExecutorDeps
@@ -116,7 +117,7 @@ export class ReadExecution {
     const { table, checkedAgainst } = requestedPlan
     let nowSeconds = this.#requestClock.nowSeconds(options)
     if (table.view !== null) {
-      const buildWait = this.#viewReads.admit(table, options.consistency)
+      const buildWait = this.#viewReads.admit(table, options.consistency, options.deadlineMs)
       if (buildWait !== null)
         return replyOnFailure(
           buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),
@@ -126,7 +127,8 @@ export class ReadExecution {
       nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
     }
     const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
-    const direct = session === null && checkedAgainst === undefined ? plan.direct : null
+    const hasClauses = hasReadClauses(options)
+    const direct = session === null && !hasClauses && checkedAgainst === undefined ? plan.direct : null
     if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
     const select = plan.bind(options, nowSeconds)
     const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.#latencies)
@@ -139,6 +141,7 @@ export class ReadExecution {
     run.skipMetadata = options.skipMetadata
     run.metadataChanged = metadataChanged
     if (checkedAgainst !== undefined) run.checked = new CheckedRead(this.#deps.coordinator, checkedAgainst)
+    if (hasClauses) run.clauses = options
     run.run()
   }
 

@@ -23,6 +23,7 @@ import type { Access } from "./access.ts"
 import { prepareReplicationChange } from "./schema-replication.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
 import { requiredRelease } from "../cluster/required-release.ts"
+import { resultBy } from "../requests/deadline.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -106,25 +107,33 @@ export async function executeSchema(
  * after the response is not discarded, and a quorum read cannot return old data. It also waits a limited time for all
  * other live nodes, for clients that read and write at ONE.
  */
-export async function executeTruncate(deps: SchemaExecutionDeps, { table }: TruncatePlan, reply: Reply): Promise<void> {
+export async function executeTruncate(
+  deps: SchemaExecutionDeps,
+  plan: TruncatePlan,
+  reply: Reply,
+  ownDeadlineMs?: number,
+): Promise<void> {
+  const { table } = plan
   const { metadata, clock, coordinator } = deps
   const { id, keyspace, name } = table
   const unavailable = coordinator.quorumUnavailable(keyspace)
   if (unavailable !== null) throw unavailable
-  const deadlineMs = clock.monotonicMs() + allTimeouts(coordinator.timeouts).truncateMs
+  const deadlineMs = ownDeadlineMs ?? clock.monotonicMs() + allTimeouts(coordinator.timeouts).truncateMs
+  const timeout = (): RequestError =>
+    new RequestError(
+      ERROR_CODE.truncate,
+      `Error during truncate: too few replicas have truncated ${keyspace}.${name} in time`,
+    )
+  const propose = (): Promise<number> => metadata.propose({ kind: "truncate", table: id })
   try {
-    const epoch = await metadata.propose({ kind: "truncate", table: id })
+    const epoch = await (ownDeadlineMs === undefined ? propose() : resultBy(clock, deadlineMs, timeout, propose))
     for (;;) {
       const all = await metadata.waitForAll(epoch, Math.min(deadlineMs, clock.monotonicMs() + APPLY_TIMEOUT_MS))
       if (coordinator.isAppliedByQuorums(keyspace, epoch)) {
         if (!all) addWarning(reply, `${keyspace}.${name} is truncated, but not every live node has done so yet`)
         break
       }
-      if (clock.monotonicMs() >= deadlineMs)
-        throw new RequestError(
-          ERROR_CODE.truncate,
-          `Error during truncate: too few replicas have truncated ${keyspace}.${name} in time`,
-        )
+      if (clock.monotonicMs() >= deadlineMs) throw timeout()
       await clock.sleep(RETRY_MS)
     }
   } catch (error) {

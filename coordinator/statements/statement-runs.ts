@@ -4,7 +4,7 @@ import { type Consistency, InvalidRequestError, type RequestError } from "../../
 import type { Select, WritePlan } from "../../cql/plan.ts"
 import type { ClientState, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import type { ReadCommand } from "../../data/read-command.ts"
+import { type ReadCommand, type ReadClauses, withReadClauses } from "../../data/read-command.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SERIAL_PARTITIONS, isSerial } from "../cluster/consistency.ts"
@@ -89,6 +89,7 @@ export class ReadRun implements Completion {
    * rather than straight to the coordinator.
    */
   checked: CheckedRead | null = null
+  clauses: ReadClauses | null = null
   skipMetadata = false
   metadataChanged = false
   #isStarting = false
@@ -147,7 +148,7 @@ export class ReadRun implements Completion {
       this.#checkSerial(command)
       this.#isStarting = true
       this.#isDone = false
-      this.#read(command, select)
+      this.#read(this.clauses === null ? command : withReadClauses(command, this.clauses), select)
       this.#isStarting = false
       // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
       if (!this.#isDone || this.select === null) return
@@ -228,6 +229,7 @@ export class ReadRun implements Completion {
     this.holdsPart = false
     this.#serialKey = null
     this.checked = null
+    this.clauses = null
     this.reply = null
     this.select = null
     this.session = null

@@ -18,8 +18,9 @@ export async function executeViewJob(
   plan: ViewJobPlan,
   values: BoundValues,
   reply: Reply,
+  timeoutMs: number = plan.timeoutMs,
 ): Promise<void> {
-  const { action, view, timeoutMs, settings } = plan
+  const { action, view, settings } = plan
   if (action === "wait") {
     await jobs.waitFor(view, timeoutMs)
     reply.void()

@@ -43,7 +43,7 @@ export class ViewReads {
    * Returns null if the view can be read now. Otherwise returns a promise, after which the caller must call this again.
    * Throws InvalidRequestError for a serial consistency level.
    */
-  admit(view: TableSchema, consistency: Consistency): Promise<void> | null {
+  admit(view: TableSchema, consistency: Consistency, deadlineMs: number = Infinity): Promise<void> | null {
     if (isSerial(consistency)) {
       throw new InvalidRequestError(
         `${consistencyName(consistency)} consistency is not supported on materialized view ${view.keyspace}.${view.name}: read its base table`,
@@ -53,7 +53,7 @@ export class ViewReads {
     const nowMs = this.#clock.monotonicMs()
     const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
     this.#waitUntilMs.set(view.id, untilMs)
-    return nowMs < untilMs ? this.#clock.sleep(POLL_MS) : null
+    return nowMs < Math.min(untilMs, deadlineMs) ? this.#clock.sleep(POLL_MS) : null
   }
 
   /**

@@ -1,7 +1,7 @@
 // Runs writes without conditions. A statement or batch is encoded into one shared buffer, checked against the
 // guardrails and size limits, and handed to the coordinator. The next request reuses the buffer, so nothing may be
 // awaited between encoding and handing over.
-import type { WriteType } from "../../cql/errors.ts"
+import { WriteTimeoutError, type WriteType } from "../../cql/errors.ts"
 import type { BatchPlan, EncodeContext, WritePlan } from "../../cql/plan.ts"
 import type { BatchType, QueryOptions, Reply } from "../../cql/request.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -23,6 +23,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import { replyOnFailure } from "./async-replies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 /** The shared buffer is replaced if a large mutation has grown it beyond this size. */
 const MAX_KEPT_BYTES = 1024 * 1024
@@ -84,7 +85,7 @@ export class WriteExecution {
       coordinator,
       metadata,
       () => [plan.prior(options.values, this.#requestClock.nowSeconds(options))],
-      options.consistency,
+      options,
     )
     const count = plan.encode(options.values, this.encodeContext(options), prior[0])
     coordinator.tracing.run(session, () => {
@@ -118,12 +119,13 @@ export class WriteExecution {
         out.view(),
         count,
         options.consistency,
-        withReplicaLimit(WriteRun.take(this.#writeRuns, this.#latencies, plan, reply, session), options),
+        withLimits(WriteRun.take(this.#writeRuns, this.#latencies, plan, reply, session), options),
       )
       return
     }
     const writeType: WriteType = count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
-    const run = withReplicaLimit(this.#writeRun(plan, reply, session), options)
+    this.#checkDeadline(plan, options, writeType)
+    const run = withLimits(this.#writeRun(plan, options, reply, session), options)
     coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readEpoch)
   }
 
@@ -145,19 +147,35 @@ export class WriteExecution {
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     if (mutations.length >= this.#minCheckedBytes) this.checkSizes(mutations, count)
-    const run = withReplicaLimit(this.#writeRun(plans, reply, session), options)
+    if (counter === undefined)
+      this.#checkDeadline(plans[0], options, type === "LOGGED" ? "BATCH_LOG" : "UNLOGGED_BATCH")
+    const run = withLimits(this.#writeRun(plans, options, reply, session), options)
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readEpoch)
+  }
+
+  /** Throws WriteTimeoutError, before anything is written, if the statement's own deadline has passed. */
+  #checkDeadline(plan: WritePlan | undefined, { deadlineMs, consistency }: QueryOptions, type: WriteType): void {
+    if (deadlineMs === undefined || plan === undefined || this.#deps.clock.monotonicMs() < deadlineMs) return
+    const required = this.#deps.coordinator.clusterView.requiredForWrite(plan.table.keyspace, consistency)
+    throw new WriteTimeoutError(consistency, 0, required, type)
   }
 
   /**
    * The completion that responds to a write. It delays the response as back-pressure if view updates are falling
    * behind. Throws OverloadedError.
    */
-  #writeRun(plans: WritePlan | readonly WritePlan[], reply: Reply, session: TraceSession | null): Completion {
+  #writeRun(
+    plans: WritePlan | readonly WritePlan[],
+    { deadlineMs }: QueryOptions,
+    reply: Reply,
+    session: TraceSession | null,
+  ): Completion {
     const { viewPressure } = this.#deps
     const delayMs = viewPressure.isOn ? viewPressure.admit([plans].flat()) : 0
     const run = WriteRun.take(this.#writeRuns, this.#latencies, plans, reply, session)
-    return delayMs === 0 ? run : viewPressure.delayed(run, delayMs)
+    return delayMs === 0
+      ? run
+      : viewPressure.delayed(run, Math.min(delayMs, timeLeftMs(this.#deps.clock, deadlineMs, Infinity)))
   }
 
   /**
@@ -200,6 +218,8 @@ export class WriteExecution {
   }
 }
 
-function withReplicaLimit(completion: Completion, { replicaLimit }: QueryOptions): Completion {
-  return replicaLimit === undefined ? completion : { replicaLimit, done: completion.done.bind(completion) }
+function withLimits(completion: Completion, { replicaLimit, deadlineMs }: QueryOptions): Completion {
+  return replicaLimit === undefined && deadlineMs === undefined
+    ? completion
+    : { replicaLimit, deadlineMs, done: completion.done.bind(completion) }
 }

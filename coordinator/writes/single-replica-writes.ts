@@ -11,6 +11,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, CREATED_NOW } from "./local-writes.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 export class SingleReplicaWrites {
   readonly #deps: CoordinatorDeps
@@ -33,9 +34,16 @@ export class SingleReplicaWrites {
     writeType: WriteType,
     completion: Completion,
   ): void {
+    const timeoutMs = timeLeftMs(this.#deps.clock, completion.deadlineMs, 0)
     let applied: MaybePromise<boolean>
     try {
-      applied = this.#local.applyAt(consistency, mutation, readEpoch === 0 ? CREATED_NOW : readEpoch, "client")
+      applied = this.#local.applyAt(
+        consistency,
+        mutation,
+        readEpoch === 0 ? CREATED_NOW : readEpoch,
+        "client",
+        timeoutMs,
+      )
     } catch (error) {
       this.#fail(error, consistency, writeType, completion)
       return
@@ -47,7 +55,8 @@ export class SingleReplicaWrites {
 
   #completeLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
     // The store limits a wait for memtable space, but not a wait for a sync, so guard against a hung disk.
-    const completion = this.#deps.syncsBeforeAck === true ? this.#withDeadline(client, consistency, writeType) : client
+    const isTimed = this.#deps.syncsBeforeAck === true || client.deadlineMs !== undefined
+    const completion = isTimed ? this.#withDeadline(client, consistency, writeType) : client
     applied.then(
       () => completion.done(null),
       (error: unknown) => this.#fail(error, consistency, writeType, completion),
@@ -56,7 +65,7 @@ export class SingleReplicaWrites {
 
   #withDeadline(completion: Completion, consistency: Consistency, writeType: WriteType): Completion {
     const request = { requestId: 0, expire: () => completion.done(new WriteTimeoutError(consistency, 0, 1, writeType)) }
-    this.#requests.add(request, this.#deps.timeouts.writeMs)
+    this.#requests.add(request, this.#deps.timeouts.writeMs, completion.deadlineMs)
     return {
       done: (error) => {
         if (request.requestId === 0) return

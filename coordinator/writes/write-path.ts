@@ -60,6 +60,7 @@ import { REPLICA, WriteRecord } from "./write-record.ts"
 import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
 import { WriteRecordPool } from "./write-record-pool.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 
 export class WritePath {
   readonly #deps: CoordinatorDeps
@@ -143,7 +144,7 @@ export class WritePath {
     record.isRenewable = false
     record.required = 1
     this.#records.addReplica(record, to, true)
-    this.#requests.add(record, this.#deps.timeouts.writeMs)
+    this.#requests.add(record, this.#deps.timeouts.writeMs, completion.deadlineMs)
     this.#send(record, requiredEpoch(mutation, this.#view.snapshot(), this.#placement(record)))
   }
 
@@ -197,8 +198,10 @@ export class WritePath {
     record.isRenewable = readEpoch === 0
     record.isRefusable = isRefusable
     record.writtenAtSeconds = writtenAtSeconds
+    // The deadline may be hours away, and a hint that is stored then must not count as new.
+    if (completion.deadlineMs !== undefined) record.writtenAtSeconds ??= Math.floor(this.#deps.clock.nowMicros() / 1e6)
     record.createdEpoch = readEpoch === 0 ? snapshot.epoch : readEpoch
-    this.#requests.add(record, this.#deps.timeouts.writeMs)
+    this.#requests.add(record, this.#deps.timeouts.writeMs, completion.deadlineMs)
     this.#attempt(record, snapshot, placement)
   }
 
@@ -318,7 +321,7 @@ export class WritePath {
           record.requestId,
           epoch,
           record.createdEpoch,
-          this.#deps.timeouts.writeMs,
+          this.#timeoutMs(record),
           viewLevel(record),
         ).copy(record.bytes, 0, record.size)
         begun = true
@@ -331,6 +334,10 @@ export class WritePath {
     if (unsent) this.#failUnsent(record)
     // The record is still open, because the local replica has not responded yet.
     if (local) this.#applyHere(record)
+  }
+
+  #timeoutMs(record: WriteRecord | null): number {
+    return timeLeftMs(this.#deps.clock, record?.completion?.deadlineMs, this.#deps.timeouts.writeMs)
   }
 
   #failUnsent(record: WriteRecord): void {
@@ -354,7 +361,7 @@ export class WritePath {
         record.mutation(),
         record.createdEpoch,
         source,
-        this.#deps.timeouts.writeMs,
+        this.#timeoutMs(record),
       )
     } catch (error) {
       this.#failHere(id, error)
@@ -409,7 +416,7 @@ export class WritePath {
     onceCaughtUp(
       this.#deps,
       epoch,
-      this.#deps.timeouts.writeMs,
+      this.#timeoutMs(record()),
       () => {
         const open = record()
         if (open !== null) this.#handleNewerMetadata(open, from, code)
@@ -459,6 +466,8 @@ export class WritePath {
   #finish(record: WriteRecord, error: RequestError | null): void {
     const completion = record.completion
     record.completion = null
+    // A distant deadline would delay the hints for the remaining replicas, and hold the mutation in memory.
+    if (completion?.deadlineMs !== undefined) this.#requests.dropDeadline(record, this.#deps.timeouts.writeMs)
     completion?.done(error)
   }
 

@@ -44,6 +44,9 @@ export interface SelectStatement {
   readonly allowFiltering: boolean
   /** True for WITH CHECK, which compares the rows of a view with its base table. */
   readonly isChecked?: true
+  readonly bypassesCache?: boolean
+  /** The value of USING TIMEOUT. */
+  readonly timeout?: Term
   /** Set if the query is that of a SUBSCRIBE. `heartbeat` is a duration as written. */
   readonly subscription?: { readonly heartbeat: string | null }
 }
@@ -71,6 +74,8 @@ export interface Ordering {
 export interface UsingClause {
   readonly timestamp: Term | null
   readonly timeToLive: Term | null
+  /** Absent if not given. */
+  readonly timeout?: Term
 }
 
 export interface InsertStatement {
@@ -150,6 +155,8 @@ export interface ExplainStatement {
 
 export interface TruncateStatement {
   readonly kind: "truncate"
+  /** The value of USING TIMEOUT. */
+  readonly timeout?: Term
   readonly table: TableName
 }
 
@@ -162,6 +169,8 @@ export interface UseStatement {
 export interface ViewJobStatement {
   readonly kind: "viewJob"
   readonly action: "wait" | "repair" | "prune" | "refresh"
+  /** The marker of `USING TIMEOUT ?`. A literal is in `limits`. */
+  readonly timeout?: Term
   readonly view: TableName
   readonly where: readonly Relation[]
   /** The options of the USING clause, as written. */

@@ -19,6 +19,7 @@ import { parseConditions, parseWhere } from "./parse-relations.ts"
 import { parseIntegerOrMarker, parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { parseUsingTimeout, takeTimeoutWord } from "./parse-request-clauses.ts"
 
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
@@ -65,17 +66,26 @@ export function takeIfExists(stream: TokenStream): boolean {
 }
 
 /** Parses an optional USING TIMESTAMP t AND TTL t clause. */
-function parseUsing(stream: TokenStream): UsingClause {
+function parseUsing(stream: TokenStream, hasTtl: boolean = true): UsingClause {
   let timestamp = null
   let timeToLive = null
+  let timeout = null
   if (stream.takeWord("using")) {
     do {
       if (stream.takeWord("timestamp")) timestamp = parseIntegerOrMarker(stream)
-      else if (stream.takeWord("ttl")) timeToLive = parseIntegerOrMarker(stream)
+      else if (takeTimeoutWord(stream)) timeout = parseTerm(stream)
+      else if (hasTtl && stream.takeWord("ttl")) timeToLive = parseIntegerOrMarker(stream)
       else throw stream.noAlternative()
     } while (stream.takeWord("and"))
   }
-  return { timestamp, timeToLive }
+  return timeout === null ? { timestamp, timeToLive } : { timestamp, timeToLive, timeout }
+}
+
+function parseDeleteUsing(stream: TokenStream): UsingClause {
+  if (stream.dialect.hasUsingTimeout) return parseUsing(stream, false)
+  if (!stream.takeWord("using")) return { timestamp: null, timeToLive: null }
+  stream.expectWord("timestamp")
+  return { timestamp: parseIntegerOrMarker(stream), timeToLive: null }
 }
 
 /** Parses the rest of a statement after UPDATE. */
@@ -162,14 +172,10 @@ export function parseDelete(stream: TokenStream): DeleteStatement {
   const targets = stream.isWord("from") ? [] : stream.list(parseDeleteTarget)
   stream.expectWord("from")
   const table = parseTableName(stream)
-  let timestamp = null
-  if (stream.takeWord("using")) {
-    stream.expectWord("timestamp")
-    timestamp = parseIntegerOrMarker(stream)
-  }
+  const using = parseDeleteUsing(stream)
   stream.expectWord("where")
   const where = parseWhere(stream)
-  return { kind: "delete", table, targets, using: { timestamp, timeToLive: null }, where, ...parseIf(stream) }
+  return { kind: "delete", table, targets, using, where, ...parseIf(stream) }
 }
 
 function parseDeleteTarget(stream: TokenStream): DeleteTarget {
@@ -208,5 +214,5 @@ function parseModification(stream: TokenStream): ModificationStatement {
 /** Parses the rest of a statement after TRUNCATE. */
 export function parseTruncate(stream: TokenStream): TruncateStatement {
   if (stream.isWord("table") || stream.isWord("columnfamily")) stream.next()
-  return { kind: "truncate", table: parseTableName(stream) }
+  return { kind: "truncate", table: parseTableName(stream), ...parseUsingTimeout(stream) }
 }

@@ -11,6 +11,7 @@ import { parseWhere } from "./parse-relations.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { parseMarker } from "./parse-terms.ts"
 
 const JOBS = ["repair", "prune", "refresh"] as const
 const SETTINGS = ["timeout", "concurrency", "rate"] as const
@@ -26,18 +27,29 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
   const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
   const isDryFirst = takeDryRun()
-  const limits = stream.takeWord("using") ? parseSettings(stream, action === "wait" ? ["timeout"] : SETTINGS) : {}
-  return { kind: "viewJob", action, view, where, limits, isComplete, isDryRun: isDryFirst || takeDryRun() }
+  const using = stream.takeWord("using")
+    ? parseSettings(stream, action === "wait" ? ["timeout"] : SETTINGS)
+    : { limits: {} }
+  return { kind: "viewJob", action, view, where, ...using, isComplete, isDryRun: isDryFirst || takeDryRun() }
 }
 
-function parseSettings(stream: TokenStream, allowed: readonly (typeof SETTINGS)[number][]): ViewJobStatement["limits"] {
+function parseSettings(
+  stream: TokenStream,
+  allowed: readonly (typeof SETTINGS)[number][],
+): Pick<ViewJobStatement, "limits" | "timeout"> {
+  let timeout = null
   const settings: Partial<Record<(typeof SETTINGS)[number], string>> = {}
   do {
     const name = allowed.find((word) => stream.takeWord(word))
     if (name === undefined) throw stream.noAlternative()
-    if (name in settings) throw new SyntaxError(`Multiple definitions for ${name.toUpperCase()}`)
+    if (name in settings || (name === "timeout" && timeout !== null))
+      throw new SyntaxError(`Multiple definitions for ${name.toUpperCase()}`)
+    if (name === "timeout" && stream.dialect.hasUsingTimeout) {
+      timeout = parseMarker(stream)
+      if (timeout !== null) continue
+    }
     if (name === "timeout" && stream.kind() !== TOKEN.duration) throw stream.mismatch("DURATION")
     settings[name] = name === "timeout" ? stream.next() : stream.integer()
   } while (stream.takeWord("and"))
-  return settings
+  return timeout === null ? { limits: settings } : { limits: settings, timeout }
 }

@@ -45,6 +45,7 @@ import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
 import { type AcceptsSql, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
+import { withRequestClauses } from "./parse-request-clauses.ts"
 
 interface Counted {
   readonly statement: Statement
@@ -93,7 +94,7 @@ function parseWhole(stream: TokenStream): Statement {
 
 /** Parses a statement that reads or writes rows. Returns null, having consumed nothing, for any other statement. */
 function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] | null {
-  if (stream.takeWord("select")) return withCheck(parseSelect(stream), stream)
+  if (stream.takeWord("select")) return withCheck(withRequestClauses(parseSelect(stream), stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)

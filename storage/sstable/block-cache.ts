@@ -92,6 +92,8 @@ const FILTER_DIVISOR = 2
  */
 const MIN_DATA_DIVISOR = 8
 
+const TRANSIENT_BYTES = 1 << 20
+
 /** Cache statistics for monitoring. `hits` and `requests` count from the start of the process. */
 export interface CacheStats {
   readonly capacityBytes: number
@@ -190,6 +192,25 @@ export class BlockCache implements BudgetedCache {
     return (this.#filters ??= this.#sibling(FILTER_DIVISOR))
   }
   #filters: BlockCache | null = null
+
+  /** The small separate cache that holds the data blocks of reads with BYPASS CACHE while they are in use. */
+  get transient(): BlockCache {
+    return (this.#transient ??= new BlockCache(TRANSIENT_BYTES, this.#clock))
+  }
+  #transient: BlockCache | null = null
+  /** True during a call of `bypassing`. */
+  isBypassed = false
+
+  /** Runs a synchronous step of a read whose data blocks go to `transient` instead of this cache. */
+  bypassing<T>(step: () => T): T {
+    const wasBypassed = this.isBypassed
+    this.isBypassed = true
+    try {
+      return step()
+    } finally {
+      this.isBypassed = wasBypassed
+    }
+  }
 
   #sibling(divisor: number): BlockCache {
     return new BlockCache(

@@ -27,7 +27,8 @@ import { type Sections, type Steps, readSections } from "./sstable-sections.ts"
 const MIN_WARM_BYTES = 64 << 10
 const MAX_WARM_BYTES = 2 << 20
 
-type BlockKind = "data" | "index" | "filter"
+/** A transient block is a data block for a read with BYPASS CACHE. */
+type BlockKind = "data" | "transient" | "index" | "filter"
 
 /** A block of any kind that is not in the cache. */
 export interface MissingBlock {
@@ -51,6 +52,7 @@ export class SSTable {
   readonly #file: ReadFile
   readonly #cache: BlockCache
   readonly #blocks = new CachedFile<SSTableBlock>()
+  #transientBlocks: CachedFile<SSTableBlock> | null = null
   readonly #indexBlocks: CachedFile<IndexBlock>
   readonly #filterBlocks: CachedFile<FilterBlock>
   readonly #dictionary: Buffer
@@ -149,7 +151,13 @@ export class SSTable {
    * CorruptFileError or DiskError.
    */
   block(index: number, ahead: ReadAhead | null = null): SSTableBlock {
-    return this.#cache.get(this.#blocks, index) ?? this.#readNow(index, ahead)
+    return this.#loadedBlock(index) ?? this.#readNow(index, ahead)
+  }
+
+  /** A read with BYPASS CACHE uses a cached block, but does not mark it as used. */
+  #loadedBlock(index: number): SSTableBlock | null {
+    if (!this.#cache.isBypassed) return this.#cache.get(this.#blocks, index)
+    return this.#blocks.get(index) ?? this.#transientBlocks?.get(index) ?? null
   }
 
   /**
@@ -216,7 +224,7 @@ export class SSTable {
 
   /** Asynchronously loads a block that `missing` reported into the cache. */
   load({ kind, index }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
-    const locator = kind === "data" ? this.index : kind === "index" ? this.index.summary : this.filter.directory
+    const locator = kind === "filter" ? this.filter.directory : kind === "index" ? this.index.summary : this.index
     const offset = locator.blockOffset(index)
     const stored = Buffer.allocUnsafeSlow(locator.storedSize(index))
     this.#reading++
@@ -230,7 +238,7 @@ export class SSTable {
       try {
         if (kind === "filter") this.#cacheFilterBlock(index, stored.subarray(0, count), stored.length, offset)
         else if (kind === "index") this.#cacheIndexBlock(index, stored.subarray(0, count), stored.length, offset)
-        else this.#cacheDataBlock(index, stored.subarray(0, count), stored.length, offset)
+        else this.#cacheDataBlock(index, stored.subarray(0, count), stored.length, offset, kind === "transient")
       } catch (damage) {
         if (damage instanceof CorruptFileError) return done(damage)
         throw damage
@@ -245,13 +253,14 @@ export class SSTable {
   retire(): void {
     this.#isRetired = true
     this.#cache.forget(this.#blocks)
+    if (this.#transientBlocks !== null) this.#cache.transient.forget(this.#transientBlocks)
     this.#cache.index.forget(this.#indexBlocks)
     this.#cache.filters.forget(this.#filterBlocks)
     if (this.#reading === 0) this.#file.close()
   }
 
   #addMissing(index: number, into: MissingBlock[]): void {
-    if (this.#cache.get(this.#blocks, index) === null) this.#add("data", index, into)
+    if (this.#loadedBlock(index) === null) this.#add(this.#cache.isBypassed ? "transient" : "data", index, into)
   }
   #isIndexMissing(index: number, into: MissingBlock[]): boolean {
     if (this.#cache.index.get(this.#indexBlocks, index) !== null) return false
@@ -273,7 +282,13 @@ export class SSTable {
   #readNow(index: number, ahead: ReadAhead | null): SSTableBlock {
     const offset = this.index.blockOffset(index)
     const size = this.index.storedSize(index)
-    return this.#cacheDataBlock(index, ahead?.get(offset, size) ?? this.#stored(offset, size, ahead), size, offset)
+    return this.#cacheDataBlock(
+      index,
+      ahead?.get(offset, size) ?? this.#stored(offset, size, ahead),
+      size,
+      offset,
+      this.#cache.isBypassed,
+    )
   }
 
   #indexBlock(index: number): IndexBlock {
@@ -305,14 +320,16 @@ export class SSTable {
     return stored
   }
 
-  #cacheDataBlock(index: number, stored: Buffer, size: number, offset: number): SSTableBlock {
+  #cacheDataBlock(index: number, stored: Buffer, size: number, offset: number, isTransient: boolean): SSTableBlock {
+    const cache = isTransient ? this.#cache.transient : this.#cache
+    const blocks = isTransient ? (this.#transientBlocks ??= new CachedFile<SSTableBlock>()) : this.#blocks
     try {
-      const plainSize = decode(stored, size, offset, this.#dictionary, this.#cache)
-      const { reservedBytes, reservedAt } = this.#cache
+      const plainSize = decode(stored, size, offset, this.#dictionary, cache)
+      const { reservedBytes, reservedAt } = cache
       const extra = extraOf(stored)
       makeTables(reservedBytes, reservedAt, plainSize, extra, offset)
       const block = new SSTableBlock(reservedBytes, reservedAt, plainSize + extra, offset)
-      this.#cache.put(this.#blocks, index, block)
+      cache.put(blocks, index, block)
       return block
     } catch (error) {
       throw error instanceof CorruptionError ? CorruptFileError.from(this.path, error) : error

@@ -176,11 +176,13 @@ export class GroupRead {
   }
 
   #commandFor(request: SpanRequest): ReadCommand {
-    const { table, nowSeconds } = this.#command
+    const { table, nowSeconds, deadlineMs, bypassesCache } = this.#command
     const { token, key, level } = request
     return {
       table,
       nowSeconds,
+      deadlineMs,
+      bypassesCache,
       target: { kind: "partition", token, key },
       slices: [sliceOf(request)],
       reversed: false,

@@ -11,7 +11,7 @@ import { type Consistency, ReadFailureError } from "../../../cql/errors.ts"
 import { aggregateCommand } from "../../../cql/select/select-partial-aggregates.ts"
 import type { AggregatesSink, GroupAggregates } from "../../../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
-import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../../../data/read-command.ts"
+import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
@@ -166,7 +166,7 @@ export class GroupScan {
 
   async #resolve(compared: ComparedGroup): Promise<void> {
     const { table, nowSeconds, wantsExpiry } = this.#rest
-    const command = { ...aggregateCommand(table, compared.group, nowSeconds), wantsExpiry }
+    const command = withReadClauses({ ...aggregateCommand(table, compared.group, nowSeconds), wantsExpiry }, this.#rest)
     const read = new GroupRead(this.#parts, command, this.#consistency, this.#trace)
     // Narrowing down a difference takes a round trip for each of the four levels of spans.
     compared.results = await (compared.rows < 4 * ROUND_TRIP_ROWS ? read.mergeEntries() : read.read())

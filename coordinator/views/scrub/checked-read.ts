@@ -5,7 +5,7 @@
 import type { Consistency } from "../../../cql/errors.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import type { RowSink } from "../../../data/local-store.ts"
-import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../../../data/read-command.ts"
+import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import { rowBytes } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -60,9 +60,7 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
       const limit = Math.min(ROWS_PER_STEP, command.limit - rows.length)
       const page = new EntryPage(command.table, "visible")
       await this.#read({ ...command, after, limit, perPartitionLimit: NO_LIMIT }, consistency, page)
-      const wanted = await Promise.all(
-        page.entries.map((found) => this.#fromBase(found, command.nowSeconds, consistency)),
-      )
+      const wanted = await Promise.all(page.entries.map((found) => this.#fromBase(found, command, consistency)))
       for (const [index, found] of page.entries.entries()) {
         const entry = wanted[index] ?? null
         if (entry !== null && !isPartitionFull(found)) rows.push({ ...found, entry })
@@ -80,10 +78,11 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
    * Returns the entry (stored view row) that the base row produces at this view key, or null if the view row is a
    * ghost.
    */
-  async #fromBase(found: FoundEntry, nowSeconds: number, consistency: Consistency): Promise<Row | null> {
+  async #fromBase(found: FoundEntry, command: ReadCommand, consistency: Consistency): Promise<Row | null> {
+    const { nowSeconds } = command
     const { key, clustering } = baseKeyOf(this.#base, found)
     const sink = new OneRowSink(this.#base, key, tokenOf(key), clustering)
-    await this.#read(readOneRow(this.#base, key, clustering, nowSeconds), consistency, sink)
+    await this.#read(withReadClauses(readOneRow(this.#base, key, clustering, nowSeconds), command), consistency, sink)
     const [row, viewKey] = [sink.result(), viewKeyOf(found)]
     const wanted = row === null ? null : projectEntry(this.#base, found.view, row, viewKey)
     if (wanted === null || !entryVisible(found.view, wanted, viewKey, nowSeconds)) {
