@@ -61,6 +61,12 @@ const PREDICATES = {
   hasBypassCache: SCYLLA,
   /** `CREATE INDEX ON t ((partition key), column)`. */
   hasLocalIndexes: SCYLLA,
+  /** The keyspace, table, view and index options of ScyllaDB's schema dumps. */
+  hasScyllaOptions: SCYLLA,
+  /** `IS NULL` and `IS NOT NULL` in a query on a table. */
+  hasNullFilters: SCYLLA,
+  /** `IF column LIKE pattern`. */
+  hasLikeConditions: SCYLLA,
 }
 
 export type DialectPredicate = keyof typeof PREDICATES

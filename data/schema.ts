@@ -4,6 +4,7 @@
 // serialized as JSON, so they have no Maps or cycles, and their property names are part of the format. `TableSchema`
 // and `Schema` are the resolved forms that code works with. `resolveSchema` builds them from descriptors. They are
 // immutable, so a schema change creates new ones.
+import type { ScyllaOptions } from "./scylla-options.ts"
 import type { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import type { SasiIndex } from "./sasi-index.ts"
@@ -61,6 +62,8 @@ export interface TableOptions {
   readonly allowAutoSnapshot: boolean
   readonly incrementalBackups: boolean
   readonly extensions: Readonly<Record<string, string>>
+  /** ScyllaDB's options. Absent if there are none. */
+  readonly scylla?: ScyllaOptions
 }
 
 /** The index target: a column's whole value, or one aspect of a collection. */
@@ -76,6 +79,8 @@ export interface IndexDescriptor {
   readonly kind: "COMPOSITES" | "CUSTOM"
   readonly column: ColumnId
   readonly part: IndexPart
+  /** Set for a local index, which serves only queries within one partition. */
+  readonly isLocal?: true
   /** The options given to CREATE INDEX, plus `class_name` for a CUSTOM index. */
   readonly options: Readonly<Record<string, string>>
 }
@@ -153,6 +158,8 @@ export interface AggregateDescriptor {
 export interface KeyspaceDescriptor {
   readonly name: string
   readonly durableWrites: boolean
+  /** ScyllaDB's options. Absent if there are none. */
+  readonly scylla?: ScyllaOptions
   /** As in system_schema.keyspaces: `class` is the full class name, the factors are decimal text. */
   readonly replication: Readonly<Record<string, string>>
   readonly tables: readonly TableDescriptor[]
@@ -278,6 +285,8 @@ export interface TableSchema {
 export interface KeyspaceSchema {
   readonly name: string
   readonly durableWrites: boolean
+  /** ScyllaDB's options. Absent if there are none. */
+  readonly scylla?: ScyllaOptions
   readonly replication: Readonly<Record<string, string>>
   /** Tables and views by name. */
   readonly tables: ReadonlyMap<string, TableSchema>

@@ -2,6 +2,7 @@
 import type { KeyspaceSchema, TypeDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { quoteString } from "../terms/term-text.ts"
+import { withScyllaTexts } from "./create-text-options.ts"
 
 const LOCATOR_PACKAGE = "org.apache.cassandra.locator."
 
@@ -10,8 +11,9 @@ export function createKeyspaceText(keyspace: KeyspaceSchema): string {
   if (keyspace.virtual) {
     return `/*\nWarning: Keyspace ${name} is a virtual keyspace and cannot be recreated with CQL.\nStructure, for reference:\nVIRTUAL KEYSPACE ${name};\n*/`
   }
+  const options = withScyllaTexts([`durable_writes = ${String(keyspace.durableWrites)}`], keyspace.scylla)
   // Cassandra prints two spaces before AND, so this does too.
-  return `CREATE KEYSPACE ${name} WITH replication = ${replicationText(keyspace.replication)}  AND durable_writes = ${String(keyspace.durableWrites)};`
+  return `CREATE KEYSPACE ${name} WITH replication = ${replicationText(keyspace.replication)}  AND ${options.join(" AND ")};`
 }
 
 function replicationText(replication: Readonly<Record<string, string>>): string {

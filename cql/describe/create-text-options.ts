@@ -6,6 +6,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { formatDouble } from "../schema/properties.ts"
 import { maintenanceTexts } from "../schema/view-maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
+import type { ScyllaOptions } from "../../data/scylla-options.ts"
 
 /** Formats a map of strings as a CQL literal, sorted by key. */
 export function mapText(map: Readonly<Record<string, string>>): string {
@@ -28,7 +29,16 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
   else pushAll(options, [...storedOptions(table.options, table.view !== null), ...viewOptions(table)])
-  return ` WITH ${options.join("\n    AND ")};`
+  return ` WITH ${withScyllaTexts(options, table.options.scylla).join("\n    AND ")};`
+}
+
+/** Adds ScyllaDB's options to a list of `name = value`, in place of those with the same names. */
+export function withScyllaTexts(texts: readonly string[], scylla: ScyllaOptions = {}): string[] {
+  const own = Object.entries(scylla)
+  return [
+    ...texts.filter((text) => !own.some(([name]) => text.startsWith(`${name} = `))),
+    ...own.map(([name, value]) => `${name} = ${typeof value === "string" ? value : mapText(value)}`),
+  ]
 }
 
 function viewOptions(table: TableSchema): string[] {

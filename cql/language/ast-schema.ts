@@ -8,6 +8,8 @@ import type { FunctionName, Selectable, SortKey, Term, TypeNode } from "./ast-te
 export interface Property {
   readonly name: string
   readonly value: PropertyValue
+  /** Set if a replication map had lists of racks, each of which is replaced by its length. */
+  readonly hasRackLists?: true
 }
 export type PropertyValue =
   /** A constant or an unreserved keyword. A string has its quotes removed; anything else is kept as written. */
@@ -243,6 +245,8 @@ export interface CreateIndexStatement {
   readonly index: TableName | null
   readonly table: TableName
   readonly targets: readonly IndexTarget[]
+  /** The columns in the inner parentheses of a local index. */
+  readonly partitionKey?: readonly string[]
   /** The class named by USING 'class', if any. */
   readonly className: string | null
   readonly properties: readonly Property[]

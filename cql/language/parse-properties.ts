@@ -24,7 +24,19 @@ export function parseProperty(stream: TokenStream): Property {
   const start = stream.at
   const name = stream.identifier()
   if (!stream.takeSymbol("=")) throw stream.noAlternative(start)
+  if (name === "replication" && stream.dialect.hasScyllaOptions && stream.isSymbol("{")) return parseReplication(stream)
   return { name, value: parsePropertyValue(stream, start) }
+}
+
+/** Parses a replication map in which a data centre may have a list of racks instead of a factor. */
+function parseReplication(stream: TokenStream): Property {
+  let hasRackLists = false
+  const entries = parseTextMap(stream, () => {
+    if (!stream.takeSymbol("[")) return parseConstantText(stream)
+    hasRackLists = true
+    return String(new Set(stream.listUntil("]", () => stream.string())).size)
+  })
+  return { name: "replication", value: { kind: "map", entries }, ...(hasRackLists ? { hasRackLists } : {}) }
 }
 
 function parsePropertyValue(stream: TokenStream, start: number): PropertyValue {
@@ -35,12 +47,15 @@ function parsePropertyValue(stream: TokenStream, start: number): PropertyValue {
 }
 
 /** Parses a map of constants, `{'key': 'value', ...}`, and returns them as text. */
-export function parseTextMap(stream: TokenStream): { key: string; value: string }[] {
+export function parseTextMap(
+  stream: TokenStream,
+  parseValue: typeof parseConstantText = parseConstantText,
+): { key: string; value: string }[] {
   stream.expectSymbol("{")
   const entries = stream.listUntil("}", (inner) => {
     const key = parseConstantText(inner)
     inner.expectSymbol(":")
-    return { key, value: parseConstantText(inner) }
+    return { key, value: parseValue(inner) }
   })
   const keys = new Set<string>()
   for (const { key } of entries) {

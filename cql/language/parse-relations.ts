@@ -4,7 +4,7 @@ import type { Term } from "./ast-terms.ts"
 import { parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { relationsOf } from "./conditions.ts"
+import { relationsOf, sqlNode } from "./conditions.ts"
 import { parseSelectable } from "./parse-selectables.ts"
 
 /**
@@ -16,6 +16,22 @@ export function parseWhere(stream: TokenStream, parseName = parseColumn): Relati
   const relations = [parseRelation(stream, parseName)]
   while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
   return relations
+}
+
+/** Parses the WHERE clause of a SELECT, the only one in which a dialect may allow `column IS NULL`. */
+export function parseSelectWhere(stream: TokenStream): Relation[] {
+  if (stream.isSql || !stream.dialect.hasNullFilters) return parseWhere(stream)
+  const relations: Relation[] = []
+  do relations.push(parseIsNull(stream) ?? parseRelation(stream, parseColumn))
+  while (stream.takeWord("and"))
+  return relations
+}
+
+function parseIsNull(stream: TokenStream): Relation | null {
+  if (!stream.isIdentifier() || !stream.isWord("is", 1) || !stream.isWord("null", 2)) return null
+  const name = stream.identifier()
+  stream.takeWords("is", "null")
+  return { kind: "predicate", expression: sqlNode("isNull", [{ kind: "column", name }]) }
 }
 
 function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Relation {

@@ -1,5 +1,5 @@
 import type { GroupCondition, Ordering, SelectStatement } from "./ast-dml.ts"
-import { parseOperator, parseWhere } from "./parse-relations.ts"
+import { parseOperator, parseSelectWhere } from "./parse-relations.ts"
 import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
@@ -13,7 +13,7 @@ export function parseSelect(stream: TokenStream, isNested = false): SelectStatem
   const json = takeModifier(stream, "json")
   const distinct = takeModifier(stream, "distinct")
   const { selectors, table } = stream.isSql ? parseAliasedSource(stream) : parseSource(stream, isNested)
-  const where = stream.takeWord("where") ? parseWhere(stream) : []
+  const where = stream.takeWord("where") ? parseSelectWhere(stream) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
   const orderBy = takeClause(stream, "order") ? stream.list(parseOrdering) : []

@@ -71,11 +71,20 @@ export function parseCreateIndex(stream: TokenStream, custom: boolean): CreateIn
   stream.expectWord("on")
   const table = parseTableName(stream)
   stream.expectSymbol("(")
+  const local = parseLocalKey(stream)
   const targets = stream.listUntil(")", parseIndexTarget)
   let className = null
   if (stream.takeWord("using")) className = stream.isIdentifier() ? stream.next() : stream.string()
   const properties = stream.takeWord("with") ? parseProperties(stream) : []
-  return { kind: "createIndex", custom, ifNotExists, index, table, targets, className, properties }
+  return { kind: "createIndex", custom, ifNotExists, index, table, targets, ...local, className, properties }
+}
+
+/** Parses the `(partition key),` that begins the targets of a local index. */
+function parseLocalKey(stream: TokenStream): Pick<CreateIndexStatement, "partitionKey"> {
+  if (!stream.dialect.hasLocalIndexes || !stream.takeSymbol("(")) return {}
+  const partitionKey = stream.listUntil(")", () => stream.identifier())
+  if (!stream.isSymbol(")")) stream.expectSymbol(",")
+  return { partitionKey }
 }
 
 function parseIndexTarget(stream: TokenStream): IndexTarget {

@@ -90,7 +90,10 @@ function isRewritable(
   if (table.view !== null && expressions.some(usesSql)) return false
   if ((limit !== null && orderBy.length === 0) || orderBy.some(({ ann }) => ann !== null)) return false
   return where.every(
-    (relation) => "column" in relation && !table.indexes.some(({ column }) => column.name === relation.column),
+    (relation) =>
+      "column" in relation &&
+      relation.kind !== "isNotNull" &&
+      !table.indexes.some(({ column }) => column.name === relation.column),
   )
 }
 

@@ -9,9 +9,17 @@ export function indexTargetText(column: string, part: IndexPart): string {
   return part === "simple" ? name : `${part}(${name})`
 }
 
+/** Returns the `target` option in system_schema.indexes, which is JSON for a local index. */
+export function targetOption(table: TableSchema, column: string, { part, isLocal }: IndexSchema["descriptor"]): string {
+  if (isLocal !== true) return indexTargetText(column, part)
+  const target = part === "simple" ? column : indexTargetText(column, part)
+  return JSON.stringify({ pk: table.partitionKey.map(({ name }) => name), ck: [target] })
+}
+
 export function createIndexText(table: TableSchema, { name, column, descriptor }: IndexSchema): string {
   const { class_name: className, ...options } = descriptor.options
-  const on = `INDEX ${quoteIdentifier(name)} ON ${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)} (${indexTargetText(column.name, descriptor.part)})`
+  const key = descriptor.isLocal ? `(${table.partitionKey.map((each) => quoteIdentifier(each.name)).join(", ")}), ` : ""
+  const on = `INDEX ${quoteIdentifier(name)} ON ${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)} (${key}${indexTargetText(column.name, descriptor.part)})`
   if (className === undefined) return `CREATE ${on};`
   const entries = Object.entries(options)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

@@ -24,6 +24,7 @@ import { type Target, VECTOR_INDEX_WARNING, checkStorageAttached } from "./index
 import { Properties } from "./properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
 import { isCounter, isFloatVector, referencesDuration } from "../values/types.ts"
+import { checkLocalIndex } from "./local-indexes.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -57,6 +58,8 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
       throw new InvalidRequestError("Secondary indexes on counter tables aren't supported")
     if (table.view !== null) throw new InvalidRequestError("Secondary indexes on materialized views aren't supported")
     const targets = statement.targets.map((target) => checkedTarget(target, table))
+    const isLocal = statement.partitionKey !== undefined
+    if (statement.partitionKey !== undefined) checkLocalIndex(statement.partitionKey, targets, table, isCustom)
     if (targets.length === 0 && !isCustom)
       throw new InvalidRequestError("Only CUSTOM indexes can be created without specifying a target column")
     if (targets.length > 1) checkSeveral(targets, isCustom)
@@ -68,7 +71,9 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
     const [first] = targets
     const same =
       targets.length === 1
-        ? table.indexes?.find((index) => isSame(index, first as Target, isCustom, options))
+        ? table.indexes?.find(
+            (index) => (index.isLocal === true) === isLocal && isSame(index, first as Target, isCustom, options),
+          )
         : undefined
     if (same !== undefined) {
       if (statement.ifNotExists) return unchanged(descriptor, warnings)
@@ -83,6 +88,7 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
       kind: isCustom ? "CUSTOM" : "COMPOSITES",
       column: target.column.id,
       part: target.part,
+      ...(isLocal && { isLocal }),
       options,
     }
     const next = {

@@ -17,6 +17,8 @@ import { alterKeyspace, createKeyspace, dropKeyspace } from "./keyspace.ts"
 import { alterType, createType, dropType } from "./user-types.ts"
 import { createTrigger, dropTrigger } from "./triggers.ts"
 import { createView } from "./view.ts"
+import { withScyllaOptions } from "./scylla-statements.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 /**
  * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
@@ -27,7 +29,10 @@ export function compileSchemaStatement(
   keyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan {
-  const transform = transformOf(statement, keyspace, functions)
+  const compile = (native: SchemaStatement): SchemaPlan["transform"] => transformOf(native, keyspace, functions)
+  const transform = dialectOf(functions).hasScyllaOptions
+    ? withScyllaOptions(statement, keyspace, compile)
+    : compile(statement)
   return {
     kind: "schema",
     needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),

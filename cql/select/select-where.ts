@@ -31,7 +31,7 @@ import type { TermContext } from "../terms/term.ts"
 import { type WherePredicate, compilePredicate } from "./where-predicates.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 
-const NEEDS_FILTERING =
+export const NEEDS_FILTERING =
   "Cannot execute this query as it might involve data filtering and thus may have unpredictable performance. " +
   "If you want to execute this query despite the performance unpredictability, use ALLOW FILTERING"
 

@@ -22,7 +22,7 @@ import { columnNamed } from "./select-restriction.ts"
 import { checkTopK, compileAnn } from "./select-ann.ts"
 import { analyzingIndex, indexesFor } from "./select-index.ts"
 import type { SlowRows } from "./adaptive-batch-size.ts"
-import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.ts"
+import { DISTINCT_WHERE, type WhereClause } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 import { aggregateIndexes } from "./view-aggregates.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
@@ -31,6 +31,7 @@ import { joinTables } from "./joined-row.ts"
 import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
 import { branchTables } from "./union-branch.ts"
+import { compileSelectWhere } from "./null-filters.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -137,7 +138,7 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const ann = compileAnn(table, statement.orderBy, termContext)
   for (const { column } of statement.orderBy) columnNamed(table, column)
   const isStaticOnly = early !== null && selectsStaticsOnly(early)
-  const where = compileWhere(
+  const where = compileSelectWhere(
     table,
     statement.where,
     { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },

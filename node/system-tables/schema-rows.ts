@@ -8,7 +8,7 @@ import { rootTables, lookupInKeyspace } from "../../data/stages.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import { maskArguments } from "../../cql/terms/masks.ts"
-import { indexTargetText } from "../../cql/schema/create-text-indexes.ts"
+import { targetOption } from "../../cql/schema/create-text-indexes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
 import type { ColumnSchema, KeyspaceSchema, TableOptions, TableDescriptor, TableSchema } from "../../data/schema.ts"
@@ -125,7 +125,7 @@ export const indexesRows: SchemaRows = (keyspaces) =>
       table_name: table.name,
       index_name: name,
       kind: descriptor.kind,
-      options: toMap({ ...descriptor.options, target: indexTargetText(column.name, descriptor.part) }),
+      options: toMap({ ...descriptor.options, target: targetOption(table, column.name, descriptor) }),
     })),
   )
 

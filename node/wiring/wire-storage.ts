@@ -23,6 +23,7 @@ import { historyMutation } from "../system-tables/compaction-history.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
+import { purgeableByTombstoneGc } from "../../data/scylla-options.ts"
 
 export interface StorageParts {
   readonly failures: FailurePolicy
@@ -137,7 +138,11 @@ function openNodeStore(
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
       purgeableBefore: (table) =>
-        Math.min(purgeGuard?.purgeableBefore(table) ?? Infinity, purgeableByClocks(base, cluster, table)),
+        Math.min(
+          purgeGuard?.purgeableBefore(table) ?? Infinity,
+          purgeableByClocks(base, cluster, table),
+          purgeableByMode(cluster, repairRecords, table),
+        ),
       failed: failures.backgroundFailed,
       diskFailed: failures.diskFailed,
       ...ownEvents,
@@ -215,6 +220,16 @@ function purgeableByClocks(
   const table = metadata.current().schema.tableById(id)
   if (lagSeconds === 0 || table === null) return Infinity
   return Math.max(0, Math.floor(clock.nowMicros() / 1e6) - lagSeconds - table.options.gcGraceSeconds)
+}
+
+/** Like `purgeableByClocks`, for the limit that the table's `tombstone_gc` option sets. */
+function purgeableByMode({ metadata }: ClusterParts, records: RepairRecords, id: TableId): number {
+  const snapshot = metadata.current()
+  const table = snapshot.schema.tableById(id)
+  if (table?.kind !== "table") return Infinity
+  return purgeableByTombstoneGc(table.options.scylla, () =>
+    snapshot.replication(table.keyspace).factor > 1 ? records.repairedBefore(id) : Infinity,
+  )
 }
 
 function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros: number): void {

@@ -1,0 +1,146 @@
+// Runs schema statements that may have ScyllaDB's options. The statement is compiled with Cassandra's equivalents
+// (scylla-options.ts), and ScyllaDB's own values are then stored on the keyspace, table or view that it changed.
+import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
+import type { ScyllaOptions } from "../../data/scylla-options.ts"
+import type { CreateIndexStatement, Property, SchemaStatement } from "../language/ast-schema.ts"
+import type { TableName } from "../language/ast-dml.ts"
+import type { SchemaPlan } from "../plan.ts"
+import { findKeyspace, findVisibleTable, keyspaceOf, unchanged, withKeyspace, withTables } from "./edit.ts"
+import { newOptions } from "./options.ts"
+import { Properties } from "./properties.ts"
+import { type Translation, translateKeyspaceOption, translateTableOption } from "./scylla-options.ts"
+
+type Transform = SchemaPlan["transform"]
+type Compile = (statement: SchemaStatement) => Transform
+type Translations = readonly (Translation & { readonly name: string })[]
+
+const INDEX_WARNING = "View options have no effect on an index, which is updated with its table's rows"
+
+export function withScyllaOptions(statement: SchemaStatement, keyspace: string | null, compile: Compile): Transform {
+  const onTable = (
+    name: TableName,
+    given: readonly Property[],
+    rewrite: (native: Property[]) => SchemaStatement,
+  ): Transform => {
+    const options = translated(given, translateTableOption)
+    return tableTransform(
+      compile(rewrite(nativeOf(options))),
+      statement,
+      keyspaceOf(name, keyspace),
+      name.name,
+      options,
+    )
+  }
+  switch (statement.kind) {
+    case "createKeyspace":
+    case "alterKeyspace": {
+      const options = translated(statement.properties, translateKeyspaceOption)
+      return keyspaceTransform(compile({ ...statement, properties: nativeOf(options) }), statement.keyspace, options)
+    }
+    case "createTable":
+      return onTable(statement.table, statement.properties, (properties) => ({ ...statement, properties }))
+    case "createView":
+    case "alterView":
+      return onTable(statement.view, statement.properties, (properties) => ({ ...statement, properties }))
+    case "alterTable": {
+      const { table, alteration } = statement
+      if (alteration.kind !== "options") return compile(statement)
+      return onTable(table, alteration.properties, (properties) => ({
+        ...statement,
+        alteration: { ...alteration, properties },
+      }))
+    }
+    case "createIndex":
+      return indexTransform(statement, compile)
+    default:
+      return compile(statement)
+  }
+}
+
+function keyspaceTransform(transform: Transform, name: string, options: Translations): Transform {
+  return (...parameters) => {
+    const outcome = transform(...parameters)
+    const keyspace = findKeyspace(outcome.next, name)
+    if (outcome.event === null || keyspace === null) return outcome
+    const { scylla, ...rest } = keyspace
+    const next = withKeyspace(outcome.next, { ...rest, ...merged(scylla, options) })
+    return { ...outcome, next, warnings: [...outcome.warnings, ...warningsOf(options)] }
+  }
+}
+
+function tableTransform(
+  transform: Transform,
+  { kind }: SchemaStatement,
+  keyspaceName: string,
+  name: string,
+  options: Translations,
+): Transform {
+  return (schema, descriptor: SchemaDescriptor, ...rest) => {
+    const before = findKeyspace(descriptor, keyspaceName)
+    const previous = before && findVisibleTable(before, name)
+    const skipped = before !== null && previous === null ? internalTableWarning(kind, before, name) : null
+    if (skipped !== null) {
+      checkUnused(nativeOf(options))
+      return unchanged(descriptor, [skipped])
+    }
+    const outcome = transform(schema, descriptor, ...rest)
+    const keyspace = findKeyspace(outcome.next, keyspaceName)
+    const table = keyspace && findVisibleTable(keyspace, name)
+    if (outcome.event === null || keyspace === null || table === null) return outcome
+    const { scylla: _replaced, ...native } = table.options
+    const stored = { ...native, ...merged(previous?.options.scylla, options) }
+    const next = withKeyspace(outcome.next, withTables(keyspace, { ...table, options: stored }))
+    return { ...outcome, next, warnings: [...outcome.warnings, ...warningsOf(options)] }
+  }
+}
+
+/** Dumps set options on the view behind an index and on a CDC log table, neither of which exists here. */
+function internalTableWarning(
+  kind: SchemaStatement["kind"],
+  { tables }: KeyspaceDescriptor,
+  name: string,
+): string | null {
+  if (kind === "alterView" && tables.some(({ indexes }) => indexes?.some((index) => `${index.name}_index` === name)))
+    return INDEX_WARNING
+  const logged = tables.find((table) => `${table.name}_scylla_cdc_log` === name)
+  if (kind !== "alterTable" || logged?.options.scylla?.["cdc"] === undefined) return null
+  return `The statement has no effect: there is no table ${name}`
+}
+
+function indexTransform(statement: CreateIndexStatement, compile: Compile): Transform {
+  const ofView = statement.properties.filter(({ name }) => name !== "options")
+  if (ofView.length === 0) return compile(statement)
+  checkUnused(nativeOf(translated(ofView, translateTableOption)))
+  const transform = compile({ ...statement, properties: statement.properties.filter(({ name }) => name === "options") })
+  return (...parameters) => {
+    const outcome = transform(...parameters)
+    return { ...outcome, warnings: [...outcome.warnings, INDEX_WARNING] }
+  }
+}
+
+/** Validates options that are not stored. */
+function checkUnused(properties: readonly Property[]): void {
+  new Properties(properties, new Set(properties.map(({ name }) => name))).boolean("synchronous_updates")
+  newOptions(properties.filter(({ name }) => name !== "synchronous_updates"))
+}
+
+function merged(previous: ScyllaOptions | undefined, options: Translations): { readonly scylla?: ScyllaOptions } {
+  const all = new Map(Object.entries(previous ?? {}))
+  for (const { name, stored } of options) {
+    if (stored === undefined) all.delete(name)
+    else all.set(name, stored)
+  }
+  return all.size === 0 ? {} : { scylla: Object.fromEntries([...all].sort(([a], [b]) => (a < b ? -1 : 1))) }
+}
+
+function translated(properties: readonly Property[], translate: (property: Property) => Translation): Translations {
+  return properties.map((property) => ({ name: property.name, ...translate(property) }))
+}
+
+function nativeOf(options: Translations): Property[] {
+  return options.flatMap(({ native }) => native ?? [])
+}
+
+function warningsOf(options: Translations): string[] {
+  return options.flatMap(({ warning }) => warning ?? [])
+}
