@@ -26,6 +26,7 @@ import { compileViewJob } from "./schema/view-job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
 import { compileRequestClauses } from "./terms/request-clauses.ts"
+import { refuseTransaction } from "./refuse-transaction.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -83,6 +84,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
       return conditional(compileModification(statement, context))
     case "batch":
       return compileBatch(statement, context)
+    case "transaction":
+      return refuseTransaction(statement, context)
     case "explain":
       return compileExplain(statement, context, (explained) => compilePlan(explained, context))
     case "truncate":
@@ -105,6 +108,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     case "listPermissions":
     case "listRoles":
     case "listUsers":
+    case "listSuperusers":
     case "addIdentity":
     case "dropIdentity":
       return { kind: "role", statement, keyspace: context.keyspace }

@@ -45,6 +45,10 @@ const PREDICATES = {
   parsesTransactions: CASSANDRA_6,
   /** `length`, `octet_length`, `format_bytes` and `format_time`. */
   hasLengthAndFormatFunctions: CASSANDRA_6,
+  /** Words such as LET and COMMENT are unreserved keywords, and therefore valid as the value of a property. */
+  hasCassandra6Keywords: CASSANDRA_6,
+  /** A tuple literal must have all the components of its type. */
+  requiresWholeTuples: CASSANDRA_6,
   /** `LIST SUPERUSERS`. */
   hasListSuperusers: CASSANDRA_6,
   /** `GENERATED PASSWORD` and `CREATE GENERATED ROLE`. */

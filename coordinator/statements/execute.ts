@@ -411,10 +411,11 @@ export class StatementExecutor implements Executor {
   }
 
   #roles(plan: RolePlan, reply: Reply): Promise<void> {
-    const { metadata, clock, logins } = this.#deps
+    const { metadata, clock, random, logins } = this.#deps
+    const hasPermissions = logins?.hasPermissions === true
     const hashPassword = logins?.hashPassword ?? (() => Promise.reject(new Error("authentication is disabled")))
     return executeRoleStatement(
-      { metadata, clock, access: this.#access, hasPermissions: logins?.hasPermissions === true, hashPassword },
+      { metadata, clock, random, access: this.#access, hasPermissions, hashPassword, policies: logins?.policies },
       plan,
       reply,
     )

@@ -34,7 +34,7 @@ export interface ExecutorDeps {
   readonly maxSubscriptionsPerClient?: number
   readonly tightDisks: GuardrailDeps["tightDisks"]
   /** The authentication and authorization settings. If absent, clients do not log in and may do everything. */
-  readonly logins?: Pick<RoleExecutionDeps, "hashPassword"> & Omit<AccessDeps, "metadata">
+  readonly logins?: Pick<RoleExecutionDeps, "hashPassword" | "policies"> & Omit<AccessDeps, "metadata">
   readonly partitioner?: string
   readonly snitch?: string
 }

@@ -4,7 +4,7 @@ import type { RolePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import { refuseRoleStatement } from "../../cql/roles/refuse-anonymous.ts"
 import { type RoleContext, changeRoles } from "../../cql/roles/role-changes.ts"
-import { listRoles } from "../../cql/roles/role-lists.ts"
+import { type RoleRows, isRoleList, listRoles } from "../../cql/roles/role-lists.ts"
 import { rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
@@ -12,10 +12,14 @@ import { StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Access } from "./access.ts"
 import { asRequestError } from "./schema-execution.ts"
+import { type CredentialPolicies, generateCredentials } from "../../cql/roles/generated-credentials.ts"
+import type { Random } from "../../runtime/random.ts"
 
 export interface RoleExecutionDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
+  readonly random: Random
+  readonly policies?: CredentialPolicies | undefined
   /** Null if authentication is off. */
   readonly access: Access | null
   /** Whether permissions are enforced, as with CassandraAuthorizer. */
@@ -32,11 +36,11 @@ const RETRY_MS = 20
 /** Runs the statement and sends the response. Rejects with RequestErrors. */
 export async function executeRoleStatement(
   deps: RoleExecutionDeps,
-  { statement, keyspace }: RolePlan,
+  { statement: given, keyspace }: RolePlan,
   reply: Reply,
 ): Promise<void> {
   const { metadata, clock, access, hasPermissions } = deps
-  if (access === null) refuseRoleStatement(statement)
+  if (access === null) refuseRoleStatement(given)
   await metadata.catchUpToLatest()
   const contextWith = (saltedHash: string | null): RoleContext => {
     const { roles, rolesEpoch, schema, nodes } = metadata.current()
@@ -45,12 +49,8 @@ export async function executeRoleStatement(
     const creation = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null ? { createdAfter: rolesEpoch } : {}
     return { user, roles, schema, keyspace, hasPermissions, dataCenters, saltedHash, warnings: [], ...creation }
   }
-  if (statement.kind === "listRoles" || statement.kind === "listUsers" || statement.kind === "listPermissions") {
-    const list = listRoles(statement, contextWith(null))
-    if (list === null) reply.void()
-    else reply.rows(list.metadata, false, false, null, list.count, list.rows)
-    return
-  }
+  if (isRoleList(given)) return respond(reply, listRoles(given, contextWith(null)))
+  const { statement, result } = generateCredentials(given, contextWith(""), deps.policies ?? {}, deps.random)
   const password = statement.kind === "createRole" || statement.kind === "alterRole" ? statement.options.password : null
   // Do a dry run first, so that an unauthorized client cannot keep the node busy with password hashing.
   if (password !== null) changeRoles(statement, contextWith(""))
@@ -60,7 +60,8 @@ export async function executeRoleStatement(
     const context = contextWith(saltedHash)
     const next = changeRoles(statement, context)
     if (context.warnings.length > 0) reply.warnings = context.warnings
-    if (next === roles) break
+    // A generated password that was not stored must not be reported.
+    if (next === roles) return reply.void()
     try {
       const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
       if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {
@@ -75,5 +76,10 @@ export async function executeRoleStatement(
       await clock.sleep(RETRY_MS * attempt)
     }
   }
-  reply.void()
+  respond(reply, result)
+}
+
+function respond(reply: Reply, result: RoleRows | null): void {
+  if (result === null) reply.void()
+  else reply.rows(result.metadata, false, false, null, result.count, result.rows)
 }

@@ -5,6 +5,7 @@ import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { FunctionContext } from "./context.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import type { Dialect } from "../../data/dialect.ts"
 
 export interface FunctionName {
   /** Null if the name is unqualified. */
@@ -99,6 +100,7 @@ export interface FunctionSite {
   readonly userFunctions?: (name: FunctionName) => readonly CqlFunction[]
   /** Set in a view's definition and in a query on a view, where the view functions exist (view-functions.ts). */
   readonly view?: "definition" | "query" | undefined
+  readonly dialect?: Dialect
 }
 
 /**

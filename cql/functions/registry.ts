@@ -29,6 +29,8 @@ import { vectorFunctions } from "./vector-functions.ts"
 import { isViewFunction } from "./view-function-names.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction, stateFunction } from "./partial-states.ts"
+import { formatFunctions } from "./format-functions.ts"
+import { lengthFunctions } from "./length-functions.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -85,6 +87,25 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
  * user-defined function of the same name takes precedence, except in a view's definition.
  */
 const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
+
+const LENGTH_AND_FORMAT: ReadonlyMap<string, readonly Overload[]> = new Map([
+  ...lengthFunctions(),
+  ...formatFunctions(),
+])
+
+/**
+ * Returns the overloads that only the site's dialect has. A view means the same in every dialect, so its definition
+ * cannot call them, and in a query on it they never compete with a user-defined function.
+ */
+function dialectOverloads(
+  name: FunctionName,
+  site: FunctionSite,
+  isUserDefined: boolean,
+): readonly Overload[] | undefined {
+  if (site.dialect?.hasLengthAndFormatFunctions !== true || (name.keyspace ?? "system") !== "system") return undefined
+  const view = name.view ?? site.view
+  return view === "definition" || (view === "query" && isUserDefined) ? undefined : LENGTH_AND_FORMAT.get(name.name)
+}
 
 /** Whether this is lower or upper without a keyspace. */
 export function isAddition({ keyspace, name }: FunctionName): boolean {
@@ -162,7 +183,9 @@ export function resolveFunction(
   const userDefined = isInDefinition(name, site) && !FUNCTIONS.has(name.name) ? [] : (site.userFunctions?.(name) ?? [])
   const added =
     userDefined.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
-  const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added
+  const overloads = isFunctionName(name)
+    ? FUNCTIONS.get(name.name)
+    : (added ?? dialectOverloads(name, site, userDefined.length > 0))
   if (overloads === undefined && userDefined.length === 0) return null
   const candidates: CqlFunction[] = []
   for (const overload of overloads ?? []) {

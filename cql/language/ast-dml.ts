@@ -142,6 +142,8 @@ export type ModificationStatement = InsertStatement | InsertJsonStatement | Upda
 
 export interface BatchStatement {
   readonly kind: "batch"
+  /** Where the first statement is whose timestamp conflicts with the batch's, if the dialect reports that. */
+  readonly timestampLocation?: string
   readonly type: "LOGGED" | "UNLOGGED" | "COUNTER"
   readonly using: UsingClause
   readonly statements: readonly ModificationStatement[]

@@ -5,6 +5,9 @@ import type { TypeNode } from "./ast-terms.ts"
 export interface RoleOptions {
   readonly password: string | null
   readonly hashedPassword: string | null
+  readonly generatesPassword?: true
+  /** Set by CREATE GENERATED ROLE, whose `role` is empty until the name is generated. */
+  readonly generatesName?: true
   readonly superuser: boolean | null
   readonly login: boolean | null
   readonly options: readonly { readonly key: string; readonly value: string }[] | null
@@ -82,7 +85,7 @@ export interface ListRolesStatement {
   readonly recursive: boolean
 }
 export interface ListUsersStatement {
-  readonly kind: "listUsers"
+  readonly kind: "listUsers" | "listSuperusers"
 }
 export interface IdentityStatement {
   readonly kind: "addIdentity" | "dropIdentity"

@@ -11,11 +11,13 @@ import type {
 } from "./ast-dml.ts"
 import type { RoleStatement } from "./ast-roles.ts"
 import type { DescribeStatement, SchemaStatement } from "./ast-schema.ts"
+import type { TransactionStatement } from "./ast-transactions.ts"
 
 export type Statement =
   | SelectStatement
   | ModificationStatement
   | BatchStatement
+  | TransactionStatement
   | ExplainStatement
   | TruncateStatement
   | UseStatement

@@ -20,8 +20,12 @@ import { parseIntegerOrMarker, parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseUsingTimeout, takeTimeoutWord } from "./parse-request-clauses.ts"
+import type { Term } from "./ast-terms.ts"
+import { parseWrittenValue } from "./parse-references.ts"
+import { statementLocation } from "./syntax-error.ts"
 
 const parseColumn = (stream: TokenStream): string => stream.identifier()
+const parseInsertValue = (stream: TokenStream): Term => parseWrittenValue(stream, "insertValue")
 
 /** Parses the rest of a statement after INSERT. */
 export function parseInsert(stream: TokenStream): InsertStatement | InsertJsonStatement {
@@ -33,7 +37,7 @@ export function parseInsert(stream: TokenStream): InsertStatement | InsertJsonSt
   stream.expectSymbol(")")
   stream.expectWord("values")
   stream.expectSymbol("(")
-  const values = stream.list(parseTerm)
+  const values = stream.list(parseInsertValue)
   stream.expectSymbol(")")
   const ifNotExists = takeIfNotExists(stream)
   return { kind: "insert", table, columns, values, ifNotExists, using: parseUsing(stream) }
@@ -116,18 +120,20 @@ function parseIf(stream: TokenStream): { ifExists: boolean; conditions: Conditio
 function parseAssignment(stream: TokenStream): Assignment {
   const column = stream.identifier()
   if (stream.takeSymbol("=")) return parseNormalAssignment(stream, column)
-  if (stream.takeSymbol("+=")) return { kind: "add", column, value: parseTerm(stream) }
-  if (stream.takeSymbol("-=")) return { kind: "subtract", column, value: parseTerm(stream) }
+  if (stream.takeSymbol("+="))
+    return { kind: "add", column, value: parseWrittenValue(stream, "shorthandColumnOperation") }
+  if (stream.takeSymbol("-="))
+    return { kind: "subtract", column, value: parseWrittenValue(stream, "shorthandColumnOperation") }
   if (stream.takeSymbol("[")) {
     const key = parseTerm(stream)
     stream.expectSymbol("]")
     stream.expectSymbol("=")
-    return { kind: "setElement", column, key, value: parseTerm(stream) }
+    return { kind: "setElement", column, key, value: parseWrittenValue(stream, "collectionColumnOperation") }
   }
   if (!stream.takeSymbol(".")) throw stream.noAlternative()
   const field = stream.identifier()
   stream.expectSymbol("=")
-  return { kind: "setField", column, field, value: parseTerm(stream) }
+  return { kind: "setField", column, field, value: parseWrittenValue(stream, "udtColumnOperation") }
 }
 
 /** Parses the rest of an assignment after `c =`. */
@@ -139,7 +145,7 @@ function parseNormalAssignment(stream: TokenStream, column: string): Assignment 
       throw new SyntaxError(`Only expressions of the form X = X ${kind === "add" ? "+" : "-"}<value> are supported.`)
     return { kind, column, value: parseTerm(stream) }
   }
-  const value = parseTerm(stream)
+  const value = parseWrittenValue(stream, "normalColumnOperation")
   if (!stream.takeSymbol("+")) return { kind: "set", column, value }
   if (stream.identifier() !== column)
     throw new SyntaxError("Only expressions of the form X = <value> + X are supported.")
@@ -193,18 +199,26 @@ function parseDeleteTarget(stream: TokenStream): DeleteTarget {
 /** Parses the rest of a batch after BEGIN. */
 export function parseBatch(stream: TokenStream): BatchStatement {
   const type = stream.takeWord("unlogged") ? "UNLOGGED" : stream.takeWord("counter") ? "COUNTER" : "LOGGED"
+  if (stream.dialect.parsesTransactions && type === "LOGGED" && !stream.isWord("batch"))
+    throw stream.noAlternative(stream.at - 1)
   stream.expectWord("batch")
   const using = parseUsing(stream)
   const statements: ModificationStatement[] = []
+  const locatesTimestamp = using.timestamp !== null && stream.dialect.hasRewordedTermErrors
+  let timestampLocation: string | undefined
   while (!stream.takeWord("apply")) {
-    statements.push(parseModification(stream))
+    const { offset } = stream
+    const statement = parseModification(stream)
+    statements.push(statement)
+    if (locatesTimestamp && statement.using.timestamp !== null)
+      timestampLocation ??= statementLocation(stream.source, offset)
     stream.takeSymbol(";")
   }
   stream.expectWord("batch")
-  return { kind: "batch", type, using, statements }
+  return { kind: "batch", type, using, statements, ...(timestampLocation === undefined ? {} : { timestampLocation }) }
 }
 
-function parseModification(stream: TokenStream): ModificationStatement {
+export function parseModification(stream: TokenStream): ModificationStatement {
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)

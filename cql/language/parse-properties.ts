@@ -2,7 +2,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { Property, PropertyValue } from "./ast-schema.ts"
 import { parseLeaf, negate } from "./parse-terms.ts"
-import { UNRESERVED_KEYWORDS } from "./reserved-words.ts"
+import { isUnreservedKeyword } from "./reserved-words.ts"
 import type { TokenStream } from "./token-stream.ts"
 
 /** Parses the properties after WITH, which are joined by AND. */
@@ -42,7 +42,7 @@ function parseReplication(stream: TokenStream): Property {
 function parsePropertyValue(stream: TokenStream, start: number): PropertyValue {
   if (stream.isSymbol("{")) return { kind: "map", entries: parseTextMap(stream) }
   if (!stream.isIdentifier()) return { kind: "text", text: parseConstantText(stream) }
-  if (!UNRESERVED_KEYWORDS.has(stream.text())) throw stream.noAlternative(start)
+  if (!isUnreservedKeyword(stream.text(), stream.dialect)) throw stream.noAlternative(start)
   return { kind: "text", text: stream.next() }
 }
 

@@ -53,6 +53,16 @@ export function parseCreateRole(stream: TokenStream): CreateRoleStatement {
     options: { ...options, login: options.login ?? false, superuser: options.superuser ?? false },
   }
 }
+/** Parses the rest of a statement after CREATE GENERATED ROLE. */
+export function parseGeneratedRole(stream: TokenStream): CreateRoleStatement {
+  const ifNotExists = takeIfNotExists(stream)
+  if (stream.isIdentifier() || stream.kind() === TOKEN.string)
+    throw new SyntaxError("Name can not be specified together with GENERATED keyword.")
+  const options = parseRoleOptions(stream)
+  if (ifNotExists)
+    throw new SyntaxError("GENERATED keyword for role creation can not be used together with IF NOT EXISTS.")
+  return { kind: "createRole", role: "", ifNotExists, options: { ...options, generatesName: true } }
+}
 /** Parses the rest of a statement after ALTER ROLE. */
 export function parseAlterRole(stream: TokenStream): AlterRoleStatement {
   const ifExists = takeIfExists(stream)
@@ -83,7 +93,7 @@ export function parseDropRole(stream: TokenStream): DropRoleStatement {
 
 function parseUserOptions(stream: TokenStream): RoleOptions {
   const options = noOptions()
-  if (stream.takeWord("with")) {
+  if (stream.takeWord("with") && !takeGeneratedPassword(stream, options)) {
     const hashed = stream.takeWord("hashed")
     stream.expectWord("password")
     options[hashed ? "hashedPassword" : "password"] = stream.string()
@@ -101,10 +111,21 @@ function parseRoleOptions(stream: TokenStream): RoleOptions {
   while (stream.takeWord("and"))
   if (options.password !== null && options.hashedPassword !== null)
     throw new SyntaxError("Options 'password' and 'hashed password' are mutually exclusive")
+  const given = options.password !== null ? "password" : options.hashedPassword !== null ? "hashed password" : null
+  if (options.generatesPassword === true && given !== null)
+    throw new SyntaxError(`Options '${given}' and 'generated password' are mutually exclusive`)
   return options
 }
 
+function takeGeneratedPassword(stream: TokenStream, options: Mutable<RoleOptions>): boolean {
+  if (!stream.dialect.hasGeneratedCredentials || !stream.takeWord("generated")) return false
+  stream.expectWord("password")
+  setOption(options, "generatesPassword", true)
+  return true
+}
+
 function parseRoleOption(stream: TokenStream, options: Mutable<RoleOptions>): void {
+  if (takeGeneratedPassword(stream, options)) return
   if (stream.takeWord("access")) {
     if (stream.takeWord("to")) setOption(options, "dataCenters", parseNames(stream, "datacenters"))
     else {
@@ -130,6 +151,7 @@ function parseRoleOption(stream: TokenStream, options: Mutable<RoleOptions>): vo
 }
 
 const OPTION_NAMES: Readonly<Record<string, string>> = {
+  generatesPassword: "GENERATED_PASSWORD",
   hashedPassword: "HASHED_PASSWORD",
   login: "LOGIN",
   options: "OPTIONS",
@@ -138,7 +160,8 @@ const OPTION_NAMES: Readonly<Record<string, string>> = {
 }
 
 function setOption<K extends keyof RoleOptions>(options: Mutable<RoleOptions>, name: K, value: RoleOptions[K]): void {
-  if (options[name] !== null) throw new SyntaxError(`Multiple definition for property '${OPTION_NAMES[name] ?? name}'`)
+  if ((options[name] ?? null) !== null)
+    throw new SyntaxError(`Multiple definition for property '${OPTION_NAMES[name] ?? name}'`)
   options[name] = value
 }
 
@@ -251,6 +274,7 @@ function parseAllResource(stream: TokenStream): Resource {
 
 /** Parses the rest of a statement after LIST. */
 export function parseList(stream: TokenStream): ListPermissionsStatement | ListRolesStatement | ListUsersStatement {
+  if (stream.dialect.hasListSuperusers && stream.takeWord("superusers")) return { kind: "listSuperusers" }
   if (stream.takeWord("users")) return { kind: "listUsers" }
   if (stream.takeWord("roles")) {
     const grantee = stream.takeWord("of") ? parseRoleName(stream) : null

@@ -21,6 +21,7 @@ import {
   parseCreateUser,
   parseDropIdentity,
   parseDropRole,
+  parseGeneratedRole,
   parseGrant,
   parseList,
 } from "./parse-roles.ts"
@@ -46,6 +47,7 @@ import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
 import { type AcceptsSql, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
 import { withRequestClauses } from "./parse-request-clauses.ts"
+import { parseTransaction } from "./parse-transaction.ts"
 
 interface Counted {
   readonly statement: Statement
@@ -104,6 +106,7 @@ function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] 
 }
 
 function parseAny(stream: TokenStream): Statement {
+  if (stream.dialect.parsesTransactions && stream.takeWords("begin", "transaction")) return parseTransaction(stream)
   const data = parseDataStatement(stream)
   if (data !== null) return data
   if (stream.takeWord("create")) return parseCreate(stream)
@@ -155,6 +158,7 @@ function parseCreate(stream: TokenStream): Statement {
   if (stream.takeWords("custom", "index")) return parseCreateIndex(stream, true)
   if (stream.takeWord("trigger")) return parseCreateTrigger(stream)
   if (stream.takeWord("role")) return parseCreateRole(stream)
+  if (stream.dialect.hasGeneratedCredentials && stream.takeWords("generated", "role")) return parseGeneratedRole(stream)
   if (stream.takeWord("user")) return parseCreateUser(stream)
   const orReplace = stream.takeWords("or", "replace")
   if (stream.takeWord("function")) return parseCreateFunction(stream, orReplace)

@@ -5,6 +5,7 @@
 // everything is replaced from the first place where a password could begin.
 import type { Statement } from "./ast.ts"
 import { parseStatement } from "./parse.ts"
+import { DIALECTS } from "../../data/dialect.ts"
 
 /** The placeholder that replaces a password. */
 export const REDACTED = "*******"
@@ -14,6 +15,7 @@ const PIECES =
 
 /** Matches the start of a role statement, even if one of its keywords is misspelled. */
 const ROLE_HEAD = [
+  String.raw`\bcreate\s+generated\s+role\b(?:\s+with\b)?`,
   String.raw`\b(?:create|alter)\s+(?:role|user)\b(?:\s+if(?:\s+not)?\s+exists\b)?(?:\s+\w+)?(?:\s+with\b)?`,
   String.raw`\b(?:role|user)\s+(?:\w+|'\w+'|"\w+")\s+with\b`,
 ].join("|")
@@ -45,13 +47,16 @@ export function abridged(text: string, maxLength: number): string {
   })
 }
 
-/** Returns the statement's kind, or null if the text does not parse. */
+/** Returns the statement's kind, or null if the text parses in no dialect. */
 function kindOf(text: string): Statement["kind"] | null {
-  try {
-    return parseStatement(text, () => true).kind
-  } catch {
-    return null
+  for (const dialect of Object.values(DIALECTS)) {
+    try {
+      return parseStatement(text, () => true, dialect).kind
+    } catch {
+      // The dialects quote alike, so a parse in any of them shows where the literals are.
+    }
   }
+  return null
 }
 
 /**

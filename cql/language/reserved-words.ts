@@ -1,5 +1,6 @@
 // Cassandra's reserved keywords, which cannot be identifiers unless quoted. Any other keyword is an identifier wherever
 // the grammar does not expect that keyword.
+import type { Dialect } from "../../data/dialect.ts"
 
 export const RESERVED_WORDS: ReadonlySet<string> = new Set(
   (
@@ -18,6 +19,16 @@ export const UNRESERVED_KEYWORDS: ReadonlySet<string> = new Set(
     "sfunc static storage stype superuser tables timestamp trigger ttl tuple type types unmask unset user users values view vector writetime"
   ).split(" "),
 )
+
+const CASSANDRA_6_KEYWORDS: ReadonlySet<string> = new Set(
+  "check column comment comments commit end field for generated indexes label labels let security superusers then transaction".split(
+    " ",
+  ),
+)
+
+export function isUnreservedKeyword(word: string, dialect: Dialect): boolean {
+  return UNRESERVED_KEYWORDS.has(word) || (dialect.hasCassandra6Keywords && CASSANDRA_6_KEYWORDS.has(word))
+}
 
 /** Names that a user-defined type may not have. */
 export const RESERVED_TYPE_NAMES: ReadonlySet<string> = new Set([

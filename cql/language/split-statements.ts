@@ -1,10 +1,12 @@
 // Splits a cqlsh script into statements at semicolons. Semicolons do not count inside strings, quoted names, function
-// bodies and comments, or between BEGIN BATCH and APPLY BATCH. An unterminated string or comment extends to the end of
+// bodies and comments, or inside a batch or a transaction. An unterminated string or comment extends to the end of
 // the script. cqlsh's own commands also end at the end of their line. Each character is scanned once.
 
 const MARK = /['";]|\$\$|--|\/\/|\/\*/g
 const SHELL_COMMAND =
   /^(\?|(consistency|serial|describe|desc|tracing|paging|expand|elapsed|show|source|exit|quit|help|history|clear|cls|unicode|capture|login)\b)/i
+const BATCH_END = /\bapply batch ?$/i
+const TRANSACTION_END = /\bcommit transaction ?$/i
 
 export interface ScriptStatement {
   /** Without comments and the final semicolon. */
@@ -34,6 +36,8 @@ export class StatementSplitter {
   #kind: "command" | "explain" | "batch" | "cql" | null = null
   /** The last characters of a batch, with single spaces between words. */
   #tail = ""
+  /** Whether the "batch" began with BEGIN TRANSACTION. */
+  #isTransaction = false
   /** The delimiter that closes the current string, quoted name or comment. */
   #closer: string | null = null
 
@@ -98,17 +102,21 @@ export class StatementSplitter {
       this.#kind = SHELL_COMMAND.test(start) ? "command" : cqlKind(start)
     } else if (this.#kind === "explain") this.#kind = explainedKind(code)
     this.#text += code
-    if (this.#kind === "batch") this.#tail = (this.#tail + code).replaceAll(/\s+/g, " ").slice(-16)
+    if (this.#kind !== "batch") return
+    const words = (this.#tail + code).replaceAll(/\s+/g, " ")
+    this.#isTransaction ||= /\bbegin transaction\b/i.test(words)
+    this.#tail = words.slice(-24)
   }
 
   #isInBatch(): boolean {
-    return this.#kind === "batch" && !/\bapply batch ?$/i.test(this.#tail)
+    return this.#kind === "batch" && !(this.#isTransaction ? TRANSACTION_END : BATCH_END).test(this.#tail)
   }
 
   #end(statements: ScriptStatement[]): void {
     if (this.#kind !== null) statements.push(this.rest)
     this.#text = this.#tail = ""
     this.#kind = null
+    this.#isTransaction = false
   }
 }
 

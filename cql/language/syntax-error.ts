@@ -32,6 +32,27 @@ export function syntaxError(
   )
 }
 
+/**
+ * Builds an error whose snippet continues for `tokensAfter` tokens, counting white space. There is no snippet if the
+ * statement ends before that.
+ */
+export function errorWithLookahead(tokens: Tokens, index: number, problem: string, tokensAfter: number): SyntaxError {
+  const message = `${position(tokens.source, tokenAt(tokens, index).start)} ${problem}`
+  let { end } = tokenAt(tokens, index)
+  for (let count = 0, next = index + 1; count < tokensAfter; count++) {
+    if (end === tokens.source.length) return new SyntaxError(message)
+    const { start } = tokenAt(tokens, next)
+    end = start > end ? start : tokenAt(tokens, next++).end
+  }
+  return new SyntaxError(message + snippet(tokens, index, index, end))
+}
+
+/** Formats the offset of a statement within a batch or transaction as `at [1:8]`. Both numbers count from 1. */
+export function statementLocation(source: string, offset: number): string {
+  const before = source.slice(0, offset)
+  return `at [${before.split("\n").length}:${offset - before.lastIndexOf("\n")}]`
+}
+
 /** Returns a token's text as Cassandra's lexer has it, which for strings and quoted names is without the quotes. */
 function tokenText(tokens: Tokens, index: number): string {
   const { kind, text, start, end } = tokenAt(tokens, index)
@@ -41,7 +62,7 @@ function tokenText(tokens: Tokens, index: number): string {
 /** Cassandra shows the ten tokens before the bracketed one, counting white space as tokens. */
 const TOKENS_BEFORE = 10
 
-function snippet(tokens: Tokens, index: number, offending: number): string {
+function snippet(tokens: Tokens, index: number, offending: number, until?: number): string {
   let first = index
   let from = tokenAt(tokens, index).start
   for (let count = 0; first > 0 && count < TOKENS_BEFORE; count++) {
@@ -53,7 +74,7 @@ function snippet(tokens: Tokens, index: number, offending: number): string {
   const start = tokenAt(tokens, index).start
   // The brackets span the length of the token's text without its quotes, although they begin at the opening quote.
   const bracketEnd = start + tokenText(tokens, index).length
-  const end = shownEnd(tokens, index, offending, bracketEnd)
+  const end = until ?? shownEnd(tokens, index, offending, bracketEnd)
   const before = tokens.source.slice(from, start).replaceAll("\n", "")
   return ` (${from === 0 ? "" : "..."}${before}[${tokens.source.slice(start, bracketEnd)}]${tokens.source.slice(bracketEnd, end)}${end >= tokens.source.length ? "" : "..."})`
 }

@@ -6,7 +6,7 @@ import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import { tokenize } from "./lexer.ts"
 import { RESERVED_WORDS } from "./reserved-words.ts"
-import { syntaxError } from "./syntax-error.ts"
+import { errorWithLookahead, syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 
 /** The maximum nesting of terms and types. It is far below the depth that would overflow the call stack. */
@@ -27,6 +27,8 @@ export class TokenStream {
   allowsWindows = false
   /** Whether each SELECT of a view records the position of its `*`. */
   marksStars = false
+  /** Collects the LET variables that a transaction refers to. Null outside a transaction. */
+  references: string[] | null = null
   readonly #tokens: Tokens
   #at = 0
   #current: Token
@@ -45,6 +47,13 @@ export class TokenStream {
   /** The number of tokens in the whole statement. */
   get count(): number {
     return this.#tokens.list.length
+  }
+  get source(): string {
+    return this.#tokens.source
+  }
+  /** Where the current token starts in `source`. */
+  get offset(): number {
+    return this.#current.start
   }
   /** Index of the current token. */
   get at(): number {
@@ -243,6 +252,10 @@ export class TokenStream {
    */
   noAlternative(decision = this.#at): SyntaxError {
     return syntaxError(this.#tokens, this.#at, (token) => `no viable alternative at input '${token}'`, decision)
+  }
+  /** Builds the error for syntax that is valid only in another context. */
+  failedPredicate(rule: string, predicate: string, tokensAfter = 2): SyntaxError {
+    return errorWithLookahead(this.#tokens, this.#at, `rule ${rule} failed predicate: {${predicate}}?`, tokensAfter)
   }
   mismatch(expected: string): SyntaxError {
     return syntaxError(this.#tokens, this.#at, (token) => `mismatched input '${token}' expecting ${expected}`)

@@ -2,7 +2,7 @@
 import { Buffer } from "../../runtime/pure.ts"
 
 /** bcrypt ignores all bytes after this many. */
-const MAX_PASSWORD_BYTES = 72
+export const MAX_PASSWORD_BYTES = 72
 
 /**
  * Returns the reason for rejecting a password, or null if it is acceptable. A password is rejected if other passwords

@@ -10,6 +10,13 @@ import type { RoleOptions, RoleStatement } from "../language/ast-roles.ts"
 const MANAGER = "org.apache.cassandra.auth.CassandraRoleManager"
 /** The only role that exists in a cluster without authentication. */
 const DEFAULT_SUPERUSER = "cassandra"
+const UNSUPPORTED_OPTIONS: readonly (readonly [keyof RoleOptions, string])[] = [
+  ["password", "PASSWORD"],
+  ["hashedPassword", "HASHED_PASSWORD"],
+  ["generatesPassword", "GENERATED_PASSWORD"],
+  ["options", "OPTIONS"],
+  ["generatesName", "GENERATED_NAME"],
+]
 
 /** Throws the RequestError with which Cassandra rejects this statement from an anonymous client. */
 export function refuseRoleStatement(statement: RoleStatement): never {
@@ -38,10 +45,10 @@ export function refuseRoleStatement(statement: RoleStatement): never {
   throw unauthorized("You have to be logged in and not anonymous to perform this request")
 }
 
-function checkOptions({ password, hashedPassword, options, cidrGroups }: RoleOptions): void {
-  const unsupported =
-    password !== null ? "PASSWORD" : hashedPassword !== null ? "HASHED_PASSWORD" : options !== null ? "OPTIONS" : null
-  if (unsupported !== null) throw new InvalidRequestError(`${MANAGER} doesn't support ${unsupported}`)
+function checkOptions(given: RoleOptions): void {
+  const { cidrGroups } = given
+  const unsupported = UNSUPPORTED_OPTIONS.find(([option]) => (given[option] ?? null) !== null)?.[1]
+  if (unsupported !== undefined) throw new InvalidRequestError(`${MANAGER} doesn't support ${unsupported}`)
   if (cidrGroups !== null && cidrGroups !== "all")
     throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: []`)
 }

@@ -67,7 +67,7 @@ const MANAGER = "org.apache.cassandra.auth.CassandraRoleManager"
  */
 const MAX_ORDINARY_COST = 12
 /** The options that a non-superuser may alter on its own role. */
-const OWN_OPTIONS: ReadonlySet<string> = new Set(["password", "hashedPassword"])
+const OWN_OPTIONS: ReadonlySet<string> = new Set(["password", "hashedPassword", "generatesPassword"])
 const OPTION_NAMES: Readonly<Record<string, string>> = { login: "LOGIN", options: "OPTIONS", superuser: "SUPERUSER" }
 
 /**
@@ -100,7 +100,7 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
   if (options.superuser === true && !user.isSuper)
     throw unauthorized("Only superusers can create a role with superuser status")
   checkOptions(options, context)
-  if (name === "") throw new InvalidRequestError("Role name can't be an empty string")
+  if (name === "" && options.generatesName !== true) throw new InvalidRequestError("Role name can't be an empty string")
   if (findRole(roles, name) !== null) {
     if (ifNotExists) return roles
     throw new InvalidRequestError(`${name} already exists`)

@@ -1,11 +1,16 @@
-// Executes LIST ROLES, LIST USERS and LIST PERMISSIONS, with the same result rows as Cassandra.
+// Executes LIST ROLES, LIST USERS, LIST SUPERUSERS and LIST PERMISSIONS, with the same result rows as Cassandra.
 import type { CqlType } from "../../data/cql-type.ts"
 import { PERMISSIONS, type RoleDescriptor, findRole, rolesOf } from "../../data/roles.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { ListPermissionsStatement, ListRolesStatement, ListUsersStatement } from "../language/ast-roles.ts"
+import type {
+  ListPermissionsStatement,
+  ListRolesStatement,
+  ListUsersStatement,
+  RoleStatement,
+} from "../language/ast-roles.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import { encodedRows, resultMetadata } from "../terms/result-metadata.ts"
 import { ALL_ROLES, parentOf, resourceText } from "../permissions/resources.ts"
@@ -26,6 +31,7 @@ const OPTIONS: CqlType = { kind: "map", key: TEXT, value: TEXT, frozen: false }
 
 const ROLES = columns("roles", { role: TEXT, super: BOOLEAN, login: BOOLEAN, options: OPTIONS, datacenters: TEXT })
 const USERS = columns("users", { name: TEXT, super: BOOLEAN, datacenters: TEXT })
+const SUPERUSERS = columns("roles", { role: TEXT })
 const ROLE_PERMISSIONS = columns("permissions", { role: TEXT, username: TEXT, resource: TEXT, permission: TEXT })
 
 function columns(table: string, types: Readonly<Record<string, CqlType>>): ResultMetadata {
@@ -60,9 +66,26 @@ export function listRoles(statement: RoleList, context: RoleContext): RoleRows |
         ]),
       )
     }
+    case "listSuperusers":
+      return listSuperusers(context)
     case "listPermissions":
       return listPermissions(statement, context)
   }
+}
+
+export function isRoleList(statement: RoleStatement): statement is RoleList {
+  return ["listRoles", "listUsers", "listSuperusers", "listPermissions"].includes(statement.kind)
+}
+
+/** Includes the roles that have been granted a superuser role. */
+function listSuperusers({ user, roles, hasPermissions }: RoleContext): RoleRows {
+  if (hasPermissions && !user.may("DESCRIBE", ALL_ROLES))
+    throw unauthorized("You are not authorized to view superuser details")
+  const superusers = roles.roles.filter(({ name }) => rolesOf(roles, name).some(({ isSuperuser }) => isSuperuser))
+  return encodedRows(
+    SUPERUSERS,
+    superusers.map(({ name }) => [name]),
+  )
 }
 
 function dataCentersText({ canLogin, dataCenters }: RoleDescriptor): string {

@@ -14,6 +14,7 @@ import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
 import { fieldIndex } from "../values/field-index.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
@@ -138,7 +139,13 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     if (owner !== null && found.length > 0) context.variables.addUserFunction(owner.name, name.name)
     return found
   }
-  return { table: context.tokenTable ?? context.table, receiver, userFunctions, view: viewUse(context) }
+  return {
+    table: context.tokenTable ?? context.table,
+    receiver,
+    userFunctions,
+    view: viewUse(context),
+    dialect: dialectOf(context.functions),
+  }
 }
 
 function viewUse({ functions, table, tokenTable, allowsSql }: TermContext): FunctionSite["view"] {

@@ -42,8 +42,9 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
   if (timestamp !== null) {
     if (isConditional) throw new InvalidRequestError("Cannot provide custom timestamp for conditional BATCH")
     if (type === "COUNTER") throw new InvalidRequestError("Cannot provide custom timestamp for counter BATCH")
+    const location = statement.timestampLocation === undefined ? "" : `: ${statement.timestampLocation}`
     if (plans.some(({ definition }) => definition.attributes.hasTimestamp))
-      throw new InvalidRequestError("Timestamp must be set either on BATCH or individual statements")
+      throw new InvalidRequestError(`Timestamp must be set either on BATCH or individual statements${location}`)
     if (plans.some(({ table }) => isCounterTable(table)))
       throw new InvalidRequestError("Cannot provide custom timestamp for a BATCH containing counters")
   }

@@ -5,8 +5,10 @@ import type { NetworkRules } from "../../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
 import { DEFAULT_LIVE_QUERY_LIMITS } from "../../coordinator/subscriptions/live-queries.ts"
 import { type EncryptionSettings, encryptionSettings, readSecret } from "./encryption-settings.ts"
+import { parsePasswordPolicy, parseRoleNamePolicy } from "./credential-policies.ts"
+import type { CredentialPolicies } from "../../cql/roles/generated-credentials.ts"
 
-export interface SecuritySettings extends NetworkRules {
+export interface SecuritySettings extends NetworkRules, CredentialPolicies {
   /** True with PasswordAuthenticator. If false, clients do not log in and have all permissions. */
   readonly hasLogins: boolean
   /** True with CassandraAuthorizer. */
@@ -78,6 +80,8 @@ export interface SecurityOptions {
   readonly authenticator: string
   readonly authorizer: string
   readonly defaultSuperuser: boolean
+  readonly passwordPolicy?: string
+  readonly roleNamePolicy?: string
   readonly clientEncryptionOptions?: string
   readonly serverEncryptionOptions?: string
   readonly clusterSecretFile?: string
@@ -149,6 +153,14 @@ function addAccessOptions(command: Command): void {
     .option(
       "--server-encryption-options <settings>",
       "TLS between nodes: {internode_encryption: all, keystore: node.pem, truststore: ca.pem}",
+    )
+    .option(
+      "--password-policy <settings>",
+      "enables GENERATED PASSWORD: {generator_class_name: CassandraPasswordGenerator}",
+    )
+    .option(
+      "--role-name-policy <settings>",
+      "enables CREATE GENERATED ROLE: {generator_class_name: UUIDRoleNameGenerator}",
     )
     .option("--cluster-secret-file <file>", "file with a secret that every node of the cluster must know")
     .option("--admin-token-file <file>", "file with the token that the admin port requires")
@@ -224,6 +236,8 @@ export function securitySettings(
     hasLogins,
     hasPermissions,
     superuserPassword: defaultSuperuser ? "cassandra" : given === "" ? null : given,
+    passwordPolicy: options.passwordPolicy === undefined ? undefined : parsePasswordPolicy(options.passwordPolicy),
+    roleNamePolicy: options.roleNamePolicy === undefined ? undefined : parseRoleNamePolicy(options.roleNamePolicy),
     clientEncryption: encryptionSettings("client", options.clientEncryptionOptions),
     serverEncryption: encryptionSettings("server", options.serverEncryptionOptions),
     clusterSecret: options.clusterSecretFile === undefined ? null : readSecret(options.clusterSecretFile),

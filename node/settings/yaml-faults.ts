@@ -17,7 +17,7 @@ const PROTECTIONS = `listen_interface rpc_interface start_native_transport inter
   transparent_data_encryption_options user_info_encryption system_info_encryption partition_denylist_enabled
   crypto_provider enable_user_defined_functions enable_scripted_user_defined_functions
   scripted_user_defined_functions_enabled native_transport_allow_older_protocols
-  native_transport_max_concurrent_requests_in_bytes audit`.split(/\s+/)
+  native_transport_max_concurrent_requests_in_bytes audit password_policy role_name_policy`.split(/\s+/)
 
 /** The beginnings of the other names that earlier releases ignored. */
 const OTHERS = `role_manager traverse_auth_from_root partitioner replace_ vector_cache_size stream_

@@ -5,6 +5,7 @@ import { chosenCategories } from "../../coordinator/statements/audit.ts"
 import { encryptionSettings, encryptionWarnings, isEncrypted } from "./encryption-settings.ts"
 import { type Context, type Convert, count, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
 import { booleanOf, classOf, isOn, listOf, sectionOf, textOf } from "./yaml-values.ts"
+import { parsePasswordPolicy, parseRoleNamePolicy } from "./credential-policies.ts"
 
 const LIMIT_RANGE = [1, 999_999_999] as const
 const DEFAULT_REQUESTS_PER_SECOND = "1000000"
@@ -14,6 +15,8 @@ const ACCESS: Readonly<Record<string, Convert>> = {
   authorizer: oneClassOf(["AllowAllAuthorizer", "CassandraAuthorizer"], "--authorizer"),
   network_authorizer: oneClassOf(["AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"], "--network-authorizer"),
   cidr_authorizer: cidrAuthorizer,
+  password_policy: policy("--password-policy", parsePasswordPolicy),
+  role_name_policy: policy("--role-name-policy", parseRoleNamePolicy),
   role_manager: oneClassOf(["CassandraRoleManager"]),
   internode_authenticator: oneClassOf(["AllowAllInternodeAuthenticator"]),
   start_native_transport: (value, { setting }) => {
@@ -88,6 +91,14 @@ function oneClassOf(supported: readonly string[], option?: string, readParameter
     const unread = Object.keys(parameters).filter((key) => !readParameters.includes(key))
     if (unread.length > 0) warn(`${setting}: ignoring the parameters ${unread.join(", ")}`)
     return option === undefined ? [] : [option, name]
+  }
+}
+
+function policy(option: string, check: (text: string) => unknown): Convert {
+  return (value) => {
+    const text = JSON.stringify(value)
+    check(text)
+    return [option, text]
   }
 }
 

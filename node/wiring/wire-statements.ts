@@ -84,6 +84,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
             hashPassword: logins.hashPassword,
             dataCenter: config.dataCenter,
             network: security,
+            policies: security,
           },
         }),
   })

@@ -1,0 +1,106 @@
+// Parses BEGIN TRANSACTION [LET ...;]... [SELECT ...;] [IF ... THEN] [write;]... [END IF] COMMIT TRANSACTION.
+import type { ModificationStatement, SelectStatement, Selector } from "./ast-dml.ts"
+import type { TransactionPart, TransactionStatement } from "./ast-transactions.ts"
+import { parseModification } from "./parse-modifications.ts"
+import { isReference, parseReference } from "./parse-references.ts"
+import { parseWhere } from "./parse-relations.ts"
+import { parseSelect } from "./parse-select.ts"
+import { parseSelectable } from "./parse-selectables.ts"
+import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
+import { parseTableName } from "./parse-types.ts"
+import { isUnreservedKeyword } from "./reserved-words.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
+
+const COMPARISONS = ["=", "<", "<=", ">", ">=", "!="]
+
+/** Parses the rest of a statement after BEGIN TRANSACTION. */
+export function parseTransaction(stream: TokenStream): TransactionStatement {
+  const references: string[] = []
+  stream.references = references
+  const lets: TransactionPart<SelectStatement>[] = []
+  while (stream.takeWord("let")) lets.push(parseLet(stream))
+  const select = stream.isWord("select") ? parseResult(stream) : null
+  const isConditional = stream.takeWord("if")
+  if (isConditional) {
+    do parseCondition(stream)
+    while (stream.takeWord("and"))
+    stream.expectWord("then")
+  }
+  const writes: TransactionPart<ModificationStatement>[] = []
+  while (["insert", "update", "delete"].some((word) => stream.isWord(word))) {
+    writes.push({ offset: stream.offset, statement: parseModification(stream) })
+    if (!stream.takeSymbol(";")) throw stream.noAlternative()
+  }
+  parseEnd(stream, isConditional)
+  return { kind: "transaction", source: stream.source, lets, select, writes, references }
+}
+
+function parseLet(stream: TokenStream): TransactionPart<SelectStatement> {
+  if (stream.kind() !== TOKEN.word || !stream.isIdentifier() || isUnreservedKeyword(stream.text(), stream.dialect))
+    throw stream.mismatch("IDENT")
+  stream.next()
+  stream.expectSymbol("=")
+  stream.expectSymbol("(")
+  const { offset } = stream
+  stream.expectWord("select")
+  const selectors = stream.takeSymbol("*") ? null : stream.list(parseUnaliased)
+  stream.expectWord("from")
+  const table = parseTableName(stream)
+  stream.expectWord("where")
+  const where = parseWhere(stream)
+  const limit = stream.takeWord("limit") ? parseIntegerOrMarker(stream) : null
+  stream.expectSymbol(")")
+  stream.expectSymbol(";")
+  const absent = {
+    json: false,
+    distinct: false,
+    groupBy: [],
+    orderBy: [],
+    perPartitionLimit: null,
+    allowFiltering: false,
+  }
+  return { offset, statement: { kind: "select", selectors, table, where, limit, ...absent } }
+}
+
+function parseUnaliased(stream: TokenStream): Selector {
+  const start = stream.at
+  return { selectable: parseSelectable(stream), alias: null, text: stream.sourceSince(start) }
+}
+
+function parseResult(stream: TokenStream): TransactionStatement["select"] {
+  const { offset } = stream
+  stream.expectWord("select")
+  const select = hasFrom(stream) ? { offset, statement: parseSelect(stream) } : "references"
+  if (select === "references") stream.list(parseReference)
+  stream.expectSymbol(";")
+  return select
+}
+
+function hasFrom(stream: TokenStream): boolean {
+  for (let ahead = 0; stream.kind(ahead) !== TOKEN.end && !stream.isSymbol(";", ahead); ahead++)
+    if (stream.isWord("from", ahead)) return true
+  return false
+}
+
+/** A condition tests a reference for null, or compares it with a term on either side. */
+function parseCondition(stream: TokenStream): void {
+  const start = stream.at
+  const startsWithReference = isReference(stream)
+  const [parseLeft, parseRight] = startsWithReference ? [parseReference, parseTerm] : [parseTerm, parseReference]
+  parseLeft(stream)
+  if (startsWithReference && stream.takeWord("is")) {
+    stream.takeWord("not")
+    stream.expectWord("null")
+  } else if (COMPARISONS.some((symbol) => stream.takeSymbol(symbol))) parseRight(stream)
+  else throw stream.noAlternative(start)
+}
+
+function parseEnd(stream: TokenStream, isConditional: boolean): void {
+  if (!stream.isWord("end") && !stream.isWord("commit")) throw stream.noAlternative()
+  if (stream.isWord("end") !== isConditional)
+    throw stream.failedPredicate("batchTxnStatement", `${isConditional ? "!" : ""}isTxnConditional`, 0)
+  if (stream.takeWord("end")) stream.expectWord("if")
+  stream.expectWord("commit")
+  stream.expectWord("transaction")
+}
