@@ -63,6 +63,7 @@ export type ConditionTarget =
   | { readonly kind: "field"; readonly field: string }
 
 export type Condition =
+  | { readonly kind: "like"; readonly column: string; readonly target: ConditionTarget; readonly value: Term }
   | {
       readonly kind: "comparison"
       readonly column: string

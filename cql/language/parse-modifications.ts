@@ -19,7 +19,7 @@ import { parseConditions, parseWhere } from "./parse-relations.ts"
 import { parseIntegerOrMarker, parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { parseUsingTimeout, takeTimeoutWord } from "./parse-request-clauses.ts"
+import { parseTimeout, parseUsingTimeout, takeTimeoutWord } from "./parse-request-clauses.ts"
 import type { Term } from "./ast-terms.ts"
 import { parseWrittenValue } from "./parse-references.ts"
 import { statementLocation } from "./syntax-error.ts"
@@ -77,7 +77,7 @@ function parseUsing(stream: TokenStream, hasTtl: boolean = true): UsingClause {
   if (stream.takeWord("using")) {
     do {
       if (stream.takeWord("timestamp")) timestamp = parseIntegerOrMarker(stream)
-      else if (takeTimeoutWord(stream)) timeout = parseTerm(stream)
+      else if (takeTimeoutWord(stream)) timeout = parseTimeout(stream)
       else if (hasTtl && stream.takeWord("ttl")) timeToLive = parseIntegerOrMarker(stream)
       else throw stream.noAlternative()
     } while (stream.takeWord("and"))

@@ -131,6 +131,8 @@ function parseCondition(stream: TokenStream): Condition {
   const column = stream.identifier()
   const target = parseTarget(stream)
   if (stream.takeWord("in")) return { kind: "in", column, target, values: parseInValues(stream, parseTerm) }
+  if (stream.dialect.hasLikeConditions && stream.takeWord("like"))
+    return { kind: "like", column, target, value: parseTerm(stream) }
   // CONTAINS applies only to a whole column, not to an element or a field.
   if (target.kind === "column" && stream.takeWord("contains"))
     return { kind: "contains", column, target, key: stream.takeWord("key"), value: parseTerm(stream) }

@@ -89,7 +89,7 @@ export function parseTableName(stream: TokenStream): TableName {
   const table = parseQualifiedName(stream, "table")
   const follows =
     stream.kind() === TOKEN.word
-      ? WORDS_AFTER_TABLES.has(stream.text())
+      ? WORDS_AFTER_TABLES.has(stream.text()) || (stream.dialect.hasBypassCache && stream.isWord("bypass"))
       : stream.kind() === TOKEN.end || stream.isSymbol("(") || stream.isSymbol(";")
   if (!follows && table.keyspace === null) throw stream.noAlternative(stream.at - 1)
   return table

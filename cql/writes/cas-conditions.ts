@@ -20,6 +20,7 @@ import { referencesDuration } from "../values/types.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoReceiver } from "../terms/term.ts"
 import { findColumn, isKeyColumn } from "./write-table.ts"
 import { fieldIndex } from "../values/field-index.ts"
+import { checkLikeOperand, likeTest } from "./like-condition.ts"
 
 type RowTest = (row: ExistingRow | null) => boolean
 
@@ -84,6 +85,7 @@ export function onlyStaticConditions(conditions: Conditions | null): boolean {
 function compileCondition(condition: Condition, table: TableSchema, context: TermContext): ColumnCondition {
   const column = findColumn(table, condition.column)
   if (isCounterColumn(column)) throw new InvalidRequestError("Conditions on counters are not supported")
+  if (condition.kind === "like") return compileLike(condition, column, table, context)
   const operator: Operator =
     condition.kind === "comparison"
       ? condition.operator
@@ -100,8 +102,7 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
     condition.kind === "in"
       ? compileInValues(condition.values, column, receiver, context)
       : compileValue(condition.value, receiver, context)
-  if (isKeyColumn(column))
-    throw new InvalidRequestError(`PRIMARY KEY column '${column.name}' cannot have IF conditions`)
+  refuseKeyColumn(column)
   const bind = (values: BoundValues): RowTest => {
     const valueOf = source.bind(values)
     const wanted = operands(values)
@@ -110,6 +111,29 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
       const value = valueOf(row)
       return wanted.some((operand) => holds(operator === "IN" ? "=" : operator, source.type, value, operand))
     }
+  }
+  return { column, bind }
+}
+
+function refuseKeyColumn(column: ColumnSchema): void {
+  if (isKeyColumn(column))
+    throw new InvalidRequestError(`PRIMARY KEY column '${column.name}' cannot have IF conditions`)
+}
+
+function compileLike(
+  condition: Extract<Condition, { kind: "like" }>,
+  column: ColumnSchema,
+  table: TableSchema,
+  context: TermContext,
+): ColumnCondition {
+  refuseKeyColumn(column)
+  const source = compileSource(condition, column, table, context)
+  checkLikeOperand(source.receiver.name, source.type)
+  const pattern = compileValue(condition.value, source.receiver, context)
+  const bind = (values: BoundValues): RowTest => {
+    const valueOf = source.bind(values)
+    const matches = likeTest(pattern(values)[0] ?? null)
+    return (row) => matches(valueOf(row))
   }
   return { column, bind }
 }
