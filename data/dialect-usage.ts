@@ -1,0 +1,59 @@
+// Lists the uses of dialect features in a schema, so that a node of another dialect can refuse it by name.
+//
+// Everything that a dialect stores in the schema has a finder here. A finder looks at one kind of object, and returns
+// what that object uses, or null.
+import type { DialectPredicate } from "./dialect.ts"
+import type {
+  ColumnDescriptor,
+  IndexDescriptor,
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+  TypeDescriptor,
+} from "./schema.ts"
+
+export interface DialectUse {
+  /** The predicate that must hold in a dialect that opens the schema. */
+  readonly predicate: DialectPredicate
+  /** The feature, as it follows "has": `a constraint`. */
+  readonly what: string
+  /** The object with its kind: `column shop.orders.total`. */
+  readonly object: string
+}
+
+interface Finder {
+  readonly predicate: DialectPredicate
+  readonly keyspace?: (keyspace: KeyspaceDescriptor) => string | null
+  readonly type?: (type: TypeDescriptor) => string | null
+  /** Called for tables and views. */
+  readonly table?: (table: TableDescriptor) => string | null
+  readonly column?: (column: ColumnDescriptor) => string | null
+  readonly index?: (index: IndexDescriptor) => string | null
+}
+
+const FINDERS: readonly Finder[] = [
+  // Constraints
+  // Comments, security labels and Cassandra 6's options
+  // ScyllaDB's indexes and options
+]
+
+/** Returns every use of a dialect feature in the schema. */
+export function dialectUses(schema: Pick<SchemaDescriptor, "keyspaces">): DialectUse[] {
+  return schema.keyspaces.flatMap((keyspace) => FINDERS.flatMap((finder) => usesIn(keyspace, finder)))
+}
+
+function usesIn(keyspace: KeyspaceDescriptor, finder: Finder): DialectUse[] {
+  const uses: DialectUse[] = []
+  const add = (what: string | null | undefined, kind: string, ...path: string[]): void => {
+    if (typeof what !== "string") return
+    uses.push({ predicate: finder.predicate, what, object: `${kind} ${[keyspace.name, ...path].join(".")}` })
+  }
+  add(finder.keyspace?.(keyspace), "keyspace")
+  for (const type of keyspace.types) add(finder.type?.(type), "type", type.name)
+  for (const table of keyspace.tables) {
+    add(finder.table?.(table), table.view === null ? "table" : "view", table.name)
+    for (const column of table.columns) add(finder.column?.(column), "column", table.name, column.name)
+    for (const index of table.indexes ?? []) add(finder.index?.(index), "index", index.name)
+  }
+  return uses
+}
