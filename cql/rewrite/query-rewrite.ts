@@ -23,7 +23,8 @@ import type { CompileContext } from "../terms/term.ts"
 import { columnNode, selectorOf, usesSql } from "../select/expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
-import { callsToken, isSafeRewrite } from "./rewrite-safety.ts"
+import { callsLength, callsToken, isSafeRewrite } from "./rewrite-safety.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 /**
  * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
@@ -47,6 +48,8 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   const table = findTable(statement.table, context)
   const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
   if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
+  if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))
+    return compileSelect(statement, context)
   const basePlanOrError = tryCompile(statement, context)
   // If the base table rejects the query, compile a relaxed form of it to determine the bind variables and result
   // columns.

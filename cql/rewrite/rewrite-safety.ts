@@ -11,6 +11,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
 import { nodesIn } from "../select/expression-tree.ts"
 import { type Query, isEquality } from "./query-on-view.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
 
 /** The types whose values are always short enough for a key. */
 const SHORT_TYPES: ReadonlySet<string> = new Set([
@@ -53,6 +54,12 @@ export function callsToken({ selectors, where, limit }: Query): boolean {
   // `nodesIn` walks any syntax tree, so it also finds function calls in relations and in LIMIT.
   const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
   return nodes.some((node) => node.kind === "function" && node.name.name === "token")
+}
+
+/** On a table length() counts UTF-16 code units, so the code points that a view has counted cannot replace it. */
+export function callsLength(select: SelectStatement): boolean {
+  const nodes = [select.selectors, select.groupBy].flatMap((clause) => nodesIn(clause as unknown as Selectable))
+  return nodes.some((node) => node.kind === "function" && node.name.name === "length")
 }
 
 /** Whether the view returns named partitions, and the rows of each partition, in the table's order. */

@@ -14,7 +14,8 @@ import type { BoundValues } from "../request.ts"
 import { type Assignable } from "../values/literals.ts"
 import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
-import { testAssignment } from "./test-assignment.ts"
+import { testAssignment, viewUse } from "./test-assignment.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 export type CompositeTerm = ListNode<Term> | SetNode<Term> | MapNode<Term> | UserTypeNode<Term> | TupleNode<Term>
 /** The type of `compileTerm`, which is passed as a parameter to avoid an import cycle. */
@@ -80,11 +81,16 @@ function check(test: Assignable, message: () => string): void {
 }
 
 /** Evaluates the elements. Throws if one is null or unset. */
-function elementValues(parts: readonly CompiledTerm[], values: BoundValues, whole = "collections"): Buffer[] {
+function elementValues(
+  parts: readonly CompiledTerm[],
+  values: BoundValues,
+  whole = "collections",
+  unset = "unset value",
+): Buffer[] {
   return parts.map((part) => {
     const value = part.value(values)
     if (value === null) throw new InvalidRequestError(`null is not supported inside ${whole}`)
-    if (value === UNSET) throw new InvalidRequestError(`unset value is not supported inside ${whole}`)
+    if (value === UNSET) throw new InvalidRequestError(`${unset} is not supported inside ${whole}`)
     return value
   })
 }
@@ -142,7 +148,10 @@ function compileVector(
     )
     return compile(element, part, context)
   })
-  return composite(receiver, parts, (values) => packVector(type.element, elementValues(parts, values, "vectors")))
+  const unset = dialectOf(context.functions).hasRewordedTermErrors ? "null" : "unset value"
+  return composite(receiver, parts, (values) =>
+    packVector(type.element, elementValues(parts, values, "vectors", unset)),
+  )
 }
 
 function compileMap(
@@ -236,6 +245,15 @@ function compileTuple(
     )
     return compile(element, pseudoReceiver(receiver, `${receiver.name}[${index}]`, elementType), context)
   })
+  const mayBeShort =
+    !dialectOf(context.functions).requiresWholeTuples ||
+    receiver.name.includes("[selection]") ||
+    viewUse(context) !== undefined
+  if (parts.length < type.elements.length && !mayBeShort) {
+    throw new InvalidRequestError(
+      `Expected ${type.elements.length} elements in value for tuple ${receiver.name}, but got ${parts.length}: ${termText(term)}`,
+    )
+  }
   return composite(receiver, parts, (values) => {
     const fields = parts.map((part, index) => {
       const value = part.value(values)

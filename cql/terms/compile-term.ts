@@ -20,6 +20,8 @@ import { functionArguments, functionSite, resolveTypeNode, testAssignment } from
 import { termText } from "./term-text.ts"
 import { encodeTupleConstant, valueOfText } from "../values/text-values.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { boundValueError } from "./value-errors.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -81,6 +83,7 @@ function compileConstant(constant: Constant, receiver: ColumnSpecification, cont
 
 function compileMarker(marker: BindMarker, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
   const index = context.variables.add(marker, receiver)
+  const dialect = dialectOf(context.functions)
   const operations = operationsOf(receiver.type)
   const form = canonicalFormOf(receiver.type, context.table?.descriptor.keepsVectors)
   const value = (values: BoundValues): TermValue => {
@@ -89,7 +92,7 @@ function compileMarker(marker: BindMarker, receiver: ColumnSpecification, contex
     if (length < 0) return length === -1 ? null : UNSET
     const from = values.offsets[index] as number
     const problem = operations.validate(values.buffer, from, from + length)
-    if (problem !== null) throw new InvalidRequestError(problem)
+    if (problem !== null) throw boundValueError(problem, receiver.type, dialect)
     const bytes = values.buffer.subarray(from, from + length)
     return form === null ? bytes : form(bytes)
   }

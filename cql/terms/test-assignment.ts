@@ -148,7 +148,7 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
   }
 }
 
-function viewUse({ functions, table, tokenTable, allowsSql }: TermContext): FunctionSite["view"] {
+export function viewUse({ functions, table, tokenTable, allowsSql }: TermContext): FunctionSite["view"] {
   if (functions.isViewDefinition === true) return "definition"
   const isOnView = allowsSql === true || ((tokenTable ?? table)?.view ?? null) !== null
   return isOnView && functions.hasViewExtensions === true ? "query" : undefined

@@ -12,7 +12,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { type ToCanonicalForm, canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
 import type { TypeOperations } from "../../data/types/operations.ts"
-import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
+import { EmptyKeyError } from "../errors.ts"
 import type { EncodeContext } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "./compact.ts"
@@ -29,6 +29,7 @@ interface Source {
 
 /** A bound variable, with the functions that validate it for its type. */
 interface Check {
+  readonly value: CompiledTerm["value"]
   readonly marker: number
   readonly operations: TypeOperations
   /** Converts a value to its canonical form. It is null if every valid value of the type is already canonical. */
@@ -82,7 +83,8 @@ export class SimpleWrite {
     const terms = [...key, ...clustering, ...operations.map(({ simple }) => simple as CompiledTerm)]
     this.#checks = terms
       .filter(({ marker }) => marker >= 0)
-      .map(({ marker, receiver: { type } }) => ({
+      .map(({ marker, value, receiver: { type } }) => ({
+        value,
         marker,
         operations: operationsOf(type),
         form: canonicalFormOf(type, table.descriptor.keepsVectors),
@@ -124,7 +126,11 @@ export class SimpleWrite {
       if (length < 0) return false
       const from = offsets[check.marker] as number
       const problem = check.operations.validate(buffer, from, from + length)
-      if (problem !== null) throw new InvalidRequestError(problem)
+      // Evaluating an invalid marker throws its error, in the wording of the dialect.
+      if (problem !== null) {
+        check.value(values)
+        return false
+      }
       if (check.form !== null && !isCanonical(check.form, buffer.subarray(from, from + length))) return false
     }
     return true

@@ -14,6 +14,8 @@ export function clientsRows(source: SystemSource): SystemRow[] {
     return {
       address,
       port,
+      authentication_metadata: new Map(),
+      authentication_mode: (client.role ?? null) === null ? "Unauthenticated" : "Password",
       connection_stage: "READY",
       driver_name: client.driverName,
       driver_version: client.driverVersion,

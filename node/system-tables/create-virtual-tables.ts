@@ -52,6 +52,7 @@ import { distributionRows, latencyRows } from "./latency-rows.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
 import type { NodeActivity, SystemSource } from "./system-source.ts"
 import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-rows.ts"
+import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
 
 type NodeRows = (source: SystemSource) => SystemRow[]
 
@@ -66,6 +67,9 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.clients": clientsRows,
   "system_views.disk_usage": (source) => diskUsageRows(source, allKeyspaces(source)),
   "system_views.gossip_info": gossipRows,
+  "system_views.local": localMemberRows,
+  "system_views.peers": peerMemberRows,
+  "system_views.cluster_metadata_directory": directoryRows,
   "system_views.settings": settingsRows,
   "system_views.sstable_tasks": (source) => sstableTasksRows(source, allKeyspaces(source)),
   "system_views.batch_metrics": (source) => ofActivity(source, batchMetricsRows),

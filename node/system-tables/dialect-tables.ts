@@ -4,6 +4,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Dialect, DialectPredicate } from "../../data/dialect.ts"
 import type { ColumnDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { NODE_ADDITIONS } from "./cassandra-6-tables.ts"
 
 type Columns = Readonly<Record<string, CqlType>>
 
@@ -15,7 +16,7 @@ export interface SystemAdditions {
   readonly columns?: Readonly<Record<string, Columns>>
 }
 
-const ADDITIONS: readonly SystemAdditions[] = []
+const ADDITIONS: readonly SystemAdditions[] = [NODE_ADDITIONS]
 
 /** Returns the tables of a system keyspace in `dialect`, given those of the default dialect. */
 export function tablesInDialect(

@@ -73,6 +73,8 @@ function poolRow(name: string, { active, limit, pending, completed }: PoolStats)
     blocked_tasks: 0n,
     blocked_tasks_all_time: 0n,
     completed_tasks: BigInt(completed),
+    core_pool_size: limit,
+    max_pool_size: limit,
     pending_tasks: pending,
   }
 }
@@ -101,6 +103,7 @@ export function pendingHintsRows({ hints }: NodeActivity, source: SystemSource):
       dc: peer.dataCenter,
       rack: peer.rack,
       files,
+      total_size: BigInt(hints.pendingBytes(node)),
       oldest: BigInt(Math.floor(oldestMicros / 1000)),
       newest: BigInt(Math.floor(newestMicros / 1000)),
       status: source.liveness.isAlive(node) ? "UP" : "DOWN",

@@ -33,7 +33,7 @@ export interface ClientConnection extends Omit<ClientState, "keyspace"> {
 export interface NodeActivity {
   readonly storage: Pick<StoreOperations, "listSnapshots" | "trueSize" | "cacheStats" | "sstableStats">
   readonly jobs: Pick<RealJobs, "stats">
-  readonly hints: Pick<Hints, "pendingFiles" | "refused">
+  readonly hints: Pick<Hints, "pendingFiles" | "pendingBytes" | "refused">
   readonly network: Pick<WsNetwork, "linkStats">
   readonly views: Pick<ViewManager, "pendingByView">
   readonly waiting: Pick<WaitingRequests, "droppedByVerb" | "droppedOf">

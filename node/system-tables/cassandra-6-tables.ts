@@ -1,0 +1,87 @@
+// The tables and columns that Cassandra 6 adds to system_views to describe nodes and clients.
+import { type SystemTableDefinition, systemTable } from "./system-table.ts"
+import { BIGINT, INET, INT, TEXT, UUID, frozenList, frozenMap, frozenSet } from "./system-types.ts"
+
+const TABLES: readonly SystemTableDefinition[] = [
+  {
+    id: 650,
+    name: "local",
+    options: { comment: "Information about local node" },
+    partitionKey: { local: TEXT },
+    regular: {
+      bootstrapped: TEXT,
+      broadcast_address: INET,
+      broadcast_port: INT,
+      cluster_name: TEXT,
+      cql_version: TEXT,
+      datacenter: TEXT,
+      gossip_generation: INT,
+      host_id: UUID,
+      listen_address: INET,
+      listen_port: INT,
+      native_address: INET,
+      native_port: INT,
+      native_protocol_version: TEXT,
+      partitioner: TEXT,
+      rack: TEXT,
+      release_version: TEXT,
+      schema_version: UUID,
+      state: TEXT,
+      status: TEXT,
+      tokens: frozenSet(TEXT),
+    },
+  },
+  {
+    id: 651,
+    name: "peers",
+    options: { comment: "Peers" },
+    partitionKey: { peer: INET },
+    clustering: { peer_port: INT },
+    regular: {
+      data_center: TEXT,
+      host_id: UUID,
+      native_address: INET,
+      native_port: INT,
+      preferred_ip: INET,
+      preferred_port: INT,
+      rack: TEXT,
+      release_version: TEXT,
+      schema_version: UUID,
+      state: TEXT,
+      tokens: frozenSet(TEXT),
+    },
+  },
+  {
+    id: 652,
+    name: "cluster_metadata_directory",
+    options: { comment: "cluster metadata directory" },
+    partitionKey: { node_id: INT },
+    regular: {
+      broadcast_address: INET,
+      broadcast_port: INT,
+      cassandra_version: TEXT,
+      dc: TEXT,
+      host_id: UUID,
+      local_address: INET,
+      local_port: INT,
+      multi_step_operation: frozenMap(TEXT, TEXT),
+      native_address: INET,
+      native_port: INT,
+      rack: TEXT,
+      serialization_version: INT,
+      state: TEXT,
+      tokens: frozenList(TEXT),
+    },
+  },
+]
+
+export const NODE_ADDITIONS = {
+  predicate: "reportsCassandra6",
+  tables: TABLES.map((table) => systemTable("system_views", table)),
+  columns: {
+    "system_views.clients": { authentication_metadata: frozenMap(TEXT, TEXT), authentication_mode: TEXT },
+    "system_views.pending_hints": { corrupted_files: INT, total_corrupted_files_size: BIGINT, total_size: BIGINT },
+    "system_views.sstable_tasks": { total_compressed: BIGINT },
+    "system_views.thread_pools": { core_pool_size: INT, max_pool_size: INT, max_tasks_queued: INT },
+  },
+} as const
