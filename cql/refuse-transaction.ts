@@ -1,15 +1,12 @@
 // Rejects a transaction as Cassandra does while Accord is disabled. No table can be transactional then, so the first
 // statement of the transaction fails as soon as it has been validated.
 import { InvalidRequestError } from "./errors.ts"
-import type { Assignment, ModificationStatement } from "./language/ast-dml.ts"
 import type { TransactionStatement } from "./language/ast-transactions.ts"
 import { statementLocation } from "./language/syntax-error.ts"
 import { compileSelect } from "./select/select.ts"
-import { findTable } from "./terms/find-table.ts"
 import type { CompileContext } from "./terms/term.ts"
-import { numericName } from "./values/numbers.ts"
-import { typeName } from "../data/types/type-name.ts"
 import { compileModification } from "./writes/batch.ts"
+import { compileUpdate } from "./writes/update.ts"
 
 export function refuseTransaction(transaction: TransactionStatement, context: CompileContext): never {
   const { source, lets, select, writes, references } = transaction
@@ -25,21 +22,7 @@ export function refuseTransaction(transaction: TransactionStatement, context: Co
     if (statement.orderBy.length > 0) throw rejection("No ORDER BY clause allowed within a transaction")
     if (statement.groupBy.length > 0) throw rejection("No GROUP BY clause allowed within a transaction")
     compileSelect(statement, context)
-  } else compileModification(withoutIncrements(statement, context), context)
+  } else if (statement.kind === "update") compileUpdate(statement, context, true)
+  else compileModification(statement, context)
   throw rejection("Accord transactions are disabled on table (See transactional_mode in table options)")
-}
-
-/** A transaction may increment any number, not only a counter. Such an operand is validated like an assigned value. */
-function withoutIncrements(statement: ModificationStatement, context: CompileContext): ModificationStatement {
-  if (statement.kind !== "update") return statement
-  const { regulars, statics } = findTable(statement.table, context)
-  const numbers = [...regulars, ...statics].filter(
-    ({ type }) => numericName(type) !== null && typeName(type) !== "counter",
-  )
-  const assignments = statement.assignments.map((each): Assignment =>
-    (each.kind === "add" || each.kind === "subtract") && numbers.some(({ name }) => name === each.column)
-      ? { ...each, kind: "set" }
-      : each,
-  )
-  return { ...statement, assignments }
 }

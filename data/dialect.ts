@@ -47,6 +47,8 @@ const PREDICATES = {
   hasLengthAndFormatFunctions: CASSANDRA_6,
   /** Words such as LET and COMMENT are unreserved keywords, and therefore valid as the value of a property. */
   hasCassandra6Keywords: CASSANDRA_6,
+  /** An update with IF can add to a number or append to a text: `SET n = n + 1`. */
+  hasConditionalIncrements: CASSANDRA_6,
   /** A tuple literal must have all the components of its type. */
   requiresWholeTuples: CASSANDRA_6,
   /** `LIST SUPERUSERS`. */

@@ -20,7 +20,7 @@ function driver(username: string, password: string): Client {
 beforeAll(async () => {
   await installPython()
   const nodeArguments = [
-    ["--dialect", "cassandra-6", "--activity-log-size", "100"],
+    ["--dialect", "cassandra-6", "--activity-log", "100"],
     ["--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer", "--default-superuser"],
     ["--password-policy", "{generator_class_name: CassandraPasswordGenerator, length_warn: 20, digit_warn: 12}"],
     ["--role-name-policy", "{generator_class_name: UUIDRoleNameGenerator}"],

@@ -183,9 +183,8 @@ export function resolveFunction(
   const userDefined = isInDefinition(name, site) && !FUNCTIONS.has(name.name) ? [] : (site.userFunctions?.(name) ?? [])
   const added =
     userDefined.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
-  const overloads = isFunctionName(name)
-    ? FUNCTIONS.get(name.name)
-    : (added ?? dialectOverloads(name, site, userDefined.length > 0))
+  const ofDialect = dialectOverloads(name, site, userDefined.length > 0)
+  const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : (added ?? ofDialect)
   if (overloads === undefined && userDefined.length === 0) return null
   const candidates: CqlFunction[] = []
   for (const overload of overloads ?? []) {
@@ -203,7 +202,9 @@ export function resolveFunction(
     checkArguments(only, args)
     return only
   }
-  return choose(printed, candidates, args, site)
+  if (ofDialect === undefined) return choose(printed, candidates, args, site)
+  // A user-defined function keeps its calls when a dialect adds its name. The caller checks the result's type.
+  return choose(printed, [...new Set([...userDefined, ...candidates])], args, { ...site, receiver: null })
 }
 
 function choose(

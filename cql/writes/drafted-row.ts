@@ -142,7 +142,9 @@ function firstNotBefore(list: readonly Cell[], cell: Cell): number {
 }
 
 function compareByPath(a: Cell, b: Cell): number {
-  const x = a.path as Uint8Array
+  // An incremented column is tracked as a list of one cell, which has no path.
+  if (a.path === null) return 0
+  const x = a.path
   const y = b.path as Uint8Array
   return comparePaths(x, 0, x.length, y, 0, y.length)
 }

@@ -10,15 +10,22 @@ import { compileAssignment } from "./write-operations.ts"
 import { ModificationPlan } from "./write-plan.ts"
 import { findColumn, findWritableTable, isKeyColumn } from "./write-table.ts"
 import { type WriteTarget, compileWriteWhere, namesRows, restrictedColumns } from "./write-where.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { Increments } from "./increments.ts"
 
-export function compileUpdate(statement: UpdateStatement, compileContext: CompileContext): ModificationPlan {
+export function compileUpdate(
+  statement: UpdateStatement,
+  compileContext: CompileContext,
+  readsRow: boolean = statement.ifExists || statement.conditions.length > 0,
+): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
   const context: TermContext = { ...compileContext, table }
   const attributes = new WriteAttributes(statement.using, table, context)
+  const increments = readsRow && dialectOf(context.functions).hasConditionalIncrements ? new Increments() : null
   const operations = statement.assignments.map((assignment) => {
     const column = findColumn(table, assignment.column)
     if (isKeyColumn(column)) throw new InvalidRequestError(`PRIMARY KEY part ${column.name} found in SET part`)
-    return compileAssignment(assignment, table, context)
+    return increments?.compile(assignment, column, table, context) ?? compileAssignment(assignment, table, context)
   })
   const target = compileWriteWhere(table, statement.where, "UPDATE", context)
   const conditions = compileConditions(

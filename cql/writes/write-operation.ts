@@ -9,7 +9,7 @@ export interface Operation {
   readonly column: ColumnSchema
   /** The value's term if the operation simply assigns it to a single-cell column, and null otherwise. */
   readonly simple: CompiledTerm | null
-  /** True if `apply` reads the existing row. It then only overwrites or deletes list elements that it finds there. */
+  /** True if `apply` reads the existing row. It then only overwrites or deletes cells that it finds there. */
   readonly needsRead?: boolean
   /** The value of `list[index] = value`. */
   readonly element?: CompiledTerm
