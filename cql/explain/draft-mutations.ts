@@ -54,7 +54,7 @@ function withoutReads({ definition }: ModificationPlan): ModificationPlan {
 }
 
 function onAssumedElement({ column, element }: Operation): Operation {
-  const path = Buffer.alloc(LIST_PATH_BYTES)
+  const path = column.type.kind === "list" ? Buffer.alloc(LIST_PATH_BYTES) : null
   return {
     column,
     simple: null,

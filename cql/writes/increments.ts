@@ -44,6 +44,6 @@ export class Increments {
       if (arithmetic.takesEmpty === true || (operand.length > 0 && current.length > 0))
         row.put(id, null, arithmetic.calculate(asBuffer(current), operand))
     }
-    return { column, simple: null, needsRead: true, apply }
+    return { column, simple: null, needsRead: true, element: term, apply }
   }
 }

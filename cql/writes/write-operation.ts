@@ -11,7 +11,7 @@ export interface Operation {
   readonly simple: CompiledTerm | null
   /** True if `apply` reads the existing row. It then only overwrites or deletes cells that it finds there. */
   readonly needsRead?: boolean
-  /** The value of `list[index] = value`. */
+  /** The value of `list[index] = value`, or the operand of an increment. */
   readonly element?: CompiledTerm
   /**
    * Adds the change to `row`. `existing` is the row or static row as it is before this operation, and may be null
