@@ -26,7 +26,7 @@ import { compileViewJob } from "./schema/view-job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
 import { compileRequestClauses } from "./terms/request-clauses.ts"
-import { refuseTransaction } from "./refuse-transaction.ts"
+import { refuseTransaction } from "./writes/refuse-transaction.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.

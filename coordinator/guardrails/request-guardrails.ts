@@ -190,17 +190,23 @@ function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): bool
   )
 }
 
+function readsLists(plan: Plan): boolean {
+  if (!(plan instanceof ConditionalPlan)) return "readsFirst" in plan && plan.readsFirst
+  return plan.statements.some(({ definition }) =>
+    definition.operations.some(({ needsRead, column }) => needsRead === true && column.type.kind === "list"),
+  )
+}
+
 function usageOf(statement: Statement, plan: Plan): Usage {
   // EXPLAIN itself uses no guarded feature. To report on its statement, it passes that statement's plan.
   if (statement.kind === "explain" && plan.kind !== "explain") return usageOf(statement.explained, plan)
   const { kind } = statement
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
-  const plans = plan instanceof ConditionalPlan ? plan.statements : [plan]
   const uses: Partial<Record<Feature, boolean>> = {
     allow_filtering_enabled: kind === "select" && statement.allowFiltering,
     group_by_enabled: kind === "select" && statement.groupBy.length > 0,
     user_timestamps_enabled: members.some((member) => "using" in member && member.using.timestamp !== null),
-    read_before_write_list_operations_enabled: plans.some((each) => "readsFirst" in each && each.readsFirst),
+    read_before_write_list_operations_enabled: readsLists(plan),
     secondary_indexes_enabled: kind === "createIndex",
     alter_table_enabled: kind === "alterTable" && ["add", "drop", "rename"].includes(statement.alteration.kind),
     drop_truncate_table_enabled: kind === "dropTable" || kind === "truncate",

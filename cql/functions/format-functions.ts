@@ -4,7 +4,6 @@ import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { testType } from "../terms/value-compatibility.ts"
 import { decodeInteger } from "../values/numbers.ts"
 import { type FunctionArgument, type Overload, type ScalarFunction, native } from "./function.ts"
 import { TEXT, minLengthOf } from "./view-function-call.ts"
@@ -96,7 +95,9 @@ function formatFunction(name: string, format: Format): Overload {
 function parameterType(name: string, argument: FunctionArgument, isValue: boolean): CqlType {
   const type = argument.type ?? native(isValue ? "int" : "ascii")
   const accepted: readonly NativeTypeName[] = isValue ? VALUE_TYPES : ["ascii"]
-  if (accepted.some((each) => testType(type, native(each)) !== "none")) return type
+  if (accepted.some((each) => each === typeName(type))) return type
+  // Some types, such as timestamp, are assignable to bigint.
+  if (isValue && argument.test(native("bigint")) !== "none") return type
   throw new InvalidRequestError(
     `Function system.${name} requires an argument of type ${isValue ? VALUE_PARAMETER : "ascii"}, but found argument ${argument.text} of type ${typeName(type)}`,
   )

@@ -1,7 +1,7 @@
 // Generates the passwords and role names of GENERATED PASSWORD and CREATE GENERATED ROLE. A generated password leaves
 // the node only in the statement's result: it is never part of a statement's text or of a cached plan.
 import { nativeType } from "../../data/types/type-name.ts"
-import type { Random } from "../../runtime/random.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { RoleOptions } from "../language/ast-roles.ts"
 import { encodedRows, resultMetadata } from "../terms/result-metadata.ts"
@@ -29,6 +29,12 @@ export interface RoleNamePolicy {
 export interface CredentialPolicies {
   readonly passwordPolicy?: PasswordPolicy | undefined
   readonly roleNamePolicy?: RoleNamePolicy | undefined
+}
+
+/** A cryptographically secure source, except in simulations. */
+interface Random {
+  below(bound: number): number
+  bytes(count: number): Buffer
 }
 
 export interface Generated {

@@ -1,12 +1,12 @@
 // Rejects a transaction as Cassandra does while Accord is disabled. No table can be transactional then, so the first
 // statement of the transaction fails as soon as it has been validated.
-import { InvalidRequestError } from "./errors.ts"
-import type { TransactionStatement } from "./language/ast-transactions.ts"
-import { statementLocation } from "./language/syntax-error.ts"
-import { compileSelect } from "./select/select.ts"
-import type { CompileContext } from "./terms/term.ts"
-import { compileModification } from "./writes/batch.ts"
-import { compileUpdate } from "./writes/update.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { TransactionStatement } from "../language/ast-transactions.ts"
+import { statementLocation } from "../language/syntax-error.ts"
+import { compileSelect } from "../select/select.ts"
+import type { CompileContext } from "../terms/term.ts"
+import { compileModification } from "./batch.ts"
+import { compileUpdate } from "./update.ts"
 
 export function refuseTransaction(transaction: TransactionStatement, context: CompileContext): never {
   const { source, lets, select, writes, references } = transaction
