@@ -1,5 +1,5 @@
 // The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
-import type { DialectName } from "../data/dialect.ts"
+import { DIALECT_NAMES, type DialectName } from "../data/dialect.ts"
 import { existsSync } from "node:fs"
 import { Command, InvalidArgumentError, Option } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
@@ -194,6 +194,11 @@ function addStart(program: Command): void {
     .option("--data-centers <count>", "assign nodes round-robin to datacenter1, datacenter2 …", integer(1, 100))
     .option("--racks <count>", "assign the nodes of each data centre round-robin to rack1, rack2 …", integer(1, 100))
     .option("--data <directory>", "directory for the nodes' data", directoryPath, ".belvedere")
+    .addOption(
+      new Option("--dialect <name>", "the CQL dialect; by default the cluster's last one, or cassandra-5").choices(
+        DIALECT_NAMES,
+      ),
+    )
     .option("--empty", "do not load the sample data set", false)
     .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
     .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))

@@ -98,6 +98,7 @@ elif [ -z "$config" ] && ! is_config_redundant; then
   config=$conf/cassandra.yaml
   set -- --config "$config" "$@"
 fi
+[ -z "${BELVEDERE_DIALECT:-}" ] || set -- --dialect "$BELVEDERE_DIALECT" "$@"
 set -- --data "${BELVEDERE_DATA:-/var/lib/cassandra}" "$@"
 if [ "$addresses" = container ]; then
   set -- "$here/container-node.sh" "${config#file:}" "$@"

@@ -6,6 +6,7 @@ services:
       # All nodes are seeds, so a node that has lost its disk finds the others. If all are empty, the first starts a new cluster.
       CASSANDRA_SEEDS: node1,node2,node3
       CASSANDRA_CLUSTER_NAME: compose
+      BELVEDERE_DIALECT: ${BELVEDERE_DIALECT:-}
     networks: [belvedere]
     volumes: ["data1:/var/lib/cassandra"]
     # Published on loopback only, because authentication is disabled.

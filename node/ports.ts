@@ -1,6 +1,7 @@
 // A node's ports: its interfaces to the outside world (not TCP ports). cluster-node.ts provides the real ones, and
 // simulation/cluster/simulated-node.ts the simulated ones. The parts of a node get time, sockets, files and randomness
 // only through them, so that a whole node can run in the simulator.
+import type { DialectClaim } from "../runtime/dialect-claim.ts"
 import type { ByteListener } from "../runtime/byte-listener.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { Disk } from "../runtime/disk.ts"
@@ -34,7 +35,11 @@ export interface NodePorts {
   /**
    * Opens the internode port. For a node that has not joined yet, `member` has node number 0 and an empty cluster id.
    */
-  openNetwork(identity: Identity, member: Member): Promise<NodeNetwork & Partial<NodeActivity["network"]>>
+  openNetwork(
+    identity: Identity,
+    member: Member,
+    dialect: DialectClaim,
+  ): Promise<NodeNetwork & Partial<NodeActivity["network"]>>
   openStore(parts: StoreParts): Promise<NodeStore>
   /**
    * On nodes started with --testing, wraps the request handler so that it can inject errors and delays into replies.

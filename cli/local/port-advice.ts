@@ -27,6 +27,7 @@ function startCommandText(options: StartOptions): string {
     ["--nodes", options.nodes, 3],
     ["--data-centers", options.dataCenters],
     ["--racks", options.racks],
+    ["--dialect", options.dialect],
     // Paths are absolute, because npm runs scripts in the project's root.
     ["--data", resolve(options.data), resolve(DEFAULT_DATA)],
     ["--init", options.init === undefined ? undefined : resolve(options.init)],

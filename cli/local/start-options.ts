@@ -1,9 +1,11 @@
+import type { DialectName } from "../../data/dialect.ts"
 import type { Layout } from "../../node/members/local-layout.ts"
 
 /** The options of `belvedere start`. */
 export interface StartOptions extends Partial<Layout> {
   readonly nodes: number
   readonly data: string
+  readonly dialect?: DialectName
   readonly empty: boolean
   readonly json: boolean
   readonly nativePort: number

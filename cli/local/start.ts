@@ -20,6 +20,7 @@ import { clusterCommandText } from "./command-text.ts"
 import { InitScripts, hasPendingScripts } from "./init-scripts.ts"
 import { connectionOptions, detectTls } from "./local-connection.ts"
 import { portAdvice } from "./port-advice.ts"
+import { argumentsWithDialect } from "./start-dialect.ts"
 import type { StartOptions } from "./start-options.ts"
 
 /** The number of log lines kept for `belvedere cluster logs`, across all nodes. */
@@ -71,6 +72,7 @@ async function runCluster(options: StartOptions, stopRequest?: Promise<unknown>)
   const cluster = await LocalCluster.create({
     ...options,
     layout,
+    nodeArguments: await argumentsWithDialect(directory, options),
     directory,
     // Print the errors of running nodes, which the user would otherwise not see. The errors of a node that fails to
     // start are printed with its last lines by reportEnd.

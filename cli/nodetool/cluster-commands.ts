@@ -16,6 +16,8 @@ interface Endpoint {
 
 interface Cluster {
   readonly name: string
+  /** Absent in the default dialect, whose output is Cassandra's. */
+  readonly dialect?: string
   readonly snitch: string
   readonly partitioner: string
   readonly schemaVersions: readonly Version[]
@@ -166,9 +168,10 @@ function rangeText({
 function clusterText(cluster: Cluster): string {
   const { unreachable, schemaVersions, releaseVersions, dataCenters, keyspaces } = cluster
   const versions = schemaVersions.map(({ version, addresses }) => `\t\t${version}: [${addresses.join(", ")}]\n\n`)
+  const dialect = cluster.dialect === undefined ? "" : `\tDialect: ${cluster.dialect}\n`
   if (unreachable.length > 0) versions.push(`\t\tUNREACHABLE: [${unreachable.join(", ")}]\n\n`)
   return [
-    `Cluster Information:\n\tName: ${cluster.name}\n\tSnitch: ${cluster.snitch}\n\tDynamicEndPointSnitch: enabled\n\tPartitioner: ${cluster.partitioner}\n\tSchema versions:\n${versions.join("")}`,
+    `Cluster Information:\n\tName: ${cluster.name}\n${dialect}\tSnitch: ${cluster.snitch}\n\tDynamicEndPointSnitch: enabled\n\tPartitioner: ${cluster.partitioner}\n\tSchema versions:\n${versions.join("")}`,
     `Stats for all nodes:\n\tLive: ${cluster.live}\n\tJoining: ${cluster.joining}\n\tMoving: 0\n\tLeaving: ${cluster.leaving}\n\tUnreachable: ${unreachable.length}\n\n`,
     `Data Centers: \n${dataCenters.map(({ name, nodes, down }) => `\t${name} #Nodes: ${nodes} #Down: ${down}\n`).join("")}\n`,
     `Database versions:\n${releaseVersions.map(({ version, addresses }) => `\t${version}: [${addresses.join(", ")}]\n`).join("")}\n`,

@@ -9,7 +9,7 @@
 // 4. Plain reads and writes avoid promises. Schema statements, TRUNCATE, conditional updates, writes that read first
 //    and traced requests may use them.
 import { InvalidRequestError } from "../../cql/errors.ts"
-import type { CasPlan, Prepared, RolePlan } from "../../cql/plan.ts"
+import type { CasPlan, Prepared, RolePlan, SchemaPlan } from "../../cql/plan.ts"
 import type { BatchEntry, BatchType, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import type { ConditionalEntry } from "../../cql/writes/cas-plan.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -346,11 +346,7 @@ export class StatementExecutor implements Executor {
         this.#use(plan.keyspace, reply)
         break
       case "schema":
-        finishAsync(
-          executeSchema({ ...this.#deps, access: this.#access }, plan, this.#timestamps, reply),
-          reply,
-          session,
-        )
+        finishAsync(this.#schema(prepared, plan, reply), reply, session)
         return
       case "role":
         finishAsync(this.#roles(plan, reply), reply, session)
@@ -410,6 +406,15 @@ export class StatementExecutor implements Executor {
     executeExplain(parts, prepared, options, reply)
   }
 
+  async #schema({ text, keyspace }: Prepared, plan: SchemaPlan, reply: Reply): Promise<void> {
+    try {
+      await executeSchema({ ...this.#deps, access: this.#access }, plan, this.#timestamps, reply)
+    } catch (error) {
+      this.#deps.onRejected?.(text, keyspace)
+      throw error
+    }
+  }
+
   #roles(plan: RolePlan, reply: Reply): Promise<void> {
     const { metadata, clock, random, logins } = this.#deps
     const hasPermissions = logins?.hasPermissions === true
@@ -449,6 +454,11 @@ export class StatementExecutor implements Executor {
   }
 
   #compile(text: string, keyspace: string | null): Prepared {
-    return this.#deps.compile(text, this.#deps.metadata.current().schema, keyspace)
+    try {
+      return this.#deps.compile(text, this.#deps.metadata.current().schema, keyspace)
+    } catch (error) {
+      this.#deps.onRejected?.(text, keyspace)
+      throw error
+    }
   }
 }

@@ -25,6 +25,8 @@ export interface ExecutorDeps {
   readonly viewPressure: ViewPressure
   /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
+  /** Called with a statement that did not compile, or a schema statement that failed. */
+  readonly onRejected?: (text: string, keyspace: string | null) => void
   readonly reportBug: ReportBug
   /** Ends the node's idle state. Every statement calls it, but SUBSCRIBE only when its query runs. */
   readonly markActive: () => void

@@ -1,5 +1,6 @@
 // Reports on membership and range ownership, for nodetool ring, describering, describecluster, getendpoints,
 // getsstables, gossipinfo and failuredetector.
+import { DEFAULT_DIALECT, dialectOf } from "../../data/dialect.ts"
 import { valueOfText } from "../../cql/values/text-values.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
@@ -44,6 +45,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
     const down = nodes.filter((node) => !isAlive(node))
     return {
       name: snapshot.clusterName,
+      ...(dialectOf(system) === DEFAULT_DIALECT ? {} : { dialect: dialectOf(system).name }),
       snitch: SNITCH,
       partitioner: PARTITIONER,
       epoch: snapshot.epoch,

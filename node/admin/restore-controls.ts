@@ -1,6 +1,8 @@
 // A node's side of a restore; cli/backup/restore-backup.ts drives the steps. `restoretables` creates the tables,
 // `restorerows` writes a batch of rows, and `restorerest` adds the roles, the views and the original table options.
 // Tables keep their ids, because rows and views refer to them.
+import { dialectConflict } from "../../data/dialect-conflict.ts"
+import { dialectNamed } from "../../data/dialect.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
@@ -39,7 +41,7 @@ type Definitions = Pick<BackupManifest, "schema" | "roles">
 
 export const RESTORE_CONTROLS: Controls = requiringAdminToken({
   // Older releases lack this operation, which is how the restore command detects that they would not check view rules.
-  restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL }),
+  restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL, checksDialect: true }),
   restoretables: async (node, parameters, body) => {
     const { now, schema, isBegun } = await planOf(node, parameters, body)
     if (isBegun) return
@@ -87,7 +89,7 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
  * cluster already has the tables as `forLoading` defines them, and is waiting for rows.
  */
 async function planOf(
-  { metadata }: NodeParts,
+  { metadata, config }: NodeParts,
   parameters: URLSearchParams,
   body: Buffer,
 ): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
@@ -95,6 +97,8 @@ async function planOf(
   const now = metadata.current()
   const backup = JSON.parse(body.toString()) as Definitions
   checkTableIds(backup.schema)
+  const conflict = dialectConflict(backup.schema, dialectNamed(config.dialect))
+  if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
   const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
   const builtIn = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
   const users = withViewRules(backup.schema, metadata).keyspaces.filter(isUserKeyspace)

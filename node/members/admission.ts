@@ -29,7 +29,7 @@ export interface StaleDataReport extends Verdict {
 
 /** Why this node must not serve, and what can be done about it. */
 export interface Rejection {
-  readonly why: Staleness
+  readonly why: Staleness | "dialect"
   readonly reason: string
   /**
    * - "replace": the node replaces itself now (self-replacement.ts).
@@ -56,6 +56,7 @@ export class Admission {
   onChange: () => void = () => undefined
   readonly #options: AdmissionOptions
   readonly #reports = new Map<string, StaleDataReport & { readonly atMs: number }>()
+  #dialectRefusal: string | null = null
 
   constructor(options: AdmissionOptions) {
     this.#options = options
@@ -63,6 +64,7 @@ export class Admission {
 
   /** The rejection for the most severe report, or null if the node may serve. */
   get rejection(): Rejection | null {
+    if (this.#dialectRefusal !== null) return { why: "dialect", remedy: "operator", reason: this.#dialectRefusal }
     const [gravest] = [...this.#reports.values()].sort(
       (a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs,
     )
@@ -75,6 +77,13 @@ export class Admission {
     const { run } = this.#options
     if (hello.admittedRun === run) this.#withdraw(by)
     else if (verdict?.run === run && this.#isCredible(hello, verdict, own)) this.addReport({ ...verdict, by })
+  }
+
+  /** Sets or clears the reason why this node's dialect bars it from serving (dialect-agreement.ts). */
+  setDialectRefusal(reason: string | null): void {
+    if (reason === this.#dialectRefusal) return
+    this.#dialectRefusal = reason
+    this.onChange()
   }
 
   addReport(report: StaleDataReport): void {

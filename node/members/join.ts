@@ -12,6 +12,9 @@
 //
 // A node that joins a cluster with keyspaces first bootstraps in a move, that is, a range movement
 // (coordinator/moves/). Only one node does so at a time.
+import { dialectNamed } from "../../data/dialect.ts"
+import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
+import { dialectMismatch } from "./dialect-agreement.ts"
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
@@ -81,6 +84,9 @@ export async function askToJoin(
   let currentTarget = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
     const answer = await askByAddress(network, currentTarget, config.listenPort, question)
+    const dialect = typeof answer === "string" && !hasJoined ? confirmedDialectIn(answer) : null
+    if (dialect !== null)
+      return { kind: "refused", reason: dialectMismatch(dialectNamed(config.dialect).name, currentTarget, dialect) }
     if (typeof answer === "string") return { kind: hops === 0 ? "silent" : "later", reason: answer }
     const [kind, first, second] = answer
     if (kind === "welcome") return welcome(Number(first), String(second))

@@ -7,6 +7,8 @@
 //               whether it was absent for too long, whether all other token owners are up, hello ]
 //
 // Older releases send no hello and rely on the other fields.
+import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
+import type { DialectAgreement } from "./dialect-agreement.ts"
 import type { JoinNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, encodeControl } from "../metadata/control-message.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
@@ -30,16 +32,19 @@ export interface MemberCheckParts {
 export interface MemberCheckRequester extends MemberCheckParts {
   readonly network: JoinNetwork
   readonly admission: Admission
+  readonly dialectAgreement: DialectAgreement
   readonly diskAge: DiskAge
   readonly config: { readonly listenPort: number }
 }
 
 /** Sends a membership check to one node, and passes its verdict to Admission. Never rejects. */
 export async function askWhetherMember(requester: MemberCheckRequester, target: string): Promise<void> {
-  const { network, admission, peerJudge, diskAge, config } = requester
+  const { network, admission, peerJudge, diskAge, config, dialectAgreement } = requester
   const own = requester.ownHello()
   const question = encodeControl(["member?", own.hostId, JSON.stringify(own)])
   const answer = await askByAddress(network, target, config.listenPort, question)
+  const dialect = typeof answer === "string" ? confirmedDialectIn(answer) : dialectAgreement.name
+  if (dialect !== null) dialectAgreement.heard(target, dialect)
   if (typeof answer === "string" || answer[0] !== "member") return
   const hello = parseHello(answer[6])
   if (hello?.hostId === own.hostId) return

@@ -173,9 +173,10 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
       modules: { password: moduleUrl("../security/password-job.ts", import.meta.url) },
       workerCount: 1,
     }),
-    openNetwork: async ({ hostId, incarnation }, member) => {
+    openNetwork: async ({ hostId, incarnation }, member, dialect) => {
       const network = new WsNetwork({
         ...member,
+        dialect,
         hostId,
         clusterName: config.clusterName,
         incarnation,
@@ -258,6 +259,7 @@ function health(parts: NodeParts): Record<string, unknown> {
     node: parts.self,
     hostId: parts.identity.hostId,
     clusterName: snapshot.clusterName,
+    dialect: parts.dialectAgreement.name,
     clusterId: parts.metadata.state().clusterId,
     epoch: snapshot.epoch,
     up: nodes.filter((node) => parts.heartbeats.isAlive(node)),

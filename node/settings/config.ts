@@ -1,6 +1,6 @@
 // The configuration of one node, resolved from the command line, the environment and the defaults.
 
-import type { DialectName } from "../../data/dialect.ts"
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { AggregateSizes } from "../../data/view-groups.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
@@ -169,6 +169,7 @@ export function settingRows(config: NodeConfig): [string, string][] {
   return [
     ["belvedere_version", ownVersion()],
     ["cluster_name", config.clusterName],
+    ["dialect", dialectNamed(config.dialect).name],
     ["listen_address", config.address],
     ["storage_port", String(config.listenPort)],
     ["rpc_address", config.nativeAddress ?? config.address],

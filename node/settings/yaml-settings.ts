@@ -1,6 +1,7 @@
 // The settings of cassandra.yaml that Belvedere reads, except those for security (yaml-security.ts).
 import { networkInterfaces } from "node:os"
 import { GUARDRAIL_SETTINGS, parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
+import { DIALECT_NAMES } from "../../data/dialect.ts"
 import { ownValue } from "../../data/own-value.ts"
 import { type Convert, choice, count, duration, flag, ifPositive, mebibytes, port, text } from "./yaml-converters.ts"
 import { booleanOf, classOf, integerOf, isOn, listOf, parametersOf, textOf } from "./yaml-values.ts"
@@ -13,6 +14,7 @@ const TIMEOUT_RANGE = [10, HOUR_MS] as const
 
 const CLUSTER: Readonly<Record<string, Convert>> = {
   cluster_name: text("--cluster-name"),
+  dialect: choice("--dialect", DIALECT_NAMES),
   num_tokens: count("--tokens", [1, 256]),
   join_ring: flag({ no: "--no-join-ring" }),
   listen_address: address("--address"),

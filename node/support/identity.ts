@@ -1,4 +1,7 @@
 // The node's identity file: its host id, which is assigned once, and the number of times it has been started.
+import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
+import { dialectUses } from "../../data/dialect-usage.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { Random } from "../../runtime/random.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
@@ -13,8 +16,10 @@ const FILE = "identity"
  * - 3: the schema has had a view with newer semantics, for which an earlier release would compute different rows. Until
  *   then a directory stays at 2, so that an upgrade can be rolled back.
  * - 4: likewise, for a view that needs FEATURE_LEVEL.sqlViews.
+ * - 5: the schema has used a feature of a dialect, such as a constraint, which an earlier release would ignore.
  */
-const FORMAT_VERSION = 4
+const FORMAT_VERSION = 5
+const SQL_VIEWS_FORMAT_VERSION = 4
 const VIEW_RULES_FORMAT_VERSION = 3
 const FIRST_FORMAT_VERSION = 2
 /**
@@ -83,14 +88,21 @@ export function clusterNameFor(disk: Disk, directory: string, configured: string
   return saved?.clusterName === converted ? converted : configured
 }
 
-/** Makes releases below the feature level refuse the directory. Resolves once that is durable. */
+/** Returns the lowest format version that is refused by every release that would misread the schema. */
+export function directoryFormatOf(schema: SchemaDescriptor): number {
+  if (dialectUses(schema).length > 0) return FORMAT_VERSION
+  const { level } = requiredRelease(schema)
+  if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_FORMAT_VERSION
+  return level > FEATURE_LEVEL.none ? VIEW_RULES_FORMAT_VERSION : FIRST_FORMAT_VERSION
+}
+
+/** Makes releases that do not know the format version refuse the directory. Resolves once that is durable. */
 export async function closeToOlderReleases(
   disk: Disk,
   directory: string,
   identity: Identity,
-  level: number,
+  formatVersion: number,
 ): Promise<void> {
-  const formatVersion = level >= FEATURE_LEVEL.sqlViews ? FORMAT_VERSION : VIEW_RULES_FORMAT_VERSION
   if (identity.formatVersion < formatVersion)
     await writeStateFile(disk, directory, FILE, { ...identity, formatVersion })
 }

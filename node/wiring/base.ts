@@ -1,5 +1,6 @@
 // The ports (interfaces to the clock, disk and network; see ../ports.ts), settings and identity from which every other
 // part of a node is wired.
+import type { DialectAgreement } from "../members/dialect-agreement.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
 import type { BugLog } from "../support/bug-log.ts"
@@ -16,6 +17,7 @@ export interface Base {
   readonly log: Log
   readonly lock: { release(): void }
   readonly identity: Identity
+  readonly dialectAgreement: DialectAgreement
   readonly network: NodeNetwork & Partial<NodeActivity["network"]>
   readonly startedMicros: number
   readonly bugs: BugLog

@@ -1,6 +1,7 @@
 // Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
 // later time. A refused node is fenced: it serves neither clients nor peers. If that is safe, it then replaces itself:
 // it moves its files aside and streams its data again under a new host id (members/self-replacement.ts).
+import { confirmDialect, reviewDialect } from "./review-dialect.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { BOOTSTRAP_ABORTED, LEFT, type Rejection } from "../members/admission.ts"
@@ -55,7 +56,7 @@ export class StaleDataWatch {
   /** Sends a membership check to all seeds and peers by address. Resolves when each has responded or timed out. */
   async askAll(): Promise<void> {
     this.#askedMs = this.#parts.ports.clock.monotonicMs()
-    await Promise.all(Array.from(othersOf(this.#parts), (target) => askWhetherMember(this.#parts, target)))
+    await Promise.all(Array.from(othersOf(this.#parts), (target) => this.#ask(target)))
   }
 
   /** REQUIRES: the router has started. */
@@ -64,6 +65,8 @@ export class StaleDataWatch {
       this.#parts.peerChecks.tick()
       this.#checkOwnMetadata()
       void this.#askDownPeers()
+      reviewDialect(this.#parts)
+      if (this.#isServing) void confirmDialect(this.#parts)
       if (this.#parts.router.isFenced || this.#reason !== null) this.#changed()
     })
   }
@@ -169,6 +172,11 @@ export class StaleDataWatch {
     return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
   }
 
+  async #ask(target: string): Promise<void> {
+    await askWhetherMember(this.#parts, target)
+    reviewDialect(this.#parts)
+  }
+
   async #askDownPeers(): Promise<void> {
     const parts = this.#parts
     const {
@@ -186,7 +194,7 @@ export class StaleDataWatch {
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()
     this.#isAsking = true
-    await Promise.all(peers.map(({ address, port }) => askWhetherMember(parts, formatEndpoint(address, port))))
+    await Promise.all(peers.map(({ address, port }) => this.#ask(formatEndpoint(address, port))))
     this.#isAsking = false
   }
 }

@@ -3,6 +3,7 @@
 // Startup opens the links to the peers, starts heartbeats, announces changed addresses, and opens the client port last.
 // Shutdown finishes the clients' requests and disconnects them, closes the links, and syncs the commit log. A node that
 // is killed instead loses no acknowledged writes either.
+import { confirmDialect } from "./review-dialect.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
 import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
@@ -36,8 +37,9 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const asking = watch.askAll()
   // Wait briefly for the peers' verdicts on whether this node's data is stale (stale-data.ts) before sending
   // heartbeats: peers of older releases do not check this node, and read from it as soon as they see it. Peers that are
-  // up respond immediately.
-  await Promise.race([asking, ports.clock.sleep(REJECTION_WAIT_MS)])
+  // up respond immediately. A node with a new dialect waits longer, so that several such nodes do not elect a leader.
+  const waitMs = parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
+  await Promise.race([asking, ports.clock.sleep(waitMs)])
   if (parts.admission.rejection?.remedy !== "wait") await watch.untilAdmitted()
   router.start()
   metadata.start()
@@ -61,6 +63,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
   await asked
   await watch.untilAdmitted()
+  await confirmDialect(parts)
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts, watch)
   if (parts.logins !== null)

@@ -1,9 +1,9 @@
 // Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is
 // off.
+import type { DialectAgreement } from "../members/dialect-agreement.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { MessageRouter } from "../../coordinator/requests/messages.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
@@ -15,7 +15,7 @@ import { ClockSkew } from "../members/clock-skew.ts"
 import { DiskAge } from "../members/disk-age.ts"
 import { Heartbeats } from "../members/heartbeats.ts"
 import type { Hello } from "../members/hello.ts"
-import { type Identity, closeToOlderReleases } from "../support/identity.ts"
+import { type Identity, closeToOlderReleases, directoryFormatOf } from "../support/identity.ts"
 import { askWhetherMember } from "../members/member-request.ts"
 import { PeerAges } from "../members/peer-ages.ts"
 import { PeerChecks } from "../members/peer-checks.ts"
@@ -41,6 +41,7 @@ export interface MemberDeps {
   readonly config: NodeConfig
   readonly log: Log
   readonly identity: Identity
+  readonly dialectAgreement: DialectAgreement
   readonly network: NodeNetwork
   readonly router: MessageRouter
   readonly metadata: MetadataService
@@ -207,19 +208,19 @@ function endpointOfNode(metadata: MetadataService, node: number): string | null 
 
 /**
  * Makes older releases refuse the data directory once the schema has a view for which they would compute different
- * rows.
+ * rows, or a feature of a dialect.
  */
 function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
-  let closedBelow: number = FEATURE_LEVEL.none
+  let closedBelow = identity.formatVersion
   let isWriting = false
   const follow = ({ schemaDescriptor }: Snapshot): void => {
-    const { level } = requiredRelease(schemaDescriptor)
-    if (isWriting || level <= closedBelow) return
+    const format = directoryFormatOf(schemaDescriptor)
+    if (isWriting || format <= closedBelow) return
     isWriting = true
-    closeToOlderReleases(disk, config.dataDirectory, identity, level).then(
+    closeToOlderReleases(disk, config.dataDirectory, identity, format).then(
       () => {
         isWriting = false
-        closedBelow = level
+        closedBelow = format
         return follow(metadata.current())
       },
       (error: unknown) => {

@@ -7,6 +7,9 @@
 // 4. Build the coordinator, the views and the protocol server on top.
 //
 // Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
+import { dialectNamed } from "../../data/dialect.ts"
+import { DialectAgreement } from "../members/dialect-agreement.ts"
+import { checkSavedSchema } from "../metadata/saved-schema-check.ts"
 import { BacklogRateLimiter } from "../../coordinator/requests/backlog-rate-limiter.ts"
 import { OPERATION } from "../../coordinator/requests/request-latencies.ts"
 import { storedTables } from "../../coordinator/cluster/schema-follower.ts"
@@ -77,10 +80,16 @@ export async function wireNode(
   )
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)
-  const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
+  const dialect = dialectNamed(config.dialect)
+  log.info(`CQL dialect: ${dialect.name}`)
+  if (saved !== null) checkSavedSchema(disk, config.dataDirectory, saved.unfinished ?? saved.state, dialect)
+  const dialectAgreement = new DialectAgreement(disk, config.dataDirectory, dialect.name, saved !== null)
+  const member = { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" }
+  const network = await ports.openNetwork(identity, member, dialectAgreement)
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
+  if (saved === null) await dialectAgreement.confirm()
   const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }
-  return wireParts({ ...base, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
+  return wireParts({ ...base, dialectAgreement, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
 }
 
 async function wireParts(base: Base, membership: Membership, events: NodeEvents): Promise<NodeParts> {

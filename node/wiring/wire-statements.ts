@@ -20,6 +20,7 @@ import type { NodeStore } from "../ports.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { cqlVersionOf } from "../settings/reported-versions.ts"
 import type { Base } from "./base.ts"
+import { DialectAdvice } from "./dialect-advice.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
 
@@ -61,7 +62,9 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
   const { ports, config, bugs } = base
   const { clock, random } = ports
   const { security = OPEN } = config
+  const advice = new DialectAdvice({ functions, clock, log: base.log, current: () => metadata.current() })
   const executor = new StatementExecutor({
+    onRejected: (text, keyspace) => advice.rejected(text, keyspace),
     viewJobs: viewParts.viewJobs,
     viewPressure: viewParts.viewPressure,
     markActive: heartbeats.quiescence.markActive,

@@ -10,7 +10,7 @@ import {
   proofOf,
 } from "./cluster-secret.ts"
 import { MAX_FRAME_SIZE } from "./network-frame.ts"
-import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
+import { closeReason, encodeHandshake, explainRefusal, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
 import { formatEndpoint } from "../endpoint.ts"
 
@@ -69,7 +69,7 @@ export function dial(
   socket.on("message", (data) => {
     const bytes = data as Buffer
     if (isOpen) return handlers.message(bytes)
-    const peer = readHandshake(bytes, ownHandshake)
+    const peer = readHandshake(bytes, ownHandshake, false)
     if (typeof peer === "string") {
       failure ??= `rejected the other side: ${peer}`
       socket.close(REFUSED, closeReason(peer))
@@ -86,7 +86,7 @@ export function dial(
   })
   socket.on("close", (code, reason) => {
     clearTimeout(timeout)
-    if (code === REFUSED) failure ??= `rejected by the other side: ${reason.toString()}`
+    if (code === REFUSED) failure ??= `rejected by the other side: ${explainRefusal(reason.toString(), ownHandshake)}`
     handlers.close(failure)
   })
   return socket

@@ -9,6 +9,7 @@
 //
 // See network-frame.ts for frames, network-handshake.ts for the handshake and link-faults.ts for fault injection. Nodes
 // authenticate with a shared secret (cluster-secret.ts) or with certificates. Without either, use a private network.
+import { type DialectClaim, IMPLIED_CLAIM } from "../dialect-claim.ts"
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http"
 import { createServer as createTlsServer } from "node:https"
 import { WebSocketServer } from "ws"
@@ -62,6 +63,7 @@ export interface WsNetworkOptions {
   readonly clusterId: string
   readonly hostId: string
   readonly clusterName: string
+  readonly dialect?: DialectClaim
   /**
    * Increases with every start of the node, so that peers can reject a connection from an older process with the same
    * id.
@@ -298,8 +300,9 @@ export class WsNetwork implements NodeNetwork {
   }
 
   #handshake(self: NodeId): Handshake {
-    const { clusterName, hostId, incarnation, broadcastAddress } = this.#options
+    const { clusterName, hostId, incarnation, broadcastAddress, dialect = IMPLIED_CLAIM } = this.#options
     return {
+      dialect,
       clusterName,
       self,
       hostId,

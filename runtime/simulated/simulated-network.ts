@@ -12,6 +12,7 @@
 // id. Like real members, simulated ones keep dialling an address whose node has no id (`onDialled`).
 //
 // A message's bytes are overwritten after the handler returns, which exposes code that keeps them without copying.
+import { type DialectClaim, IMPLIED_CLAIM, dialectRefusal } from "../dialect-claim.ts"
 import type { Lane, Member, NetworkHandlers, NodeId, NodeNetwork, PeerAddress } from "../network.ts"
 import { PeerBook } from "../peer-book.ts"
 import { Buffer, assert } from "../pure.ts"
@@ -296,6 +297,7 @@ export class SimulatedNetwork implements NodeNetwork {
   #self: NodeId
   #clusterId = ""
   #hostId = ""
+  #dialect = IMPLIED_CLAIM
   #address: string
   #port: number
   #handlers: NetworkHandlers | null = null
@@ -338,12 +340,14 @@ export class SimulatedNetwork implements NodeNetwork {
   openAs(
     { self, clusterId }: Member,
     { hostId, address, port }: { readonly hostId: string; readonly address: string; readonly port: number },
+    dialect: DialectClaim = IMPLIED_CLAIM,
   ): void {
     assert(this.#handlers === null, "a node has its identity before it starts")
     const before = this.endpoint
     this.#self = self
     this.#clusterId = clusterId
     this.#hostId = hostId
+    this.#dialect = dialect
     this.#address = address
     this.#port = port
     this.#hub.moved(this, before)
@@ -385,6 +389,7 @@ export class SimulatedNetwork implements NodeNetwork {
 
   /** Returns the id by which this node knows `other`, or 0 if `other` is not one of its peers. */
   nodeIdOf(other: SimulatedNetwork): NodeId {
+    if (other.#dialect.name !== this.#dialect.name) return 0
     if (!this.#hasPeers) return other.machine === other.self ? other.self : 0
     const peer = this.#book.get(other.self)
     const isThere = peer !== null && `${peer.address}:${peer.port}` === other.endpoint && peer.hostId === other.#hostId
@@ -460,6 +465,10 @@ export class SimulatedNetwork implements NodeNetwork {
         if (!isAsked || (other.isAlive && other.isPaused)) return
         if (other.isAlive && other.#clusterId !== "" && this.#clusterId !== "" && other.#clusterId !== this.#clusterId)
           return back(() => fail("another cluster"))
+        if (other.isAlive && other.#dialect.name !== this.#dialect.name) {
+          const refusal = dialectRefusal(this.#dialect.name, other.#dialect)
+          return back(() => fail(refusal))
+        }
         if (other.isAlive) back(() => this.recordHandshake(other))
         const isTaken = other.handleRequest(copy, (answer) => {
           const answerCopy = Buffer.from(answer)

@@ -49,6 +49,8 @@ export interface ClusterOptions {
   readonly sizes?: InternalSizes
   /** Receives the nodes' error log lines. If unset, they go to `warned`, and without that they fail the run. */
   readonly onError?: (line: string) => void
+  /** Receives the nodes' log lines of the level INFO. */
+  readonly onInfo?: (line: string) => void
   /** The maximum delay of a sync of a node's identity and metadata files. */
   readonly metadataLagMs?: number
   /** Overrides OBLIGATION_CHECKS_PER_EVENT. A lower value runs faster, but detects a broken outbox invariant later. */
@@ -239,6 +241,7 @@ export class SimulatedCluster {
         memory: this.#memoryOf(node),
         storeOptions,
         warned,
+        onInfo: this.#options.onInfo,
         config,
         ...(ports === undefined ? {} : { ports }),
         ...(onError === undefined ? {} : { onError }),

@@ -25,6 +25,7 @@ export interface MetadataLag {
 }
 
 export interface SimulatedNodeOptions {
+  readonly onInfo?: ((line: string) => void) | undefined
   /** Overrides for the defaults from `configOf`. */
   readonly config?: Partial<NodeConfig>
   readonly storeOptions: Partial<StoreOptions>
@@ -147,8 +148,8 @@ function portsOf(
     jobs,
     passwordJobs: jobs,
     listener,
-    openNetwork: ({ hostId }, member) => {
-      network.openAs(member, { hostId, address: config.broadcastAddress, port: config.listenPort })
+    openNetwork: ({ hostId }, member, dialect) => {
+      network.openAs(member, { hostId, address: config.broadcastAddress, port: config.listenPort }, dialect)
       return Promise.resolve(network)
     },
     openStore: async (parts: StoreParts) => {
@@ -194,7 +195,7 @@ function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: Metada
   }
 }
 
-function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOptions): Log {
+function logOf(process: SimulatedProcess, { warned, onError, onInfo }: SimulatedNodeOptions): Log {
   const fail = (line: string): void => {
     // Ignore lines from code that is still unwinding after the process has crashed.
     if (!process.clock.isAlive) return
@@ -208,5 +209,5 @@ function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOpti
     if (process.incarnation === 1 || !/hint file .* damaged/.test(line))
       throw new Error(`node ${process.node} logged: ${line}`)
   }
-  return { debug: () => undefined, info: () => undefined, warn: fail, error: onError ?? fail }
+  return { debug: () => undefined, info: (line) => onInfo?.(line), warn: fail, error: onError ?? fail }
 }

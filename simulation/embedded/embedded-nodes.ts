@@ -3,6 +3,7 @@
 import { randomInt } from "node:crypto"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import { splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
@@ -48,11 +49,13 @@ export async function findFreeEndpoints(nodes: number): Promise<Endpoint[]> {
  */
 export class EmbeddedNodes {
   readonly runner: RealTimeRunner
+  readonly #dialect: DialectName
   readonly #bed: SimulatedTestbed
   readonly #endpoints: readonly Endpoint[]
 
-  constructor(endpoints: readonly Endpoint[], hasActivity: boolean) {
+  constructor(endpoints: readonly Endpoint[], hasActivity: boolean, dialect: DialectName) {
     this.#endpoints = endpoints
+    this.#dialect = dialect
     const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
     this.#bed = new SimulatedTestbed({
       seed: randomInt(2 ** 47),
@@ -65,6 +68,7 @@ export class EmbeddedNodes {
         const { address, port } = endpoints[node - 1] as Endpoint
         return {
           clusterName: "Test Cluster",
+          dialect,
           rack: "rack1",
           address,
           broadcastAddress: address,
@@ -126,7 +130,7 @@ export class EmbeddedNodes {
     const bed = this.#bed
     await bed.heal()
     await bed.begin()
-    const system = new Set(systemKeyspaces().map(({ name }) => name))
+    const system = new Set(systemKeyspaces(dialectNamed(this.#dialect)).map(({ name }) => name))
     for (const { name, tables } of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
       if (system.has(name)) continue
       const truncations = [...tables.values()]

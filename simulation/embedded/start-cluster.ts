@@ -3,6 +3,7 @@
 //
 // The cluster runs in a worker thread, or in a child process if the caller's Node.js is older than 24. Either way, it
 // is not affected by the test's fake timers or by code that blocks the test's thread.
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import type { Activity, NodeName } from "../public-types.ts"
 import { startHost } from "./cluster-host.ts"
 
@@ -24,6 +25,8 @@ export { type LiveChange, type LiveUpdate, type SubscribeOptions, subscribe } fr
 export interface ClusterOptions {
   /** The number of nodes, from 1 to 50. Defaults to 1. */
   readonly nodes?: number
+  /** The CQL dialect: "cassandra-5" (the default), "cassandra-6" or "scylla". */
+  readonly dialect?: DialectName
   /** CQL statements, separated by semicolons, to execute once the nodes are up. */
   readonly schema?: string
   /** Enables the log that `activity()` returns. This traces every statement. Defaults to false. */
@@ -98,12 +101,13 @@ export async function startCluster({
   nodes = 1,
   schema = "",
   activity = false,
+  dialect,
   ...others
 }: ClusterOptions = {}): Promise<EmbeddedCluster> {
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
     throw new RangeError("nodes: expected a whole number from 1 to 50")
-  const { call, stop } = startThread({ nodes, activity })
+  const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name })
   try {
     const places = await call<[{ address: string; port: number }]>("begin")
     await call("execute", schema)

@@ -262,9 +262,9 @@ export class Fleet {
       ...ports,
       restart,
       exit: end,
-      openNetwork: (identity, member) => {
+      openNetwork: (identity, member, dialect) => {
         machine.hostId = identity.hostId
-        return ports.openNetwork(identity, member)
+        return ports.openNetwork(identity, member, dialect)
       },
     }
   }

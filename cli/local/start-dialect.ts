@@ -1,0 +1,32 @@
+// Chooses the dialect of a local cluster: the one that the user names, or else the one that the cluster last ran.
+import { DEFAULT_DIALECT } from "../../data/dialect.ts"
+import { membersIn } from "../../node/local/local-cluster.ts"
+import { recordedDialect } from "../../node/members/dialect-agreement.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { withConfig } from "../options/config-file.ts"
+import type { StartOptions } from "./start-options.ts"
+
+/** Returns the additional arguments of every node, including --dialect if it is needed. */
+export async function argumentsWithDialect(directory: string, options: StartOptions): Promise<readonly string[]> {
+  const { dialect, nodeArguments } = options
+  if (dialect !== undefined) return ["--dialect", dialect, ...nodeArguments]
+  const last = lastDialect(directory)
+  if (last === DEFAULT_DIALECT.name) return nodeArguments
+  const isNamed = (await withConfig(["", "", "node", ...nodeArguments])).includes("--dialect")
+  return isNamed ? nodeArguments : ["--dialect", last, ...nodeArguments]
+}
+
+/** Returns the dialect that most nodes have recorded. */
+function lastDialect(directory: string): string {
+  const disk = new RealDisk()
+  const names = membersIn(directory).flatMap((node) => {
+    try {
+      return [recordedDialect(disk, `${directory}/node${node}`)]
+    } catch {
+      // The node reports its damaged file when it starts.
+      return []
+    }
+  })
+  const count = (name: string): number => names.filter((each) => each === name).length
+  return names.toSorted((a, b) => count(b) - count(a))[0] ?? DEFAULT_DIALECT.name
+}
