@@ -5,6 +5,8 @@
 // 3. Write the contents of each SSTable at consistency ALL, keeping the original timestamps, deletions and expiry
 //    times. This is idempotent: the replicas' copies merge, and an interrupted restore can be run again.
 // 4. Create the views and roles. Views are built from their base tables and then verified.
+import { dialectConflict } from "../../data/dialect-conflict.ts"
+import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { setTimeout } from "node:timers/promises"
 import { type RequiredRelease, requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
@@ -45,6 +47,7 @@ export async function restoreBackup(
   for (const { items } of mutationsIn(directory, manifest)) rows += items
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
+  await checkKnowsDialects(target, manifest)
   await checkUpgraded(target, requiredRelease(manifest.schema))
   await askNode(target, "restoretables", factor, definitions)
   for (const body of toRequestBodies(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
@@ -54,18 +57,25 @@ export async function restoreBackup(
 
 /** Throws if the target's release is too old for a view in the backup. An upgraded node checks the other members. */
 async function checkUpgraded(target: Target, { level, view }: RequiredRelease): Promise<void> {
-  if (level === FEATURE_LEVEL.none || (await featureLevelOf(target)) >= level) return
+  if (level === FEATURE_LEVEL.none || Number((await abilitiesOf(target))["featureLevel"]) >= level) return
   throw new Error(
     `Restoring materialized view ${view} requires every node to be upgraded: ${target.host} runs an older release`,
   )
 }
 
-async function featureLevelOf(target: Target): Promise<number> {
+/** Throws if the backup needs a dialect and the target's release has none. A later release makes its own check. */
+async function checkKnowsDialects(target: Target, { schema }: BackupManifest): Promise<void> {
+  const conflict = dialectConflict(schema, DEFAULT_DIALECT)
+  if (conflict === null || (await abilitiesOf(target))["checksDialect"] === true) return
+  throw new Error(`${target.host} runs an older release, and the backup ${conflict} after upgrading it`)
+}
+
+async function abilitiesOf(target: Target): Promise<Readonly<Record<string, unknown>>> {
   try {
-    return Number((await askNode(target, "restorecheck", []))["featureLevel"])
+    return await askNode(target, "restorecheck", [])
   } catch (error) {
     if (!(error as Error).message.startsWith("there is no operation")) throw error
-    return FEATURE_LEVEL.none
+    return { featureLevel: FEATURE_LEVEL.none }
   }
 }
 

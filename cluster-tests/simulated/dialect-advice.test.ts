@@ -45,7 +45,7 @@ test("PREPARE and BATCH get advice, without values or comments", async () => {
   const update = (value: string): string => `UPDATE ks.t USING TIMEOUT 1s SET pad = ${value}\nWHERE k = 1234 /* it's */`
   await expect(cluster.wait(client.prepare(update("'se''cret'")))).rejects.toThrow("TIMEOUT")
   const entry = { query: update("$$se'cret$$"), preparedId: null, values: boundValues([]) }
-  await expect(cluster.wait(client.batch(0, [entry]))).rejects.toThrow("TIMEOUT")
+  await expect(cluster.wait(client.batch("LOGGED", [entry]))).rejects.toThrow("TIMEOUT")
   const line = "--dialect scylla allows: UPDATE ks.t USING TIMEOUT ? SET pad = ? WHERE k = ? ?"
   expect(lines).toEqual([line, line])
 })

@@ -297,7 +297,8 @@ export class SimulatedNetwork implements NodeNetwork {
   #self: NodeId
   #clusterId = ""
   #hostId = ""
-  #dialect = IMPLIED_CLAIM
+  /** Unconfirmed until `openAs`, because a real process would not be listening yet. */
+  #dialect: DialectClaim = { ...IMPLIED_CLAIM, isConfirmed: false }
   #address: string
   #port: number
   #handlers: NetworkHandlers | null = null

@@ -13,6 +13,7 @@
 //   SIMULATION_SEED=42 SIMULATION_KNOBS="nodes=3 diskStallMs=0" npx vitest run cluster-tests/simulated/counters.test.ts
 //
 // A failure message lists the knobs, so that you can change them one at a time to find the one that matters.
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -60,6 +61,8 @@ export interface Knobs {
    * began them has returned, which exposes code that keeps a borrowed buffer.
    */
   readonly diskReads: "fast" | "slow"
+  /** The CQL dialect. It is never drawn from the seed. */
+  readonly dialect?: DialectName
 }
 
 /** Knobs under which every request completes in time, for tests that check results and not fault handling. */
@@ -106,7 +109,7 @@ const INTEGER_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, numbe
 }
 
 /** The values from which each knob is drawn. A repeated value is proportionally more likely. */
-const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
+const CHOICES: { readonly [Name in Exclude<keyof Knobs, "dialect">]: readonly Knobs[Name][] } = {
   nodes: [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7],
   dataCenters: [1, 1, 1, 2],
   racks: [1, 2, 3, 7],
@@ -193,6 +196,7 @@ export class Environment {
         const config = options.configure?.(node)
         return {
           ...config,
+          ...(knobs.dialect === undefined ? {} : { dialect: knobs.dialect }),
           tuning: {
             ...config?.tuning,
             ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }),
@@ -257,9 +261,10 @@ export function knobsOf(text: string): Partial<Knobs> {
   return Object.fromEntries(
     settings.map((setting) => {
       const [name = "", value = ""] = setting.split("=")
-      const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
+      if (name.toLowerCase() === "dialect") return ["dialect", dialectNamed(value.toLowerCase()).name]
+      const choices = CHOICES[name as keyof typeof CHOICES] as readonly unknown[]
       if (!Object.hasOwn(CHOICES, name))
-        throw new Error(`unknown knob ${name}; the knobs are ${Object.keys(CHOICES).join(", ")}`)
+        throw new Error(`unknown knob ${name}; the knobs are ${Object.keys(CHOICES).join(", ")}, dialect`)
       const [min, max] = INTEGER_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
       const isNumber =
         (name in INTEGER_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) && Number(value) >= min && Number(value) <= max

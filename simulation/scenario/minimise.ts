@@ -59,7 +59,9 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
   const nonDefault = (Object.keys(faultFree) as (keyof Knobs)[]).filter((name) => knobs[name] !== faultFree[name])
   // Keep the sync mode if there is a power loss. It determines which writes may be lost, so changing it could cause a
   // different failure.
-  const resettable = nonDefault.filter((name) => name !== "sync" || !lines.some((line) => /^power-loss/i.test(line)))
+  const resettable = nonDefault
+    .filter((name) => name !== "dialect")
+    .filter((name) => name !== "sync" || !lines.some((line) => /^power-loss/i.test(line)))
   const withReset = (names: readonly (keyof Knobs)[]): Knobs => ({
     ...knobs,
     ...Object.fromEntries(names.map((name) => [name, faultFree[name]])),

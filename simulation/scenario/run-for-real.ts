@@ -15,7 +15,7 @@ export interface RealOptions {
 
 /**
  * Runs the scenario and then removes everything that it created. Of the knobs (simulation settings), only `nodes`,
- * `copies` and `sync` apply. Rejects if the scenario cannot run on this kind of testbed.
+ * `copies`, `dialect` and `sync` apply. Rejects if the scenario cannot run on this kind of testbed.
  */
 export async function runForReal(
   scenario: Scenario,

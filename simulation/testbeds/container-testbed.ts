@@ -185,6 +185,7 @@ export class ContainerTestbed implements Testbed {
       this.#image,
       "--commitlog-sync",
       this.#knobs.sync,
+      ...(this.#knobs.dialect === undefined ? [] : ["--dialect", this.#knobs.dialect]),
       ...args,
       ...(faults === null ? [] : ["--faults", JSON.stringify(faults)]),
     ])

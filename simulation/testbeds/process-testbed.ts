@@ -1,5 +1,6 @@
 // A testbed (the cluster that a scenario controls) made of local operating-system processes, in a temporary directory
 // that is deleted at the end.
+import { dialectNamed } from "../../data/dialect.ts"
 import { randomInt } from "node:crypto"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -25,7 +26,10 @@ export class ProcessTestbed implements Testbed {
   /**
    * Creates the testbed without starting it. Addresses and ports are random, to avoid other clusters on the machine.
    */
-  static async create({ nodes, sync }: Knobs, logged: (name: string, line: string) => void): Promise<ProcessTestbed> {
+  static async create(
+    { nodes, sync, dialect }: Knobs,
+    logged: (name: string, line: string) => void,
+  ): Promise<ProcessTestbed> {
     const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
     const randomAddress = `127.${randomInt(1, 255)}.${randomInt(256)}.1`
     const port = randomInt(10_000, 30_000)
@@ -37,7 +41,7 @@ export class ProcessTestbed implements Testbed {
         nativePort: port,
         listenPort: port + 100,
         adminPort: port + 200,
-        nodeArguments: ["--commitlog-sync", sync, "--data-center", "dc1"],
+        nodeArguments: ["--commitlog-sync", sync, "--data-center", "dc1", "--dialect", dialectNamed(dialect).name],
         output: (node, line) => logged(`node${node}`, line),
       }),
       directory,
