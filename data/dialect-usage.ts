@@ -35,11 +35,17 @@ const FINDERS: readonly Finder[] = [
   // Constraints
   // Comments, security labels and Cassandra 6's options
   // ScyllaDB's indexes and options
+  { predicate: "hasLocalIndexes", index: ({ isLocal }) => (isLocal === true ? "a local target" : null) },
+  { predicate: "hasScyllaOptions", keyspace: scyllaOptionsOf, table: ({ options }) => scyllaOptionsOf(options) },
 ]
 
 /** Returns every use of a dialect feature in the schema. */
 export function dialectUses(schema: Pick<SchemaDescriptor, "keyspaces">): DialectUse[] {
   return schema.keyspaces.flatMap((keyspace) => FINDERS.flatMap((finder) => usesIn(keyspace, finder)))
+}
+
+function scyllaOptionsOf({ scylla }: Pick<KeyspaceDescriptor, "scylla">): string | null {
+  return scylla === undefined ? null : `ScyllaDB's ${Object.keys(scylla).join(", ")}`
 }
 
 function usesIn(keyspace: KeyspaceDescriptor, finder: Finder): DialectUse[] {

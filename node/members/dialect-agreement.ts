@@ -60,7 +60,7 @@ export class DialectAgreement implements DialectClaim {
     const opposed = peers.filter(({ endpoint }) => this.#opponents.has(endpoint)).length
     const [first] = this.#opponents
     const givesWay = first !== undefined && (!this.#isRecorded || opposed * 2 > peers.length + 1)
-    this.refusal = givesWay ? dialectMismatch(this.name, ...first) : null
+    this.refusal = givesWay ? dialectMismatch(this.name, first[0], first[1]) : null
   }
 
   /** Whether the dialect is new, and a majority now runs it. */
