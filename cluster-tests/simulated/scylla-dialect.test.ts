@@ -9,6 +9,7 @@ import type { Store } from "../../storage/store.ts"
 import { restartOne, writeToTwo } from "./index-cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
+import { dialectUses } from "../../data/dialect-usage.ts"
 
 const CONFIGURED_MS = 200
 const { readTimeout, writeTimeout, truncate } = ERROR_CODE
@@ -200,6 +201,12 @@ test("DESCRIBE recreates ScyllaDB's options after a restart, and each can be rem
   for (const text of ["DROP KEYSPACE ks", ...statements]) await run(cluster, text)
   await restartOne(cluster, 1)
   expect(await dump()).toEqual(statements)
+  expect(dialectUses(cluster.state.schema).map(({ object }) => object)).toEqual([
+    "index ks.i",
+    "keyspace ks",
+    "table ks.t",
+    "view ks.totals",
+  ])
   const plain = "compaction = {'class': 'SizeTieredCompactionStrategy'} AND tombstone_gc = {}"
   for (const target of ["TABLE ks.t", "MATERIALIZED VIEW ks.totals"])
     await run(cluster, `ALTER ${target} WITH ${plain}`)

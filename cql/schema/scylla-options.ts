@@ -90,6 +90,9 @@ export function translateTableOption(property: Property): Translation {
       if (seconds < 0) throw new ConfigurationError(`${name} must be greater than or equal to 0 (got ${seconds})`)
       return seconds === PAXOS_GRACE_SECONDS ? {} : { stored: String(seconds) }
     }
+    case "large_data_guardrails_enabled":
+      if (typed(property).boolean(name) !== true) return {}
+      return { stored: "true", warning: `${name} is stored but not enforced: only the node's guardrails apply` }
     case "in_memory":
       return typed(property).boolean(name) === true ? { stored: "true" } : {}
     default:
