@@ -1,7 +1,9 @@
 // Builds the statements that recreate a keyspace on the target. All have IF NOT EXISTS, so they can be repeated.
+import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { tokenize } from "../../cql/language/lexer.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { displayName, mapLiteral, qualified, quoted, stringLiteral } from "./cql-text.ts"
+import { neededOption } from "./dialect-features.ts"
 import type { AggregateRow, ColumnRow, FunctionRow, IndexRow, Keyspace, Table, TypeRow } from "./read-schema.ts"
 import { type DataCenters, fitReplication } from "./replication.ts"
 import { translateOptions } from "./table-options.ts"
@@ -35,12 +37,15 @@ export function baseCreations(keyspace: Keyspace, dataCenters: DataCenters, fact
 }
 
 /** Returns the indexes and views. Building them after the rows are copied costs less than updating them for each row. */
-export function derivedCreations({ name, indexes, views, describedViews }: Keyspace): Creation[] {
+export function derivedCreations(
+  { name, indexes, views, describedViews }: Keyspace,
+  dialect: Dialect = DEFAULT_DIALECT,
+): Creation[] {
   const described = describedViews?.map((view): Creation => {
     const text = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
     return { kind: "view", name: `${quoteIdentifier(name)}.${view.name}`, text, notes: [] }
   })
-  return [...indexes.map((row) => createIndex(name, row)), ...(described ?? views.map(createView))]
+  return [...indexes.map((row) => createIndex(name, row, dialect)), ...(described ?? views.map(createView))]
 }
 
 function inDependencyOrder(types: readonly TypeRow[]): TypeRow[] {
@@ -104,17 +109,19 @@ function createView(view: Table): Creation {
   return { ...creation("view", view.keyspace, view.name, rest), notes }
 }
 
-function createIndex(keyspace: string, row: IndexRow): Creation {
+function createIndex(keyspace: string, row: IndexRow, dialect: Dialect): Creation {
   const { target = "", class_name: className, ...options } = row.options
   // ScyllaDB writes the target of a local index as JSON, with the indexed column under "ck".
-  const local = target.startsWith("{") ? (JSON.parse(target) as { ck: string[] }).ck.map(quoted).join(", ") : null
+  const local = target.startsWith("{") ? (JSON.parse(target) as { pk: string[]; ck: string[] }) : null
+  const partition = local !== null && dialect.hasLocalIndexes ? `(${local.pk.map(quoted).join(", ")}), ` : ""
   const parts = [
     `CREATE ${className === undefined ? "" : "CUSTOM "}INDEX IF NOT EXISTS ${quoted(row.index_name)}`,
-    `ON ${qualified(keyspace, row.table_name)} (${local ?? target})`,
+    `ON ${qualified(keyspace, row.table_name)} (${partition}${local?.ck.map(quoted).join(", ") ?? target})`,
   ]
   if (className !== undefined) parts.push(`USING ${stringLiteral(className)}`)
   if (className !== undefined && Object.keys(options).length > 0) parts.push(`WITH OPTIONS = ${mapLiteral(options)}`)
-  const notes = local === null ? [] : ["replaced the local index with an ordinary one"]
+  const note = `replaced the local index with an ordinary one; a target with ${neededOption("hasLocalIndexes")} keeps it`
+  const notes = local === null || dialect.hasLocalIndexes ? [] : [note]
   return { kind: "index", name: displayName(keyspace, row.index_name), text: parts.join(" "), notes }
 }
 

@@ -2,11 +2,13 @@
 //
 // The checks change nothing, and a failed check ends the import. After them, an element that fails is reported and the
 // import continues with the others, unless a cluster has stopped responding.
+import type { Dialect } from "../../data/dialect.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { ServerError } from "../client/response.ts"
 import { type Transfer, copyTable } from "./copy-table.ts"
 import { displayName } from "./cql-text.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
+import { neededOption, readDialect, readDialectFeatures } from "./dialect-features.ts"
 import { type Keyspace, type Table, isBelvedere, readKeyspace, userKeyspaces } from "./read-schema.ts"
 import type { DataCenters } from "./replication.ts"
 import { type Reader, RetriesExhaustedError, nullIfRejected } from "./session.ts"
@@ -98,8 +100,10 @@ class Import {
       if (pair.source.hasCounters) await checkUnmasked(target, existing)
       await copyTable(this.#transfer, pair, file)
     })
+    const dialect = await readDialect(target)
+    await this.#addDialectFeatures(keyspace, dialect)
     const created: Creation[] = []
-    for (const creation of derivedCreations(keyspace)) if (await this.#create(creation)) created.push(creation)
+    for (const creation of derivedCreations(keyspace, dialect)) if (await this.#create(creation)) created.push(creation)
     for (const creation of created) {
       try {
         await waitForBuild(target, creation, report)
@@ -109,6 +113,15 @@ class Import {
         if (!(error instanceof ServerError && error.message.includes("deferred"))) throw error
         report.note(error.message)
       }
+    }
+  }
+
+  async #addDialectFeatures(keyspace: Keyspace, dialect: Dialect): Promise<void> {
+    const { source, target, report } = this.#transfer
+    for (const { predicate, what, text } of await readDialectFeatures(source, keyspace)) {
+      const add = async (): Promise<void> => void (await target.retry(() => target.attempt(text)))
+      if (dialect[predicate]) await this.#continueOnFailure(`cannot add ${what}`, add)
+      else report.note(`skipped ${what}: it needs a target with ${neededOption(predicate)}`)
     }
   }
 
