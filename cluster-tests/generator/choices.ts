@@ -1,4 +1,5 @@
 // Random choices for the statement generator. They all come from one source, so the same seed gives the same choices.
+import { type Dialect, dialectOf } from "../../data/dialect.ts"
 import type { Random } from "../../runtime/random.ts"
 
 /** Restricts what the generator produces, so that the responses of two servers can be compared. */
@@ -17,6 +18,8 @@ export interface Profile {
   readonly hasWriteTimes: boolean
   /** Generates views with query rewrite, which Cassandra lacks, and partitions with many rows. Defaults to false. */
   readonly hasExtensions?: boolean
+  /** The dialect whose syntax is generated. Its additions draw no random numbers in the default dialect. */
+  readonly dialect?: Dialect
 }
 export const EVERYTHING: Profile = {
   isComparable: false,
@@ -27,11 +30,13 @@ export const EVERYTHING: Profile = {
 
 export class Choices {
   readonly profile: Profile
+  readonly dialect: Dialect
   readonly #random: Random
 
   constructor(random: Random, profile = EVERYTHING) {
     this.#random = random
     this.profile = profile
+    this.dialect = dialectOf(profile)
   }
 
   /** Returns an integer in [0, bound). */

@@ -3,6 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
+import { DialectRelations } from "./dialect-relations.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
 import { type Column, isCollection, nameOf } from "./model.ts"
 import { RandomValues, nullOf } from "./random-values.ts"
@@ -12,10 +13,12 @@ const ORDERS = ["<", "<=", ">", ">="] as const
 export class Conditions {
   readonly #choices: Choices
   readonly #values: RandomValues
+  readonly #relations: DialectRelations
 
   constructor(choices: Choices) {
     this.#choices = choices
     this.#values = new RandomValues(choices)
+    this.#relations = new DialectRelations(choices)
   }
 
   /** Returns one to three conditions on `columns`, which must not be empty. */
@@ -29,6 +32,7 @@ export class Conditions {
   #one(column: Column): Fragment {
     const choices = this.#choices
     const { type } = column
+    if (this.#relations.chance(6)) return join(this.#relations.filters(column), " AND ")
     if (isCollection(type) && choices.chance(30)) return this.#contains(column, type)
     if (type.kind === "map" && choices.chance(40))
       return this.#compare(cql`${nameOf(column)}[${this.#values.of(type.key)}]`, type.value)

@@ -99,6 +99,9 @@ export function nameOf({ name }: { readonly name: string }): string {
 export function isCollection(type: CqlType): type is Extract<CqlType, { kind: "list" | "set" | "map" }> {
   return type.kind === "list" || type.kind === "set" || type.kind === "map"
 }
+export function isText(type: CqlType): boolean {
+  return type.kind === "native" && (type.name === "text" || type.name === "ascii")
+}
 export function isMultiCellCollection(type: CqlType): boolean {
   return isCollection(type) && isMultiCell(type)
 }

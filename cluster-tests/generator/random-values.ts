@@ -3,7 +3,7 @@ import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { packTuple } from "../../data/types/tuples.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { nativeType, quoteIdentifier } from "../../data/types/type-name.ts"
 import { compareValues, encodeValue, operationsOf, validate } from "../../data/types/type-operations.ts"
 import { writeUnsignedVint } from "../../data/types/vint.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
@@ -234,6 +234,10 @@ export class RandomValues {
 
 export function nullOf(type: CqlType): Value {
   return { type, literal: "null", bytes: null, unusual: null }
+}
+
+export function textOf(value: string): Value {
+  return { type: nativeType("text"), literal: quoteString(value), bytes: Buffer.from(value), unusual: null }
 }
 
 function literals(parts: readonly Part[]): string {

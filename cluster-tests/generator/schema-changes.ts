@@ -5,6 +5,7 @@ import type { TypeDescriptor } from "../../data/schema.ts"
 import { nativeType, quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { freeze, referencesDuration, referencesUserType, replaceUserType } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
+import { constraintSuffix } from "./constraints.ts"
 import {
   type Column,
   type Index,
@@ -109,15 +110,18 @@ export class SchemaChanges {
     )
     const columns = [...partition, ...clustering, ...statics, ...regulars]
     const table: Table = { name: this.#model.name("t"), columns, isCounter, indexes: [], base: null, dropped: [] }
-    const definitions = columns.map(
-      (column) => `${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}`,
-    )
+    const definitions = columns.map((column) => this.#definition(column))
     const order = clustering.map((column) => `${nameOf(column)} ${column.reversed ? "DESC" : "ASC"}`).join(", ")
     const key = [`(${partition.map(nameOf).join(", ")})`, ...clustering.map(nameOf)].join(", ")
     return {
       text: `CREATE TABLE ${table.name} (${definitions.join(", ")}, PRIMARY KEY (${key}))${clustering.length === 0 ? "" : ` WITH CLUSTERING ORDER BY (${order})`}`,
       accepted: () => void this.#model.tables.push(table),
     }
+  }
+
+  #definition(column: Column): string {
+    const suffix = constraintSuffix(this.#choices, column)
+    return `${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}${suffix}`
   }
 
   #addColumn(): SchemaChange {
@@ -135,7 +139,7 @@ export class SchemaChanges {
         kind,
       )
     return {
-      text: `ALTER TABLE ${table.name} ADD ${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}`,
+      text: `ALTER TABLE ${table.name} ADD ${this.#definition(column)}`,
       accepted: () => {
         table.columns.push(column)
         if (again !== null) table.dropped.splice(table.dropped.indexOf(again), 1)

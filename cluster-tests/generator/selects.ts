@@ -1,6 +1,7 @@
 // Generates every form of SELECT: plain rows, aggregates, DISTINCT, GROUP BY, JSON and vector search.
 import { nativeType } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
+import { indexHints } from "./dialect-statements.ts"
 import { type Expression, Expressions } from "./expressions.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
 import { type Model, type Table, columnsOf, nameOf, valueColumns } from "./model.ts"
@@ -93,7 +94,9 @@ export class Selects {
     const condition = where.relations.length === 0 ? [] : cql` WHERE ${join(where.relations, " AND ")}`
     const limit = this.#choices.chance(20) ? cql` LIMIT ${number("int", this.#choices.between(1, 5))}` : []
     const filtering = where.filters ? " ALLOW FILTERING" : ""
-    const whole = cql`SELECT ${fragment} FROM ${table.name}${condition}${tail}${limit}${filtering}`
+    const isHinted = this.#choices.dialect.hasIndexHints && this.#choices.chance(where.usesIndex ? 20 : 1)
+    const hints = isHinted ? indexHints(this.#choices, table) : ""
+    const whole = cql`SELECT ${fragment} FROM ${table.name}${condition}${tail}${limit}${filtering}${hints}`
     return { table, fragment: whole, isOrdered: where.keys !== "none", isRepeatable: isDeterministic, isUnpaged }
   }
 

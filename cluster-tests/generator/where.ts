@@ -4,6 +4,7 @@ import { packCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
+import { DialectRelations } from "./dialect-relations.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"
 import {
@@ -46,11 +47,13 @@ const ORDERS = ["<", "<=", ">", ">="] as const
 export class Wheres {
   readonly #choices: Choices
   readonly #values: RandomValues
+  readonly #relations: DialectRelations
   readonly #terms: Expressions
 
   constructor(choices: Choices, model: Model) {
     this.#choices = choices
     this.#values = new RandomValues(choices)
+    this.#relations = new DialectRelations(choices)
     this.#terms = new Expressions(choices, model, null)
   }
 
@@ -60,6 +63,7 @@ export class Wheres {
       [2, () => EVERYTHING],
       [2, () => this.#byToken(table)],
       [4, () => this.#filtered(table)],
+      [this.#choices.dialect.hasNegatedRelations ? 5 : 0, () => this.#byDialectFilter(table)],
       [table.indexes.length > 0 ? 5 : 0, () => this.#indexed(table)],
     ])()
   }
@@ -101,6 +105,8 @@ export class Wheres {
       relations.push(this.#equals(column))
     }
     const rest = clustering.slice(fixed)
+    if (rest.length > 0 && this.#relations.chance(45))
+      return { relations: [...relations, ...this.#relations.clustering(rest)], fixed }
     if (rest.length === 0 || choices.chance(40)) return { relations, fixed }
     const columns = rest.slice(0, choices.between(1, rest.length))
     if (columns.length > 1 || choices.chance(15)) {
@@ -159,6 +165,10 @@ export class Wheres {
       )})`
     }
     const name = `token(${keys.map(nameOf).join(", ")})`
+    if (this.#relations.chance(25)) {
+      const relation = choices.chance(85) ? cql`${name} BETWEEN ${bound()} AND ${bound()}` : cql`${name} != ${bound()}`
+      return { ...EVERYTHING, relations: [relation] }
+    }
     const relations = choices.one([
       () => [cql`${name} > ${bound()}`],
       () => [cql`${name} <= ${bound()}`],
@@ -166,6 +176,17 @@ export class Wheres {
       () => [cql`${name} >= ${bound()}`, cql`${name} < ${bound()}`],
     ])()
     return { ...EVERYTHING, relations }
+  }
+
+  /** Filters on one column only, so that rows usually remain. */
+  #byDialectFilter(table: Table): Where {
+    return {
+      ...EVERYTHING,
+      relations: this.#relations.filters(this.#choices.one(table.columns)),
+      filters: this.#choices.chance(92),
+      restrictsRows: true,
+      usesIndex: table.indexes.length > 0,
+    }
   }
 
   /** Returns up to three filters on any columns, for use with ALLOW FILTERING. */
@@ -192,6 +213,7 @@ export class Wheres {
   }
 
   #filter(column: Column): Fragment[] {
+    if (this.#relations.chance(50)) return this.#relations.filters(column)
     const choices = this.#choices
     const { type } = column
     const name = nameOf(column)
@@ -239,6 +261,7 @@ export class Wheres {
   }
 
   #lookedUp({ column, part }: Index): Fragment {
+    if (this.#relations.chance(25)) return join(this.#relations.filters(column), " AND ")
     const { type } = column
     const name = nameOf(column)
     if (part === "values")

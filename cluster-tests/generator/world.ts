@@ -15,6 +15,7 @@ import { isMultiCell } from "../../data/cql-type.ts"
 import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
 import type { Random } from "../../runtime/random.ts"
 import { Choices, EVERYTHING } from "./choices.ts"
+import { dialectSchemaChange, selectOfDialectFunction, transaction } from "./dialect-statements.ts"
 import { type Fragment, LITERAL, type Value, cql, join, mustBind, write } from "./fragment.ts"
 import { KEYSPACE, Model, type Table, columnsOf, isMultiCellCollection, keyColumns, nameOf } from "./model.ts"
 import { RewriteViews } from "./rewrite-views.ts"
@@ -149,6 +150,7 @@ export class World {
       [this.#model.rewriteViews.length > 0 ? 20 : 0, () => this.#select(this.#rewriteViews.select())],
       [hasExtensions ? 3 : 0, () => this.#fill()],
       [hasExtensions ? 1 : 0, () => this.#createRewriteView()],
+      [choices.dialect.reportsCassandra6 ? 6 : 0, () => this.#dialectStep()],
       [50, () => this.#ask(this.#writes.next())],
       [35, () => this.#select(this.#selects.next())],
       [10, () => this.#same()],
@@ -175,6 +177,17 @@ export class World {
           accepted: () => undefined,
         }),
       ],
+    ])()
+  }
+
+  #dialectStep(): NextStep {
+    const choices = this.#choices
+    const table = choices.one(this.#model.tables)
+    return choices.weighted([
+      [5, () => this.#change(dialectSchemaChange(choices, this.#model))],
+      [7, () => this.#ask(selectOfDialectFunction(choices, table))],
+      [2, () => this.#ask([this.#schemaQuery()])],
+      [1, () => this.#ask(transaction(choices, table))],
     ])()
   }
 

@@ -4,6 +4,7 @@ import { nativeType } from "../../data/types/type-name.ts"
 import { jsonName, jsonText } from "../../cql/values/value-text.ts"
 import type { Choices } from "./choices.ts"
 import { Conditions } from "./conditions.ts"
+import { DialectRelations } from "./dialect-relations.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"
 import {
@@ -41,6 +42,7 @@ export class Writes {
   readonly #choices: Choices
   readonly #model: Model
   readonly #values: RandomValues
+  readonly #relations: DialectRelations
   readonly #terms: Expressions
   readonly #conditions: Conditions
 
@@ -48,6 +50,7 @@ export class Writes {
     this.#choices = choices
     this.#model = model
     this.#values = new RandomValues(choices)
+    this.#relations = new DialectRelations(choices)
     this.#terms = new Expressions(choices, model, null)
     this.#conditions = new Conditions(choices)
   }
@@ -180,6 +183,7 @@ export class Writes {
   #where(keys: readonly Column[], table: Table, options: WriteOptions): Fragment {
     return join(
       this.#choices.shuffled(keys).map((column) => {
+        if (this.#relations.chance(1)) return join(this.#relations.clustering([column]), " AND ")
         const isIn = !options.conditional && options.partition === null && !table.isCounter && this.#choices.chance(8)
         if (!isIn) return cql`${nameOf(column)} = ${this.#keyTerm(column, options, table)}`
         return cql`${nameOf(column)} IN (${join(
@@ -282,7 +286,8 @@ export class Writes {
     const where = [this.#where(columnsOf(table, "partition_key"), table, options)]
     if (fixed.length > 0) where.push(this.#where(fixed, table, options))
     const next = clustering[fixed.length]
-    if (next !== undefined && choices.chance(70)) {
+    if (this.#relations.chance(45)) where.push(...this.#relations.clustering(clustering.slice(fixed.length)))
+    else if (next !== undefined && choices.chance(70)) {
       const [lower, upper] = choices.one([
         [true, true],
         [true, false],

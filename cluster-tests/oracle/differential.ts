@@ -1,11 +1,14 @@
 // Differential testing of generated statements. It replays a transcript of Cassandra's responses (transcript.ts)
 // against Belvedere. A difference that COMPAT.md names is only counted. Any other is a finding, and is shrunk to the
 // few steps that reproduce it.
+import type { DialectName } from "../../data/dialect.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 import { kindOf } from "../generator/campaign.ts"
 import { shrink, stepText } from "../generator/shrink.ts"
 import type { Step } from "../generator/world.ts"
+import { ORACLE_DIALECT } from "./cassandra.ts"
 import { type Difference, isNotApplied } from "./difference.ts"
+import { FeatureCounts } from "./feature-counts.ts"
 import { isKnownCassandraRejection, nameOfDifference } from "./named-differences.ts"
 import { type RecordedResponse, RequestRunner, type OracleRequest, rejectionOf } from "./requests.ts"
 import {
@@ -55,6 +58,7 @@ export interface Tally {
   readonly named: Map<string, number>
   /** Counts of unexpected differences, by kind. */
   readonly found: Map<string, number>
+  readonly features: FeatureCounts
 }
 
 /** A step of the transcript, and the differences in Belvedere's responses to it. */
@@ -65,13 +69,22 @@ export interface Compared {
 
 export async function compareServers(options: DifferentialOptions): Promise<Tally> {
   const { other, directory } = options
-  const tally: Tally = { statements: 0, leftOut: 0, worlds: 0, parted: 0, named: new Map(), found: new Map() }
+  const tally: Tally = {
+    statements: 0,
+    leftOut: 0,
+    worlds: 0,
+    parted: 0,
+    named: new Map(),
+    found: new Map(),
+    features: new FeatureCounts(),
+  }
   for (let seed = options.seed; tally.statements < options.statements; seed++) {
     const transcript = await (directory === null
       ? transcriptOfWorld(seed, other)
       : cachedTranscript(seed, other, directory))
     const compared = await compareWith(transcript, seed, options.nodes)
     tally.worlds++
+    tally.features.addWorld(transcript.slice(0, compared.length))
     if (compared.length < transcript.length) tally.parted++
     for (const find of tallyWorld(compared, seed, tally))
       options.onFind?.({ ...find, steps: options.shrinks ? await shrunk(find, options) : find.steps.slice(-1) })
@@ -86,10 +99,12 @@ export async function compareWith(
   transcript: readonly TranscriptEntry[],
   seed: number,
   nodes: number,
+  dialect: DialectName = ORACLE_DIALECT,
 ): Promise<Compared[]> {
   const backEnd = await SimulatedBackEnd.start({
     seed,
     nodes,
+    dialect,
     replicationFactor: nodes,
     flushAfterWrites: false,
     onError: (line) => console.log(`logged (seed ${seed}): ${line}`),
@@ -111,6 +126,7 @@ export async function compareWith(
         differences.push({
           statement: question.requests.map(({ text }) => text).join(";\n"),
           question,
+          dialect,
           ours,
           theirs,
           history: [...history],

@@ -4,16 +4,18 @@
 //     [--keep DIRECTORY] [--quick] [--record]
 //
 // Prints each kind of unexpected difference with the few statements that reproduce it, and counts the differences that
-// COMPAT.md names. Exits with 1 if there is an unexpected difference.
+// COMPAT.md names. Exits with 1 if there is an unexpected difference. CASSANDRA_VERSION chooses the server, and with
+// it the dialect.
 //
 //   --nodes   the number of Belvedere nodes; with several, each SELECT runs with several page sizes
 //   --at      uses a server that is already running, and drops all its keyspaces
 //   --keep    caches Cassandra's responses in this directory by seed, and reuses those already there
 //   --quick   does not shrink the findings
-//   --record  writes Cassandra's responses to recorded.jsonl.gz, each world up to its first unexpected difference;
+//   --record  writes Cassandra's responses to the recording, each world up to its first unexpected difference;
 //             recorded.test.ts replays them without Cassandra
 import { parseArgs } from "node:util"
-import { CASSANDRA_VERSION, Cassandra } from "./cassandra.ts"
+import { DIALECTS } from "../../data/dialect.ts"
+import { CASSANDRA_VERSION, Cassandra, ORACLE_DIALECT } from "./cassandra.ts"
 import { compareServers, findingText } from "./differential.ts"
 import { type RecordedWorld, writeRecording } from "./recording.ts"
 
@@ -31,12 +33,21 @@ const { values } = parseArgs({
   },
 })
 const worlds: RecordedWorld[] = []
-let cassandra = values.at === undefined ? await Cassandra.startForOneClient(ADDRESS) : null
+let cassandra: Cassandra | null = null
+
+async function start(): Promise<void> {
+  cassandra ??= await Cassandra.startForOneClient(ADDRESS)
+}
+
+async function stop(): Promise<void> {
+  await cassandra?.stop()
+  cassandra = null
+}
 
 async function restart(): Promise<void> {
   console.log("Cassandra is not responding; restarting it\n")
-  await cassandra?.stop()
-  cassandra = await Cassandra.startForOneClient(ADDRESS)
+  await stop()
+  await start()
 }
 
 try {
@@ -45,7 +56,7 @@ try {
     statements: Number(values.statements),
     nodes: Number(values.nodes),
     shrinks: !values.quick,
-    other: { address: values.at ?? ADDRESS, restart: cassandra === null ? null : restart },
+    other: values.at === undefined ? { address: ADDRESS, start, restart } : { address: values.at, restart: null },
     directory: values.keep ?? null,
     onWorld: (seed, transcript) => void (values.record && worlds.push({ seed, transcript })),
     onFind: (find) => console.log(`${findingText(find)}\n`),
@@ -58,11 +69,12 @@ try {
   console.log(
     `Cassandra ${CASSANDRA_VERSION}: ${tally.worlds} worlds, ${tally.statements} statements; ${tally.leftOut} left out, ${tally.parted} worlds ended early`,
   )
+  if (DIALECTS[ORACLE_DIALECT].reportsCassandra6) console.log(String(tally.features))
   console.log(
     `named in COMPAT.md:\n${byCount(tally.named)}unexpected differences, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
   )
-  if (values.record) writeRecording(worlds)
+  if (values.record) writeRecording(worlds, ORACLE_DIALECT)
   process.exitCode = tally.found.size === 0 ? 0 : 1
 } finally {
-  await cassandra?.stop()
+  await stop()
 }

@@ -4,9 +4,8 @@
 //   node cluster-tests/oracle/generated.ts --seed 1001 --statements 1600 --quick --record
 import { readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync, gzipSync } from "node:zlib"
+import { DEFAULT_DIALECT, type DialectName } from "../../data/dialect.ts"
 import type { TranscriptEntry } from "./transcript.ts"
-
-const FILE = new URL("recorded.jsonl.gz", import.meta.url)
 
 /** Serialized as JSON; property names are part of the format. */
 export interface RecordedWorld {
@@ -15,25 +14,32 @@ export interface RecordedWorld {
 }
 
 /** Writes the recording. Bound values are stored as hexadecimal strings, and an unset value as the number 0. */
-export function writeRecording(worlds: readonly RecordedWorld[]): void {
+export function writeRecording(worlds: readonly RecordedWorld[], dialect: DialectName): void {
   const withText = (key: string, value: unknown): unknown =>
     key === "values"
       ? (value as (Buffer | null | undefined)[]).map((bytes) =>
           bytes === undefined ? 0 : (bytes?.toString("hex") ?? null),
         )
       : value
-  writeFileSync(FILE, gzipSync(worlds.map((world) => JSON.stringify(world, withText)).join("\n"), { level: 9 }))
+  writeFileSync(
+    fileOf(dialect),
+    gzipSync(worlds.map((world) => JSON.stringify(world, withText)).join("\n"), { level: 9 }),
+  )
 }
 
-export function readRecording(): readonly RecordedWorld[] {
+export function readRecording(dialect: DialectName = DEFAULT_DIALECT.name): readonly RecordedWorld[] {
   const withBytes = (key: string, value: unknown): unknown =>
     key === "values"
       ? (value as (string | null | 0)[]).map((text) =>
           text === 0 ? undefined : text === null ? null : Buffer.from(text, "hex"),
         )
       : value
-  return gunzipSync(readFileSync(FILE))
+  return gunzipSync(readFileSync(fileOf(dialect)))
     .toString()
     .split("\n")
     .map((line) => JSON.parse(line, withBytes) as RecordedWorld)
+}
+
+function fileOf(dialect: DialectName): URL {
+  return new URL(`recorded${dialect === DEFAULT_DIALECT.name ? "" : `-${dialect}`}.jsonl.gz`, import.meta.url)
 }

@@ -87,7 +87,7 @@ export class ServerBackEnd implements BackEnd {
         "SELECT keyspace_name, view_name FROM system.built_views",
       )
     }
-    if (lines.some((line) => line.startsWith("updated table"))) {
+    if (lines.some((line) => /^(created|updated) table/.test(line))) {
       await this.#built(
         "SELECT keyspace_name, index_name FROM system_schema.indexes",
         'SELECT table_name, index_name FROM system."IndexInfo"',

@@ -4,10 +4,12 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { deserialize, serialize } from "node:v8"
+import { DIALECTS } from "../../data/dialect.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { Profile } from "../generator/choices.ts"
 import { stepText } from "../generator/shrink.ts"
 import { type Step, World, literally } from "../generator/world.ts"
+import { ORACLE_DIALECT } from "./cassandra.ts"
 import { type RecordedResponse, RequestRunner, oracleRequestsOf, rejectionOf } from "./requests.ts"
 import { NoAnswerError, NotBuiltError, ServerBackEnd } from "./server-back-end.ts"
 
@@ -31,6 +33,8 @@ export interface TranscriptEntry {
 /** The reference server. All its keyspaces are dropped. */
 export interface ReferenceServer {
   readonly address: string
+  /** Starts the server unless it is running. A run that needs only cached transcripts never calls it. */
+  readonly start?: () => Promise<void>
   /** Restarts the server. Null if this process did not start it. */
   readonly restart: (() => Promise<void>) | null
 }
@@ -69,7 +73,12 @@ export async function cachedTranscript(
  * both.
  */
 function profileOf(seed: number): Profile {
-  return { isComparable: true, hasConditions: seed % 2 === 0, hasWriteTimes: seed % 2 === 1 }
+  return {
+    isComparable: true,
+    hasConditions: seed % 2 === 0,
+    hasWriteTimes: seed % 2 === 1,
+    dialect: DIALECTS[ORACLE_DIALECT],
+  }
 }
 
 async function transcribe(
@@ -79,6 +88,7 @@ async function transcribe(
   writesPerScan: number,
   next: (index: number) => { step: Step; accepted?: () => void },
 ): Promise<TranscriptEntry[]> {
+  await other.start?.()
   const server = await ServerBackEnd.start(other.address)
   const asked = new RequestRunner(server)
   let nowSeconds = Math.floor(Date.now() / 1000) + AHEAD_SECONDS
