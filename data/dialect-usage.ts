@@ -11,6 +11,7 @@ import type {
   TableDescriptor,
   TypeDescriptor,
 } from "./schema.ts"
+import { hasFrozenElements } from "./index-table.ts"
 
 export interface DialectUse {
   /** The predicate that must hold in a dialect that opens the schema. */
@@ -28,12 +29,14 @@ interface Finder {
   /** Called for tables and views. */
   readonly table?: (table: TableDescriptor) => string | null
   readonly column?: (column: ColumnDescriptor) => string | null
-  readonly index?: (index: IndexDescriptor) => string | null
+  readonly index?: (index: IndexDescriptor, table: TableDescriptor) => string | null
 }
 
 const FINDERS: readonly Finder[] = [
   // Constraints
   // Comments, security labels and Cassandra 6's options
+  // Cassandra 6's indexes
+  { predicate: "indexesFrozenElements", index: frozenElementsOf },
   // ScyllaDB's indexes and options
   { predicate: "hasLocalIndexes", index: ({ isLocal }) => (isLocal === true ? "a local target" : null) },
   { predicate: "hasScyllaOptions", keyspace: scyllaOptionsOf, table: ({ options }) => scyllaOptionsOf(options) },
@@ -48,6 +51,11 @@ function scyllaOptionsOf({ scylla }: Pick<KeyspaceDescriptor, "scylla">): string
   return scylla === undefined ? null : `ScyllaDB's ${Object.keys(scylla).join(", ")}`
 }
 
+function frozenElementsOf({ column, part }: IndexDescriptor, { columns }: TableDescriptor): string | null {
+  const isUsed = columns.some((each) => each.id === column && hasFrozenElements(each, part))
+  return isUsed ? `the ${part} of a frozen collection as its target` : null
+}
+
 function usesIn(keyspace: KeyspaceDescriptor, finder: Finder): DialectUse[] {
   const uses: DialectUse[] = []
   const add = (what: string | null | undefined, kind: string, ...path: string[]): void => {
@@ -59,7 +67,7 @@ function usesIn(keyspace: KeyspaceDescriptor, finder: Finder): DialectUse[] {
   for (const table of keyspace.tables) {
     add(finder.table?.(table), table.view === null ? "table" : "view", table.name)
     for (const column of table.columns) add(finder.column?.(column), "column", table.name, column.name)
-    for (const index of table.indexes ?? []) add(finder.index?.(index), "index", index.name)
+    for (const index of table.indexes ?? []) add(finder.index?.(index, table), "index", index.name)
   }
   return uses
 }

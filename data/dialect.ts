@@ -29,6 +29,10 @@ const PREDICATES = {
   // Indexes
   /** `SELECT ... WITH included_indexes = {...} AND excluded_indexes = {...}`. */
   hasIndexHints: CASSANDRA_6,
+  /** A storage-attached index can hold the keys, values or entries of a frozen collection. */
+  indexesFrozenElements: CASSANDRA_6,
+  /** CREATE INDEX IF NOT EXISTS gives no warning if the index exists. */
+  warnsOnlyOfNewIndexes: CASSANDRA_6,
 
   // Constraints
   /** `CHECK` and `NOT NULL` on columns. */
@@ -96,6 +100,12 @@ export function dialectNamed(name: string = DEFAULT_DIALECT.name): Dialect {
 /** Returns the dialect of a context in which it is optional. */
 export function dialectOf(context: { readonly dialect?: Dialect }): Dialect {
   return context.dialect ?? DEFAULT_DIALECT
+}
+
+/** Returns the dialect without the relations that it adds to CQL's grammar, or null if it adds none. */
+export function withoutAddedRelations(dialect: Dialect): Dialect | null {
+  if (!dialect.hasBetween && !dialect.hasNegatedRelations && !dialect.hasNotIn && !dialect.hasNullFilters) return null
+  return { ...dialect, hasBetween: false, hasNegatedRelations: false, hasNotIn: false, hasNullFilters: false }
 }
 
 function createDialect(name: DialectName): Dialect {

@@ -88,9 +88,14 @@ export function indexAnalyzer({ options }: IndexDescriptor): IndexSchema["analyz
   return analyzer.caseSensitive && !analyzer.normalize && !analyzer.ascii ? null : analyzer
 }
 
+/** Whether an index on this part of the column holds the elements of a frozen collection. */
+export function hasFrozenElements({ type }: Pick<ColumnDescriptor, "type">, part: IndexPart): boolean {
+  return part !== "simple" && part !== "full" && !isMultiCell(type)
+}
+
 /** Returns the type of the terms in an index on this part of the column. */
 export function indexTermType({ type }: Pick<ColumnDescriptor, "type">, part: IndexPart): CqlType {
-  if (!isMultiCell(type) || part === "full") return type
+  if (part === "simple" || part === "full") return type
   switch (type.kind) {
     case "list":
     case "set":

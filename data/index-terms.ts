@@ -12,6 +12,7 @@ import {
   ENTRY_CLASS,
   type EntryClass,
   encodeEntry,
+  hasFrozenElements,
   hasSharedTerms,
   shardKey,
   shardOf,
@@ -26,6 +27,7 @@ import type { LogPosition } from "./local-store.ts"
 import { type SasiIndex, sasiEntries } from "./sasi-index.ts"
 import { packTuple } from "./types/tuples.ts"
 import type { Token } from "./topology.ts"
+import { unpackCollection } from "./types/collections.ts"
 
 export interface IndexEntry {
   readonly index: IndexSchema
@@ -33,6 +35,8 @@ export interface IndexEntry {
   readonly shardKey: Buffer
   readonly row: Row
 }
+
+type TermVisitor = (term: Uint8Array, cell: Cell | null) => void
 
 const NO_BYTES = Buffer.alloc(0)
 /**
@@ -112,17 +116,18 @@ function visitSasiEntries(
 }
 
 /**
- * Calls `visit` for each term that the row produces in the index. `cell` is the cell that produced the term, or null if
- * other cells of the row can produce the same term.
+ * Calls `visitTerm` for each term that the row produces in the index. `cell` is the cell that produced the term, or
+ * null if other cells of the row can produce the same term.
  */
 export function visitTerms(
   table: TableSchema,
   index: IndexSchema,
   key: Uint8Array,
   row: Row,
-  visit: (term: Uint8Array, cell: Cell | null) => void,
+  visitTerm: TermVisitor,
 ): void {
   const { column } = index
+  const visit = hasFrozenElements(column, index.descriptor.part) ? elementVisitor(index, visitTerm) : visitTerm
   // Vector indexes are never searched by value. Similarity is computed from the rows, so they need no entries.
   if (column.type.kind === "vector" && index.isStorageAttached) return
   switch (column.kind) {
@@ -145,6 +150,18 @@ export function visitTerms(
         if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone)
           visit(termOf(index, cell), hasSharedTerms(column, index.descriptor.part) ? null : cell)
       }
+  }
+}
+
+/** Returns a visitor of frozen collections that calls `visit` for each indexed element. */
+function elementVisitor({ column, descriptor: { part } }: IndexSchema, visit: TermVisitor): TermVisitor {
+  const step = column.type.kind === "map" ? 2 : 1
+  return (value, cell) => {
+    const parts = unpackCollection(Buffer.from(value.buffer, value.byteOffset, value.byteLength))
+    for (let at = 0; at < parts.length; at += step) {
+      if (part === "entries") visit(packTuple(parts.slice(at, at + step)), cell)
+      else visit(parts[part === "keys" ? at : at + step - 1] as Buffer, cell)
+    }
   }
 }
 

@@ -44,6 +44,7 @@ export interface SelectStatement {
   readonly allowFiltering: boolean
   /** True for WITH CHECK, which compares the rows of a view with its base table. */
   readonly isChecked?: true
+  readonly indexHints?: IndexHints
   readonly bypassesCache?: boolean
   /** The value of USING TIMEOUT. */
   readonly timeout?: Term
@@ -61,6 +62,12 @@ export interface GroupCondition {
   readonly values: readonly Term[]
   /** The condition's text as written. */
   readonly text: string
+}
+
+/** The indexes named by `WITH included_indexes` and `excluded_indexes`. */
+export interface IndexHints {
+  readonly included: readonly TableName[]
+  readonly excluded: readonly TableName[]
 }
 
 export interface Ordering {

@@ -59,7 +59,8 @@ function parseAliasedSource(stream: TokenStream): Source {
     const selectors = parseSelectors(stream)
     stream.expectWord("from")
     const table = parseQualifiedName(stream, "table")
-    const isClause = ["group", "having", "per"].some((word) => stream.isWord(word))
+    const isBypass = stream.dialect.hasBypassCache && stream.isWord("bypass") && stream.isWord("cache", 1)
+    const isClause = isBypass || ["group", "having", "per"].some((word) => stream.isWord(word))
     stream.tableAlias = stream.takeWord("as") || (stream.isIdentifier() && !isClause) ? stream.identifier() : null
     return { selectors, table }
   }

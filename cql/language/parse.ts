@@ -1,9 +1,9 @@
 // The entry point of the CQL parser, which turns text into a syntax tree. It is a recursive descent parser that mostly
 // needs only a few tokens of look-ahead.
-import type { Dialect } from "../../data/dialect.ts"
+import { type Dialect, withoutAddedRelations } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import type { Statement } from "./ast.ts"
-import type { ExplainStatement, SelectStatement } from "./ast-dml.ts"
+import type { ExplainStatement } from "./ast-dml.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import {
   parseBatch,
@@ -45,9 +45,10 @@ import { parseAlterView, parseCreateView } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
-import { type AcceptsSql, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
+import { type AcceptsSql, attempt, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
 import { withRequestClauses } from "./parse-request-clauses.ts"
 import { parseTransaction } from "./parse-transaction.ts"
+import { withSelectOptions } from "./parse-select-options.ts"
 
 interface Counted {
   readonly statement: Statement
@@ -64,6 +65,19 @@ export function parseStatement(text: string, acceptsSql?: AcceptsSql, dialect?: 
 
 /** Like `parseStatement`, but also returns the number of tokens. */
 export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
+  const parsed = parseEitherGrammar(text, acceptsSql, dialect)
+  const statement = parsed.statement.kind === "explain" ? parsed.statement.explained : parsed.statement
+  if (dialect === undefined || (statement.kind !== "select" && statement.kind !== "createView")) return parsed
+  // A view's conditions mean the same in every dialect, so relations such as BETWEEN are left to the SQL grammar.
+  const plain = withoutAddedRelations(dialect)
+  if (plain === null || (statement.kind === "select" && acceptsSql?.(statement.table) !== true)) return parsed
+  const again = attempt(() => parseEitherGrammar(text, () => true, plain))
+  if (again instanceof SyntaxError) return parsed
+  if (statement.kind === "select" || again.statement.kind !== "createView" || acceptsSql?.(null) === true) return again
+  return { ...parsed, statement: { ...statement, where: again.statement.where } }
+}
+
+function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   try {
     const parsed = parseChecked(new TokenStream(text, false, dialect))
     const isSql = parsed.statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
@@ -96,7 +110,7 @@ function parseWhole(stream: TokenStream): Statement {
 
 /** Parses a statement that reads or writes rows. Returns null, having consumed nothing, for any other statement. */
 function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] | null {
-  if (stream.takeWord("select")) return withCheck(withRequestClauses(parseSelect(stream), stream), stream)
+  if (stream.takeWord("select")) return withSelectOptions(withRequestClauses(parseSelect(stream), stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)
@@ -134,9 +148,6 @@ function parseExplain(stream: TokenStream): ExplainStatement {
 }
 
 /** Consumes an optional WITH CHECK, an extension that compares the selected rows of a view with its base table. */
-function withCheck(select: SelectStatement, stream: TokenStream): SelectStatement {
-  return stream.takeWords("with", "check") ? { ...select, isChecked: true } : select
-}
 
 function takeTable(stream: TokenStream): boolean {
   return stream.takeWord("table") || stream.takeWord("columnfamily")

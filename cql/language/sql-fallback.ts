@@ -50,7 +50,7 @@ export function parseAsSql<T>(
 }
 
 /** Returns the result of `parse`, or the SyntaxError that it throws. */
-function attempt<T>(parse: () => T): T | SyntaxError {
+export function attempt<T>(parse: () => T): T | SyntaxError {
   try {
     return parse()
   } catch (error) {

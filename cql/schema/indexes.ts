@@ -25,6 +25,8 @@ import { Properties } from "./properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
 import { isCounter, isFloatVector, referencesDuration } from "../values/types.ts"
 import { checkLocalIndex } from "./local-indexes.ts"
+import type { Dialect } from "../../data/dialect.ts"
+import { typeName } from "../../data/types/type-name.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -33,7 +35,11 @@ const KNOWN_PROPERTIES = new Set(["options"])
 /** The maximum length of the name of a column with a custom index. */
 const MAX_COLUMN_NAME_LENGTH = 48
 
-export function createIndex(statement: CreateIndexStatement, sessionKeyspace: string | null): Transform {
+export function createIndex(
+  statement: CreateIndexStatement,
+  sessionKeyspace: string | null,
+  dialect: Dialect,
+): Transform {
   const keyspaceName = keyspaceOf(statement.table, statement.index?.keyspace ?? sessionKeyspace)
   const className = statement.className ?? LEGACY_CLASS
   const isCustom = statement.custom || className.toLowerCase() !== LEGACY_CLASS
@@ -51,7 +57,7 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
     if (table === null) throw new InvalidRequestError(`Table '${statement.table.name}' doesn't exist`)
     const givenName = statement.index?.name ?? null
     if (givenName !== null && indexNames(keyspace).has(givenName)) {
-      if (statement.ifNotExists) return unchanged(descriptor, warnings)
+      if (statement.ifNotExists) return unchanged(descriptor, dialect.warnsOnlyOfNewIndexes ? [] : warnings)
       throw new InvalidRequestError(`Index '${givenName}' already exists`)
     }
     if (table.columns.some(({ type }) => isCounter(type)))
@@ -65,7 +71,7 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
     if (targets.length > 1) checkSeveral(targets, isCustom)
     for (const target of targets) {
       if (isCustom) checkName(target.column.name)
-      checkTarget(target, table)
+      checkTarget(target, table, isStorageAttachedClass(className), dialect)
     }
     const name = givenName ?? availableName(keyspace, table, targets)
     const [first] = targets
@@ -76,7 +82,7 @@ export function createIndex(statement: CreateIndexStatement, sessionKeyspace: st
           )
         : undefined
     if (same !== undefined) {
-      if (statement.ifNotExists) return unchanged(descriptor, warnings)
+      if (statement.ifNotExists) return unchanged(descriptor, dialect.warnsOnlyOfNewIndexes ? [] : warnings)
       throw new InvalidRequestError(`Index ${name} is a duplicate of existing index ${same.name}`)
     }
     if (!/^\w+$/.test(name)) throw new ConfigurationError(`Illegal index name ${name}`)
@@ -126,7 +132,12 @@ function checkName(column: string): void {
     )
 }
 
-function checkTarget({ column, part }: Target, table: TableDescriptor): void {
+function checkTarget(
+  { column, part }: Target,
+  table: TableDescriptor,
+  isStorageAttached: boolean,
+  { indexesFrozenElements }: Dialect,
+): void {
   const { name, type } = column
   if (table.compact === true) checkCompactTarget(column)
   if (referencesDuration(type)) {
@@ -141,19 +152,31 @@ function checkTarget({ column, part }: Target, table: TableDescriptor): void {
   }
   const isCollection = type.kind === "list" || type.kind === "set" || type.kind === "map"
   const isFrozen = isCollection && !isMultiCell(type)
-  if (isFrozen && part !== "full") {
+  const allowsElements = indexesFrozenElements && isStorageAttached
+  if (isFrozen && part !== "full" && !allowsElements) {
     throw new InvalidRequestError(
       `Cannot create ${part}() index on frozen column ${name}. Frozen collections are immutable and must be fully indexed by using the 'full(${name})' modifier`,
     )
   }
-  if (!isFrozen && part === "full")
-    throw new InvalidRequestError("full() indexes can only be created on frozen collections")
+  if (!isFrozen && part === "full") {
+    if (!allowsElements)
+      throw new InvalidRequestError(
+        `full() ${indexesFrozenElements ? "non-SAI " : ""}indexes can only be created on frozen collections`,
+      )
+    if (isCollection) throw new InvalidRequestError(`Unsupported type: ${typeName(type)}`)
+  }
   if (!isCollection && part !== "simple")
     throw new InvalidRequestError(
       `Cannot create ${part}() index on ${name}. Non-collection columns only support simple indexes`,
     )
   if ((part === "keys" || part === "entries") && type.kind !== "map")
     throw new InvalidRequestError(`Cannot create index on ${part} of column ${name} with non-map type`)
+  if (part === "entries" && column.kind === "clustering") {
+    throw new InvalidRequestError(
+      `Cannot create ENTRIES index on frozen map clustering column '${name}'. ` +
+        "Map entry predicates (column[key] = value) are not supported on clustering columns. Use FULL, KEYS, or VALUES index instead.",
+    )
+  }
   if (type.kind === "udt" && isMultiCell(type))
     throw new InvalidRequestError(`Cannot create index on non-frozen UDT column ${name}`)
 }

@@ -21,7 +21,7 @@ import type { ViewRelation } from "./where-text.ts"
 import { referencesDuration } from "../values/types.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 import { termCql } from "../terms/term-text.ts"
-import { columnNode, expressionCql, replaceColumns, selectorName } from "../select/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, replaceColumns, selectorName } from "../select/expression-tree.ts"
 import type { ViewSelection } from "./view-selection.ts"
 import { type ViewSource, asOperand, notNull } from "./view-source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../select/where-predicates.ts"
@@ -35,6 +35,7 @@ import {
   placePredicates,
 } from "./view-predicates.ts"
 import { isElement } from "./element-columns.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -65,15 +66,17 @@ export function viewWhere(
   const withEquality = new Set<string>()
   if (isExtended) statement.where.forEach(refuseWithAdvice)
   const general = new Set(
-    isExtended ? statement.where.filter((each) => needsPredicate(each, source, selection, scope)) : [],
+    isExtended
+      ? statement.where.filter((each) => needsPredicate(each, source, selection, scope))
+      : dialectPredicates(statement, scope),
   )
   const relations = statement.where.filter((each) => !general.has(each)).map((each) => checkedRelation(statement, each))
   const predicates = [...general].map((relation) => asConjunct(conditionOf(relation)))
   const filters: ViewFilter[] = []
   const filtered = new Set<string>()
   const texts = predicates.map(expressionCql)
-  const illegal = new Set<string>()
-  const restricted = new Set<string>()
+  const restricted = new Set(isExtended ? [] : predicates.flatMap((node) => columnsIn(node)))
+  const illegal = new Set([...restricted].filter((name) => columnNamed(name, source, selection).position < 0))
   for (const relation of relations) {
     const column = columnNamed(relation.column, source, selection)
     restricted.add(column.name)
@@ -120,6 +123,11 @@ export function viewWhere(
   })
   const keyIds = key.map(({ id }) => id)
   return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
+}
+
+/** Returns the conditions, such as `!=`, that the dialect accepts without view extensions and no filter can state. */
+function dialectPredicates({ where }: CreateViewStatement, { functions }: WhereScope): Relation[] {
+  return dialectOf(functions).hasNegatedRelations ? where.filter(isPredicate) : []
 }
 
 function refuseWithAdvice(relation: Relation): void {

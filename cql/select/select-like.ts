@@ -5,6 +5,8 @@
 // 2. A value matches if each of the pattern's terms matches one of the value's terms. A pattern without terms (only
 //    punctuation or stop words) matches nothing.
 // 3. The longest term is looked up in the index, and the others are checked by filtering.
+// 4. Some dialects also filter without an index. They compare either bytes, with `%` as in 1, or text, with SQL's
+//    wildcards. A query on a view always has SQL's wildcards.
 import { Buffer } from "../../runtime/pure.ts"
 import { LONG_TERMS, PARTS, SHORT_TERMS, isLongTerm, partPrefix, termPrefix } from "../../data/index-table.ts"
 import type { ClusteringSlice, IndexSearch } from "../../data/read-command.ts"
@@ -17,12 +19,16 @@ import { compileTerm } from "../terms/compile-term.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 import { termText } from "../terms/term-text.ts"
 import { type LikeRestriction, type SasiIndexSchema, checkRestrictable, columnNamed } from "./select-restriction.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { checkLikeOperand, likeMatcher } from "./sql-like.ts"
 
 interface BoundPattern {
   readonly index: SasiIndexSchema
   readonly form: LikeForm
   readonly terms: readonly Buffer[]
 }
+
+type ValueTest = (value: Uint8Array) => boolean
 
 const PERCENT = 0x25
 /**
@@ -47,39 +53,61 @@ export function compileLike(
 ): LikeRestriction {
   const column = columnNamed(table, relation.column)
   checkRestrictable(column, "LIKE")
+  const { hasLikeFilter, hasLikeWildcards } = dialectOf(context.functions)
   const pattern = compileTerm(relation.value, columnReceiver(table, column), context)
   const indexes = forWrite
     ? []
     : table.indexes.filter(
         (index): index is SasiIndexSchema => index.column === column && index.sasi?.isLiteral === true,
       )
+  if (hasLikeFilter && !forWrite) {
+    const hasWildcards = hasLikeWildcards || table.view !== null
+    if (hasWildcards && indexes.length === 0) checkLikeOperand(column.name, column.type)
+    // Without an index, the WHERE clause as a whole is checked for ALLOW FILTERING.
+    const isAllowed = indexes.length === 0 || context.allowsFiltering === true
+    return { kind: "like", columns: [column], pattern, indexes, filter: { isAllowed, hasWildcards } }
+  }
   if (indexes.length === 0) {
     throw new InvalidRequestError(
       `LIKE restriction is only supported on properly indexed columns. ${column.name} LIKE ${termText(relation.value)} is not valid.`,
     )
   }
-  return { kind: "like", columns: [column], pattern, indexes }
+  return { kind: "like", columns: [column], pattern, indexes, filter: null }
 }
 
-/** Throws InvalidRequestError if none of the column's indexes supports this form of pattern. */
-function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: BoundValues): BoundPattern {
+/** If no index supports this form of pattern, returns a filter, or throws InvalidRequestError if none is allowed. */
+function bindPattern(
+  { columns, pattern, indexes, filter }: LikeRestriction,
+  values: BoundValues,
+): BoundPattern | ValueTest {
   const { name, type } = columns[0] as ColumnSchema
   const patternBytes = pattern.value(values)
+  if (filter !== null && (patternBytes === null || patternBytes === UNSET))
+    throw new InvalidRequestError(`Invalid ${patternBytes === null ? "null" : "unset"} value for column ${name}`)
   if (patternBytes === null) throw new InvalidRequestError(`Unsupported null value for column ${name}`)
   const { form, text } = formOf(patternBytes === UNSET ? Buffer.alloc(0) : patternBytes)
-  if (text.length === 0) throw new InvalidRequestError("LIKE value can't be empty.")
   const index = indexes.find(({ sasi }) => servesLike(sasi, form))
-  if (index === undefined) {
+  const isFilter = index === undefined && filter?.isAllowed === true
+  if (isFilter && filter.hasWildcards) {
+    const matches = likeMatcher(patternBytes.toString(), "\\")
+    return (value) => matches(bufferOf(value).toString())
+  }
+  if (text.length === 0) throw new InvalidRequestError("LIKE value can't be empty.")
+  if (index === undefined && !isFilter) {
     const shown = text.toString(
       type.kind === "native" && (type.name === "text" || type.name === "ascii") ? "utf8" : "hex",
     )
     throw new InvalidRequestError(
-      `${name} LIKE ${WORDING[form]} ${shown} is only supported on properly indexed columns`,
+      `${name} LIKE ${WORDING[form]} ${shown} is only supported on properly indexed columns${filter === null ? "" : " or with ALLOW FILTERING"}`,
     )
   }
   if (text.length > MAX_PATTERN_BYTES)
     throw new InvalidRequestError(`LIKE value is longer than ${MAX_PATTERN_BYTES} bytes`)
   // Copy the terms, because bound values are valid only as long as the request's buffer.
+  if (index === undefined) {
+    const wanted = Buffer.from(text)
+    return (value) => isLike(form, bufferOf(value), wanted)
+  }
   const terms = sasiTerms(index.sasi, text).map((term) => Buffer.from(term))
   if (terms.length > MAX_TERMS) throw new InvalidRequestError(`LIKE value has more than ${MAX_TERMS} terms`)
   return { index, form, terms }
@@ -94,8 +122,10 @@ function formOf(pattern: Buffer): { readonly form: LikeForm; readonly text: Buff
 }
 
 /** Returns a predicate that tests whether a value matches the pattern. */
-export function likeTest(restriction: LikeRestriction, values: BoundValues): (value: Uint8Array) => boolean {
-  const { index, form, terms } = bindPattern(restriction, values)
+export function likeTest(restriction: LikeRestriction, values: BoundValues): ValueTest {
+  const bound = bindPattern(restriction, values)
+  if (typeof bound === "function") return bound
+  const { index, form, terms } = bound
   if (terms.length === 0) return () => false
   return (value) => {
     const found = sasiTerms(index.sasi, value).map(bufferOf)
@@ -112,7 +142,9 @@ function bufferOf(bytes: Uint8Array): Buffer {
  * without it.
  */
 export function likeSearch(restriction: LikeRestriction, values: BoundValues): IndexSearch | undefined {
-  const { index, form, terms } = bindPattern(restriction, values)
+  const bound = bindPattern(restriction, values)
+  if (typeof bound === "function") return undefined
+  const { index, form, terms } = bound
   const { hasPrefixes, hasParts } = index.sasi
   const isInside = form === "suffix" || form === "contains"
   if (!(isInside ? hasParts : hasPrefixes)) return undefined

@@ -63,8 +63,10 @@ export interface LikeRestriction {
   /** Exactly one column. */
   readonly columns: readonly ColumnSchema[]
   readonly pattern: CompiledTerm
-  /** The column's SASI indexes that support LIKE. There is at least one. */
+  /** The column's SASI indexes that support LIKE. */
   readonly indexes: readonly SasiIndexSchema[]
+  /** How a pattern is matched if no index serves it. Null if the dialect requires an index. */
+  readonly filter: { readonly isAllowed: boolean; readonly hasWildcards: boolean } | null
 }
 
 export type Restriction = KeyRestriction | LikeRestriction

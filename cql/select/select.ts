@@ -32,6 +32,9 @@ import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
 import { branchTables } from "./union-branch.ts"
 import { compileSelectWhere } from "./null-filters.ts"
+import { hintedWhere } from "./index-hints.ts"
+import { isSliceWithGaps } from "./view-exclusions.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -44,6 +47,8 @@ interface CompiledClauses extends Pick<
   readonly groups: GroupsSelect | null
   /** The statement as written, or as rewritten for a view with groups. */
   readonly statement: SelectStatement
+  /** The table with the indexes that remain after hints. */
+  readonly indexed: TableSchema
   readonly groupFilters: readonly FilterSource[]
 }
 
@@ -53,7 +58,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
     ? compileSqlClauses(written, context)
     : compileClauses(written, context)
   const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
-  const { limit, perPartitionLimit } = clauses
+  const { limit, perPartitionLimit, indexed } = clauses
   const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
   const filterColumns = [
@@ -66,8 +71,8 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
   const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
   const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
-    ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(table, filter))),
-    ...compileConditions(where.conditions, slotOf, (condition) => analyzingIndex(table, condition)),
+    ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(indexed, filter))),
+    ...compileConditions(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
     ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
   ]
   return new SelectPlan(
@@ -101,7 +106,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
       showsStaticOnly:
         !where.restrictsClustering &&
         !where.restrictsRegulars &&
-        !where.filters.some((filter) => indexesFor(table, filter).some(({ sasi }) => sasi !== null)),
+        !where.filters.some((filter) => indexesFor(indexed, filter).some(({ sasi }) => sasi !== null)),
       warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where) : [],
       slowRows: slowRows(table, where, context),
       sizes: context.functions.sizes ?? DEFAULT_SIZES,
@@ -113,7 +118,9 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
 function compileSqlClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
   const table = shownTable(findTable(written.table, context))
   const where = withPredicates(table, written.where, { ...context, table })
-  return compileClauses({ ...written, where }, { ...context, allowsSql: true })
+  const allowFiltering =
+    written.allowFiltering || (dialectOf(context.functions).hasNegatedRelations && isSliceWithGaps(table, where))
+  return compileClauses({ ...written, where, allowFiltering }, { ...context, allowsSql: true })
 }
 
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */
@@ -138,11 +145,13 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const ann = compileAnn(table, statement.orderBy, termContext)
   for (const { column } of statement.orderBy) columnNamed(table, column)
   const isStaticOnly = early !== null && selectsStaticsOnly(early)
-  const where = compileSelectWhere(
-    table,
-    statement.where,
-    { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },
-    termContext,
+  const { where, indexed } = hintedWhere(table, { ...written, allowFiltering }, ann?.index ?? null, (hinted) =>
+    compileSelectWhere(
+      hinted,
+      statement.where,
+      { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },
+      { ...termContext, allowsFiltering: allowFiltering },
+    ),
   )
   const selection = early ?? selectionOf()
   const grouping = compileGrouping(table, statement.groupBy, where, termContext)
@@ -169,6 +178,7 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
     selection,
     grouping,
     groupFilters,
+    indexed,
     reversed,
     limit,
     perPartitionLimit,

@@ -4,6 +4,7 @@
 // is ever undone. The time is at most the length of the text times that of the longest segment.
 import { InvalidRequestError } from "../errors.ts"
 import { lowerCase } from "../functions/text-functions.ts"
+import type { CqlType } from "../../data/cql-type.ts"
 
 const MAX_PATTERN_LENGTH = 1000
 
@@ -29,6 +30,11 @@ export function likeMatcher(pattern: string, escape: string, ignoresCase = false
     }
     return true
   }
+}
+
+export function checkLikeOperand(name: string, type: CqlType): void {
+  if (type.kind !== "native" || (type.name !== "text" && type.name !== "ascii"))
+    throw new InvalidRequestError(`LIKE is allowed only on string types, which ${name} is not`)
 }
 
 /** Returns the segments as regular expressions, none of which has a quantifier. */

@@ -47,6 +47,8 @@ export interface CompileContext {
  * looked up.
  */
 export interface TermContext extends CompileContext {
+  /** True in the WHERE clause of a query with ALLOW FILTERING. */
+  readonly allowsFiltering?: boolean
   readonly table: TableSchema | null
   /** The nodes of a selection that come from a view's definition. They yield null instead of failing. */
   readonly viewNodes?: ReadonlySet<Selectable> | undefined

@@ -20,7 +20,8 @@ import { referencesDuration } from "../values/types.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoReceiver } from "../terms/term.ts"
 import { findColumn, isKeyColumn } from "./write-table.ts"
 import { fieldIndex } from "../values/field-index.ts"
-import { checkLikeOperand, likeTest } from "./like-condition.ts"
+import { likeTest } from "./like-condition.ts"
+import { checkLikeOperand } from "../select/sql-like.ts"
 
 type RowTest = (row: ExistingRow | null) => boolean
 
