@@ -10,6 +10,7 @@ import { type Restriction, columnNamed } from "../select/select-restriction.ts"
 import type { WhereClause } from "../select/select-where.ts"
 import { columnList, qualifiedName } from "./explain-rows.ts"
 import type { FilteredQuery } from "./try-schema.ts"
+import { differsOnViews } from "../rewrite/rewrite-safety.ts"
 
 export interface ViewCandidate {
   readonly name: string
@@ -37,8 +38,9 @@ export function viewObstacle({
   if (where.conditions.length > 0 && context.functions.hasViewExtensions === true)
     return "a view with UNNEST can be keyed by the elements of a collection, but the query must then compare the element"
   if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"
-  if (ann !== null || restrictions.some((each) => each.kind === "like" || analyzingIndex(table, each) !== null))
+  if (ann !== null || restrictions.some((each) => analyzingIndex(table, each) !== null))
     return "it depends on how an index compares values"
+  if (query.where.some(differsOnViews)) return "a view's key does not serve LIKE or a negation"
   if (where.token !== null || query.distinct || query.perPartitionLimit !== null)
     return "token(), DISTINCT and PER PARTITION LIMIT refer to the table's partitions"
   const used = [...(selection.plain ?? selection.fetched), ...restrictions.flatMap(({ columns }) => columns)]

@@ -23,7 +23,7 @@ import type { CompileContext } from "../terms/term.ts"
 import { columnNode, selectorOf, usesSql } from "../select/expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
-import { callsLength, callsToken, isSafeRewrite } from "./rewrite-safety.ts"
+import { callsLength, callsToken, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
 import { dialectOf } from "../../data/dialect.ts"
 
 /**
@@ -85,9 +85,10 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
  * indexed column, because an index may compare values differently. Queries with SQL expressions are not rewritten.
  */
 function isRewritable(
-  { distinct, perPartitionLimit, limit, orderBy, having, where, selectors, groupBy }: SelectStatement,
+  { distinct, perPartitionLimit, limit, orderBy, having, where, selectors, groupBy, indexHints }: SelectStatement,
   table: TableSchema,
 ): boolean {
+  if (indexHints !== undefined || where.some(differsOnViews)) return false
   if (distinct || perPartitionLimit !== null || having !== undefined || table.descriptor.compact === true) return false
   const expressions = [...(selectors ?? []).map(({ selectable }) => selectable), ...groupBy]
   if (table.view !== null && expressions.some(usesSql)) return false

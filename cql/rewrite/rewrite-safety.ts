@@ -12,6 +12,7 @@ import type { SelectDefinition } from "../select/select-definition.ts"
 import { nodesIn } from "../select/expression-tree.ts"
 import { type Query, isEquality } from "./query-on-view.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
+import type { Relation } from "../language/ast-relations.ts"
 
 /** The types whose values are always short enough for a key. */
 const SHORT_TYPES: ReadonlySet<string> = new Set([
@@ -60,6 +61,12 @@ export function callsToken({ selectors, where, limit }: Query): boolean {
 export function callsLength(select: SelectStatement): boolean {
   const nodes = [select.selectors, select.groupBy].flatMap((clause) => nodesIn(clause as unknown as Selectable))
   return nodes.some((node) => node.kind === "function" && node.name.name === "length")
+}
+
+/** On a view, LIKE and negations follow SQL's rules for wildcards and nulls, and so may match other rows. */
+export function differsOnViews(relation: Relation): boolean {
+  if (relation.kind === "like" || ("operator" in relation && relation.operator === "!=")) return true
+  return "isNegated" in relation && relation.isNegated === true
 }
 
 /** Whether the view returns named partitions, and the rows of each partition, in the table's order. */

@@ -98,7 +98,7 @@ function transformOf(
     case "dropType":
       return dropType(statement, keyspace)
     case "createIndex":
-      return createIndex(statement, keyspace)
+      return createIndex(statement, keyspace, dialectOf(functions))
     case "dropIndex":
       return dropIndex(statement, keyspace)
     case "createFunction":

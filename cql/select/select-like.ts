@@ -63,9 +63,10 @@ export function compileLike(
   if (hasLikeFilter && !forWrite) {
     const hasWildcards = hasLikeWildcards || table.view !== null
     if (hasWildcards && indexes.length === 0) checkLikeOperand(column.name, column.type)
+    const escape = table.view === null ? "\\" : ""
     // Without an index, the WHERE clause as a whole is checked for ALLOW FILTERING.
     const isAllowed = indexes.length === 0 || context.allowsFiltering === true
-    return { kind: "like", columns: [column], pattern, indexes, filter: { isAllowed, hasWildcards } }
+    return { kind: "like", columns: [column], pattern, indexes, filter: { isAllowed, hasWildcards, escape } }
   }
   if (indexes.length === 0) {
     throw new InvalidRequestError(
@@ -89,7 +90,7 @@ function bindPattern(
   const index = indexes.find(({ sasi }) => servesLike(sasi, form))
   const isFilter = index === undefined && filter?.isAllowed === true
   if (isFilter && filter.hasWildcards) {
-    const matches = likeMatcher(patternBytes.toString(), "\\")
+    const matches = likeMatcher(patternBytes.toString(), filter.escape)
     return (value) => matches(bufferOf(value).toString())
   }
   if (text.length === 0) throw new InvalidRequestError("LIKE value can't be empty.")

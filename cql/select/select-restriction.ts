@@ -66,7 +66,7 @@ export interface LikeRestriction {
   /** The column's SASI indexes that support LIKE. */
   readonly indexes: readonly SasiIndexSchema[]
   /** How a pattern is matched if no index serves it. Null if the dialect requires an index. */
-  readonly filter: { readonly isAllowed: boolean; readonly hasWildcards: boolean } | null
+  readonly filter: { readonly isAllowed: boolean; readonly hasWildcards: boolean; readonly escape: string } | null
 }
 
 export type Restriction = KeyRestriction | LikeRestriction
