@@ -333,6 +333,8 @@ class Collector {
   }
 
   add(restriction: Restriction): void {
+    // Where LIKE is a filter, a column may have other restrictions too.
+    if (restriction.kind === "like" && restriction.filter !== null) return void this.#restrictions.push(restriction)
     let index = this.#restrictions.length
     for (const column of restriction.columns) index = Math.min(index, this.#firstOf.get(column) ?? index)
     const existing = this.#restrictions[index]
@@ -395,6 +397,10 @@ function keyRestrictions(
   hasIndex: boolean,
 ): readonly KeyRestriction[] | null {
   if (partition.length === 0) return null
+  if (partition.some(({ kind }) => kind === "like")) {
+    if (!filtering && !hasIndex) throw new InvalidRequestError(NEEDS_FILTERING)
+    return null
+  }
   const byColumn = new Map(partition.map((restriction) => [restriction.columns[0], restriction]))
   const keys = table.partitionKey.map((column) => byColumn.get(column))
   const complete = keys.every((restriction) => restriction !== undefined && restriction.kind !== "slice")
@@ -468,7 +474,7 @@ function refuseGap(table: TableSchema, sorted: readonly Restriction[]): never {
   const restricted = sorted.flatMap((restriction) => restriction.columns)
   for (const [index, column] of restricted.entries()) {
     const expected = table.clustering[index] as ColumnSchema
-    if (column !== expected)
+    if (column.position > index)
       throw new InvalidRequestError(
         `PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`,
       )
