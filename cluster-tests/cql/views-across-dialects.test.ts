@@ -10,6 +10,12 @@ import { SimulatedBackEnd } from "./simulated-back-end.ts"
 /** The lines of DESCRIBE with the options that a dialect adds to every table. */
 const ADDED_OPTIONS = /\n *AND (fast_path|transactional_mode|transactional_migration_from) = .*/g
 
+/**
+ * Cases with a statement on a table that cassandra-6 treats differently: it rejects a tuple with missing components,
+ * and does not rewrite a query that calls length().
+ */
+const TABLE_DIFFERENCES = /^INSERT .* VALUES .*, \(1\)[,)]|length\(bidder\) FROM bids WHERE/m
+
 async function outputsIn(dialect: DialectName, file: GoldenFile): Promise<string[]> {
   const backEnd = await SimulatedBackEnd.start({
     seed: 1,
@@ -20,7 +26,9 @@ async function outputsIn(dialect: DialectName, file: GoldenFile): Promise<string
     hasViewExtensions: true,
     logins: file.cluster?.logins === true,
   })
-  const steps = (await runGoldenFile(file, backEnd)).flat()
+  const steps = (await runGoldenFile(file, backEnd))
+    .filter((_, at) => !TABLE_DIFFERENCES.test(file.cases[at]?.input ?? ""))
+    .flat()
   return steps.map((step) => outputOf([step]).replaceAll(ADDED_OPTIONS, ""))
 }
 

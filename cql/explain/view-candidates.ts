@@ -40,6 +40,7 @@ export function viewObstacle({
   if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"
   if (ann !== null || restrictions.some((each) => analyzingIndex(table, each) !== null))
     return "it depends on how an index compares values"
+  if (query.indexHints !== undefined) return "its hints name indexes of the table"
   if (query.where.some(differsOnViews)) return "a view's key does not serve LIKE or a negation"
   if (where.token !== null || query.distinct || query.perPartitionLimit !== null)
     return "token(), DISTINCT and PER PARTITION LIMIT refer to the table's partitions"
