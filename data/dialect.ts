@@ -19,6 +19,8 @@ const PREDICATES = {
   hasNegatedRelations: CASSANDRA_6,
   /** `NOT IN`. */
   hasNotIn: BOTH,
+  /** All operators share Cassandra 6's rules for null values, bind variable names and relations on the same column. */
+  hasUniformRestrictions: CASSANDRA_6,
 
   // LIKE
   /** LIKE works without an index, with ALLOW FILTERING. */

@@ -8,10 +8,12 @@ export type InValues =
   | { readonly kind: "values"; readonly values: readonly Term[] }
   | { readonly kind: "marker"; readonly marker: Term }
 
+/** BETWEEN is represented by a `>=` followed by a `<=`, both with `isBetween`. */
 export type Relation =
   /** `c = t`. */
   | {
       readonly kind: "comparison"
+      readonly isBetween?: true
       readonly column: string
       readonly operator: ComparisonOperator
       readonly value: Term
@@ -33,6 +35,7 @@ export type Relation =
   /** `TOKEN(a, b) > t`. */
   | {
       readonly kind: "token"
+      readonly isBetween?: true
       readonly columns: readonly string[]
       readonly operator: ComparisonOperator
       readonly value: Term
@@ -40,12 +43,16 @@ export type Relation =
   /** `(a, b) > (1, 2)`; the value is a tuple or a marker. */
   | {
       readonly kind: "tupleComparison"
+      readonly isBetween?: true
       readonly columns: readonly string[]
       readonly operator: ComparisonOperator
       readonly value: Term
     }
   /** `(a, b) IN ((1, 2), ?)`, `(a, b) IN ?`; the values are tuples or markers. */
   | { readonly kind: "tupleIn"; readonly columns: readonly string[]; readonly values: InValues }
+  | { readonly kind: "notIn"; readonly column: string; readonly values: InValues }
+  | { readonly kind: "tupleNotIn"; readonly columns: readonly string[]; readonly values: InValues }
+  | { readonly kind: "notContains"; readonly column: string; readonly key: boolean; readonly value: Term }
   /** `expr(index, t)`. */
   | { readonly kind: "customIndex"; readonly index: QualifiedIndexName; readonly value: Term }
   /** Any other boolean expression. Only materialized views accept it. */

@@ -42,20 +42,31 @@ export function relationsOf(condition: Selectable): Relation[] {
   })
 }
 
+/** Whether the operator is `!=`, NOT IN or NOT CONTAINS [KEY]. */
+export function isNegation(relation: Relation): boolean {
+  if ("operator" in relation) return relation.operator === "!="
+  return relation.kind === "notIn" || relation.kind === "tupleNotIn" || relation.kind === "notContains"
+}
+
 /** Returns a relation as a boolean expression. Throws InvalidRequestError for a custom index expression. */
 export function conditionOf(relation: Relation): Selectable {
   const column = (name: string): Selectable => ({ kind: "column", name })
+  const isNot = isNegation(relation)
   const among = (left: Selectable, values: InValues): Selectable =>
-    values.kind === "marker" ? sqlNode("inList", [left, values.marker]) : sqlNode("in", [left, ...values.values])
+    values.kind === "marker"
+      ? sqlNode("inList", [left, values.marker], isNot)
+      : sqlNode("in", [left, ...values.values], isNot)
   switch (relation.kind) {
     case "predicate":
       return relation.expression
     case "comparison":
       return sqlNode(relation.operator, [column(relation.column), relation.value])
     case "in":
+    case "notIn":
       return among(column(relation.column), relation.values)
     case "contains":
-      return sqlNode(relation.key ? "containsKey" : "contains", [column(relation.column), relation.value])
+    case "notContains":
+      return sqlNode(relation.key ? "containsKey" : "contains", [column(relation.column), relation.value], isNot)
     case "like":
       return sqlNode("like", [column(relation.column), relation.value])
     case "isNotNull":
@@ -73,6 +84,7 @@ export function conditionOf(relation: Relation): Selectable {
     case "tupleComparison":
       return sqlNode(relation.operator, [{ kind: "tuple", elements: relation.columns.map(column) }, relation.value])
     case "tupleIn":
+    case "tupleNotIn":
       return among({ kind: "tuple", elements: relation.columns.map(column) }, relation.values)
     case "customIndex":
       throw new InvalidRequestError("A custom index expression cannot be part of another expression")

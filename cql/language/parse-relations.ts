@@ -7,6 +7,13 @@ import type { TokenStream } from "./token-stream.ts"
 import { relationsOf, sqlNode } from "./conditions.ts"
 import { parseSelectable } from "./parse-selectables.ts"
 
+/** One relation, or the two halves of a BETWEEN. */
+type Parsed = Relation | Relation[]
+
+type Compared =
+  | { readonly kind: "comparison"; readonly column: string }
+  | { readonly kind: "token" | "tupleComparison"; readonly columns: readonly string[] }
+
 /**
  * Parses the relations after WHERE, which are joined by AND. `parseName` parses the column name that begins a relation.
  * In SQL it is not used: a qualified name is a field selection, and so its relation is a predicate.
@@ -15,16 +22,16 @@ export function parseWhere(stream: TokenStream, parseName = parseColumn): Relati
   if (stream.isSql) return relationsOf(parseSelectable(stream))
   const relations = [parseRelation(stream, parseName)]
   while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
-  return relations
+  return relations.flat()
 }
 
 /** Parses the WHERE clause of a SELECT, the only one in which a dialect may allow `column IS NULL`. */
 export function parseSelectWhere(stream: TokenStream): Relation[] {
   if (stream.isSql || !stream.dialect.hasNullFilters) return parseWhere(stream)
-  const relations: Relation[] = []
+  const relations: Parsed[] = []
   do relations.push(parseIsNull(stream) ?? parseRelation(stream, parseColumn))
   while (stream.takeWord("and"))
-  return relations
+  return relations.flat()
 }
 
 function parseIsNull(stream: TokenStream): Relation | null {
@@ -34,7 +41,7 @@ function parseIsNull(stream: TokenStream): Relation | null {
   return { kind: "predicate", expression: sqlNode("isNull", [{ kind: "column", name }]) }
 }
 
-function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Relation {
+function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Parsed {
   if (stream.isSymbol("(")) return parseParenthesised(stream, parseName)
   if (stream.isWord("token")) return parseTokenRelation(stream)
   if (stream.isWord("expr") && stream.isSymbol("(", 1)) return parseCustomIndex(stream)
@@ -45,7 +52,15 @@ function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Rela
     stream.expectSymbol("]")
     return { kind: "element", column, key, operator: parseOperator(stream), value: parseTerm(stream) }
   }
-  if (stream.takeWord("in")) return { kind: "in", column, values: parseInValues(stream, parseTerm, start) }
+  const { hasNotIn, hasNegatedRelations, hasUniformRestrictions } = stream.dialect
+  if (stream.takeWord("in"))
+    return { kind: "in", column, values: parseInValues(stream, parseTerm, hasUniformRestrictions ? undefined : start) }
+  if (hasNotIn && stream.takeWords("not", "in"))
+    return { kind: "notIn", column, values: parseInValues(stream, parseTerm) }
+  if (hasNegatedRelations && stream.takeWord("not")) {
+    if (!stream.takeWord("contains")) throw stream.noAlternative(stream.at - 1)
+    return { kind: "notContains", column, key: stream.takeWord("key"), value: parseTerm(stream) }
+  }
   if (stream.takeWord("contains"))
     return { kind: "contains", column, key: stream.takeWord("key"), value: parseTerm(stream) }
   if (stream.takeWord("like")) return { kind: "like", column, value: parseTerm(stream) }
@@ -54,15 +69,34 @@ function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Rela
     stream.expectWord("null")
     return { kind: "isNotNull", column }
   }
-  return { kind: "comparison", column, operator: parseOperator(stream, start), value: parseTerm(stream) }
+  return parseComparison(stream, { kind: "comparison", column }, parseTerm, start)
 }
 
-function parseTokenRelation(stream: TokenStream): Relation {
+function parseComparison(
+  stream: TokenStream,
+  left: Compared,
+  parse: (stream: TokenStream) => Term,
+  start?: number,
+): Parsed {
+  if (stream.dialect.hasBetween && stream.takeWord("between")) {
+    const lower: Relation = { ...left, operator: ">=", value: parse(stream), isBetween: true }
+    stream.expectWord("and")
+    return [lower, { ...left, operator: "<=", value: parse(stream), isBetween: true }]
+  }
+  const operator = parseOperator(stream, start)
+  const value = parse(stream)
+  // Unprepared statements pass here on every request, and literals are cheaper than a spread.
+  return left.kind === "comparison"
+    ? { kind: left.kind, column: left.column, operator, value }
+    : { kind: left.kind, columns: left.columns, operator, value }
+}
+
+function parseTokenRelation(stream: TokenStream): Parsed {
   stream.next()
   stream.expectSymbol("(")
   const columns = stream.list(parseColumn)
   stream.expectSymbol(")")
-  return { kind: "token", columns, operator: parseOperator(stream), value: parseTerm(stream) }
+  return parseComparison(stream, { kind: "token", columns }, parseTerm)
 }
 
 function parseCustomIndex(stream: TokenStream): Relation {
@@ -78,7 +112,7 @@ function parseCustomIndex(stream: TokenStream): Relation {
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
 /** Parses `(a, b) = ...`, `(a, b) IN ...`, or a relation in parentheses. */
-function parseParenthesised(stream: TokenStream, parseName: typeof parseColumn): Relation {
+function parseParenthesised(stream: TokenStream, parseName: typeof parseColumn): Parsed {
   const isColumns = stream.isIdentifier(1) && (stream.isSymbol(",", 2) || stream.isSymbol(")", 2))
   stream.next()
   if (!isColumns) {
@@ -91,12 +125,17 @@ function parseParenthesised(stream: TokenStream, parseName: typeof parseColumn):
   const columns = stream.list(parseColumn)
   stream.expectSymbol(")")
   if (stream.takeWord("in")) return { kind: "tupleIn", columns, values: parseInValues(stream, parseTupleOrMarker) }
-  return { kind: "tupleComparison", columns, operator: parseOperator(stream), value: parseTupleOrMarker(stream) }
+  if (stream.dialect.hasNotIn && stream.takeWord("not")) {
+    stream.expectWord("in")
+    return { kind: "tupleNotIn", columns, values: parseInValues(stream, parseTupleOrMarker) }
+  }
+  return parseComparison(stream, { kind: "tupleComparison", columns }, parseTupleOrMarker)
 }
 
 function parseTupleOrMarker(stream: TokenStream): Term {
   const marker = parseMarker(stream)
   if (marker !== null) return marker
+  if (stream.dialect.hasUniformRestrictions && !stream.isSymbol("(")) throw stream.noAlternative()
   stream.expectSymbol("(")
   const elements = stream.list(parseTerm)
   stream.expectSymbol(")")

@@ -4,6 +4,7 @@
 //
 // CQL defines the order of rows within a partition, and the order of the partitions that a query names. It does not
 // define the order of partitions in a scan, so that order may change, unless the query uses token().
+import { isNegation } from "../language/conditions.ts"
 import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -65,8 +66,7 @@ export function callsLength(select: SelectStatement): boolean {
 
 /** On a view, LIKE and negations follow SQL's rules for wildcards and nulls, and so may match other rows. */
 export function differsOnViews(relation: Relation): boolean {
-  if (relation.kind === "like" || ("operator" in relation && relation.operator === "!=")) return true
-  return "isNegated" in relation && relation.isNegated === true
+  return relation.kind === "like" || isNegation(relation)
 }
 
 /** Whether the view returns named partitions, and the rows of each partition, in the table's order. */

@@ -269,6 +269,9 @@ export function checkedRelation(
     case "element":
     case "tupleComparison":
     case "tupleIn":
+    case "notIn":
+    case "tupleNotIn":
+    case "notContains":
     case "predicate":
       throw new InvalidRequestError(
         "The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or use IS NOT NULL",

@@ -70,6 +70,12 @@ export function normalizeSlices(table: TableSchema, slices: readonly Slice[]): S
   return result
 }
 
+/** Returns the slices of all rows that are in none of the given slices. */
+export function complementSlices(table: TableSchema, slices: readonly Slice[]): Slice[] {
+  const gaps = normalizeSlices(table, slices)
+  return [BOTTOM, ...gaps.map(({ to }) => to)].map((from, index) => ({ from, to: gaps[index]?.from ?? TOP }))
+}
+
 export function toClusteringSlice(slice: Slice): ClusteringSlice {
   return {
     start: slice.from.prefix,

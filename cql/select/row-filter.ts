@@ -8,7 +8,7 @@ import type { ValueComparator } from "../../data/types/operations.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
-import type { CollectionCondition, Limit, Restriction } from "./select-restriction.ts"
+import type { CollectionCondition, Limit, Restriction, Tuple } from "./select-restriction.ts"
 import { type CompiledTerm, UNSET } from "../terms/term.ts"
 import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
@@ -75,9 +75,22 @@ export function compileFilter(
       return (values) => {
         const lower = bindLimit(restriction.lower, values)
         const upper = bindLimit(restriction.upper, values)
-        return (row) => withinLimit(row, operands, lower, 1) && withinLimit(row, operands, upper, -1)
+        const isWithin: RowPredicate = (row) =>
+          withinLimit(row, operands, lower, 1) && withinLimit(row, operands, upper, -1)
+        if (restriction.excluded === undefined) return isWithin
+        const differs = differsFromAll(operands, restriction.excluded(values, true))
+        return (row) => isWithin(row) && differs(row)
       }
   }
+}
+
+function differsFromAll(operands: readonly Operand[], excluded: readonly Tuple[]): RowPredicate {
+  const comparators = operands.map(({ compare }) => compare)
+  const byLength = Map.groupBy(excluded.map(copyTuple), ({ length }) => length)
+  const lists = [...byLength.values()].map((tuples) => new SortedTuples(tuples, comparators))
+  return (row) =>
+    operands.every(({ slot }) => row.length(slot) >= 0) &&
+    lists.every((list) => list.search((tuple) => compareRow(row, operands, tuple)) < 0)
 }
 
 function compileAnalyzed(
@@ -142,7 +155,7 @@ export function compileConditions(
   slotOf: (column: ColumnSchema) => number,
   analyzerOf: (condition: CollectionCondition) => IndexSchema | null,
 ): FilterSource[] {
-  const groups = Map.groupBy(conditions, ({ column, kind }) => `${kind} ${column.name}`)
+  const groups = Map.groupBy(conditions, ({ column, kind, isNegated = false }) => `${kind} ${isNegated} ${column.name}`)
   return [...groups.values()].map((group) => {
     const first = group[0] as CollectionCondition
     return compileGroup(group, slotOf(first.column), analyzerOf(first))
@@ -158,7 +171,7 @@ export function compileCondition(
 }
 
 function compileGroup(group: readonly CollectionCondition[], slot: number, analyzer: IndexSchema | null): FilterSource {
-  const { column, kind } = group[0] as CollectionCondition
+  const { column, kind, isNegated = false } = group[0] as CollectionCondition
   const analyzed = (value: Buffer): Buffer => (analyzer === null ? value : asBuffer(analyze(analyzer, value)))
   const type = column.type
   assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
@@ -173,6 +186,13 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
       return [analyzed(filterValue(value, column, values, "map value ")), boundKey]
     })
     const wanted = new SortedTuples(tuples, comparators)
+    const keys =
+      isNegated && kind === "element"
+        ? new SortedTuples(
+            tuples.map((tuple) => tuple.slice(1)),
+            comparators.slice(1),
+          )
+        : null
     return (row) => {
       const value = row.value(slot)
       if (value === null) return false
@@ -183,9 +203,15 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
         const index = wanted.indexOf(kind === "element" ? [element, parts[at] as Buffer] : [element])
         if (index >= 0) found.add(index)
       }
-      return found.size === wanted.size
+      if (!isNegated) return found.size === wanted.size
+      return found.size === 0 && (keys === null || hasAllKeys(parts, keys))
     }
   }
+}
+
+/** `parts` are a map's keys and values, alternating. */
+function hasAllKeys(parts: readonly Buffer[], keys: SortedTuples): boolean {
+  return parts.filter((part, at) => at % 2 === 0 && keys.indexOf([part]) >= 0).length >= keys.size
 }
 
 /**

@@ -57,6 +57,8 @@ function isLiteral({ termType }: IndexSchema): boolean {
 }
 
 function serves(index: IndexSchema, restriction: Searchable): boolean {
+  if ("column" in restriction && restriction.isNegated === true) return false
+  if (restriction.kind === "slice" && restriction.lower === null && restriction.upper === null) return false
   if ("columns" in restriction && restriction.columns.length !== 1) return false
   if (index.column !== columnOf(restriction) || !partOf(restriction).includes(index.descriptor.part)) return false
   if (index.isStorageAttached && index.column.type.kind === "vector") return false
@@ -92,6 +94,12 @@ export function coversAll(table: TableSchema, restrictions: readonly Searchable[
   const served = restrictions.map((restriction) => indexesFor(table, restriction))
   if (served.every((indexes) => indexes.some(({ isStorageAttached }) => isStorageAttached))) return true
   return !withVector && restrictions.length === 1 && (served[0] as readonly IndexSchema[]).length > 0
+}
+
+/** Keeps one restriction of each column that a storage-attached index serves. That index covers the others too. */
+export function withoutSharers(table: TableSchema, restrictions: readonly Searchable[]): Searchable[] {
+  const isServed = (each: Searchable): boolean => indexesFor(table, each).some((index) => index.isStorageAttached)
+  return [...Map.groupBy(restrictions, columnOf).values()].flatMap((group) => group.find(isServed) ?? group)
 }
 
 /** Estimates a restriction's selectivity. A lower rank is expected to match fewer rows. */

@@ -14,7 +14,7 @@ import type { BoundValues } from "../request.ts"
 import { referencesDuration } from "../values/types.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
-import { relationText } from "../terms/relation-text.ts"
+import { operatorText, relationText } from "../terms/relation-text.ts"
 import { termText } from "../terms/term-text.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 
@@ -26,6 +26,8 @@ export type Tuple = readonly Buffer[]
  * for null and unset values; `isFilter` selects the wording that Cassandra uses for filters.
  */
 export type TupleSource = (values: BoundValues, isFilter?: boolean) => Tuple
+
+export type TuplesSource = (values: BoundValues, isFilter?: boolean) => readonly Tuple[]
 
 export interface Limit {
   readonly inclusive: boolean
@@ -53,6 +55,8 @@ export type KeyRestriction =
       readonly columns: readonly ColumnSchema[]
       readonly lower: Limit | null
       readonly upper: Limit | null
+      /** The values of `!=` and NOT IN, which leave gaps. Each tuple is for a prefix of `columns`. */
+      readonly excluded?: TuplesSource | undefined
     }
 
 export type SasiIndexSchema = IndexSchema & { readonly sasi: SasiIndex }
@@ -78,6 +82,8 @@ export interface CollectionCondition {
   /** The map key for kind "element", otherwise null. */
   readonly key: CompiledTerm | null
   readonly value: CompiledTerm
+  /** True for NOT CONTAINS [KEY], and for `m[k] != v`, which matches only if the map has the key. */
+  readonly isNegated?: boolean
 }
 
 /** A restriction on token(k). The terms are 64-bit integers of 8 bytes each. */
@@ -138,7 +144,7 @@ export function compileComparison(
  * Rejects range restrictions on durations and on types that contain one, because they have no order. Vectors are
  * exempt, because they are ordered by their bytes.
  */
-function refuseDurations(type: CqlType): void {
+export function refuseDurations(type: CqlType): void {
   if (type.kind === "vector" || !referencesDuration(type)) return
   if (type.kind === "native") throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
   const what = type.kind === "tuple" ? "tuples" : type.kind === "udt" ? "UDTs" : "collections"
@@ -315,7 +321,11 @@ function requiredPart(
   return value
 }
 
-function clusteringColumns(table: TableSchema, names: readonly string[], text: () => string): readonly ColumnSchema[] {
+export function clusteringColumns(
+  table: TableSchema,
+  names: readonly string[],
+  text: (isRepeated: boolean) => string,
+): readonly ColumnSchema[] {
   const columns = names.map((name) => columnNamed(table, name))
   const seen = new Set<ColumnSchema>()
   columns.forEach((column, index) => {
@@ -324,19 +334,19 @@ function clusteringColumns(table: TableSchema, names: readonly string[], text: (
         `Multi-column relations can only be applied to clustering columns but was applied to: ${column.name}`,
       )
     if (seen.has(column))
-      throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text()}`)
+      throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text(true)}`)
     seen.add(column)
     const previous = columns[index - 1]
     if (previous !== undefined && column.position !== previous.position + 1) {
       throw new InvalidRequestError(
-        `Clustering columns must appear in the PRIMARY KEY order in multi-column relations: ${text()}`,
+        `Clustering columns must appear in the PRIMARY KEY order in multi-column relations: ${text(false)}`,
       )
     }
   })
   return columns
 }
 
-function slice(
+export function slice(
   columns: readonly ColumnSchema[],
   operator: "<" | "<=" | ">" | ">=",
   tuple: TupleSource,
@@ -361,14 +371,15 @@ export function checkRestrictable(column: ColumnSchema, operator: string): void 
 
 export function compileContains(
   table: TableSchema,
-  relation: Extract<Relation, { kind: "contains" }>,
+  relation: Extract<Relation, { kind: "contains" | "notContains" }>,
   context: TermContext,
 ): CollectionCondition {
   const column = columnNamed(table, relation.column)
   const type = column.type
   const name = `${relation.key ? "key" : "value"}(${column.name})`
   if (relation.key) {
-    if (type.kind !== "map") throw new InvalidRequestError(`Cannot use CONTAINS KEY on non-map column ${column.name}`)
+    if (type.kind !== "map")
+      throw new InvalidRequestError(`Cannot use ${operatorText(relation)} on non-map column ${column.name}`)
     return {
       kind: "containsKey",
       column,
@@ -377,7 +388,7 @@ export function compileContains(
     }
   }
   if (type.kind !== "map" && type.kind !== "list" && type.kind !== "set")
-    throw new InvalidRequestError(`Cannot use CONTAINS on non-collection column ${column.name}`)
+    throw new InvalidRequestError(`Cannot use ${operatorText(relation)} on non-collection column ${column.name}`)
   const element = type.kind === "map" ? type.value : type.element
   return {
     kind: "contains",
@@ -418,7 +429,17 @@ export function compileToken(
   relation: Extract<Relation, { kind: "token" }>,
   context: TermContext,
 ): TokenRestriction {
-  const columns = relation.columns.map((name) => columnNamed(table, name))
+  checkTokenColumns(table, relation.columns)
+  const term = compileTerm(
+    relation.value,
+    { keyspace: table.keyspace, table: table.name, name: "partition key token", type: nativeType("bigint") },
+    context,
+  )
+  return tokenRestriction(relation, term)
+}
+
+export function checkTokenColumns(table: TableSchema, names: readonly string[]): void {
+  const columns = names.map((name) => columnNamed(table, name))
   const keys = table.partitionKey
   if (!(columns.length === keys.length && columns.every((column, index) => column === keys[index]))) {
     if (!keys.every((column) => columns.includes(column)))
@@ -431,11 +452,9 @@ export function compileToken(
       throw new InvalidRequestError("The token() function must contains only partition key components")
     throw new InvalidRequestError(`The token function arguments must be in the partition key order: ${noun(keys)}`)
   }
-  const term = compileTerm(
-    relation.value,
-    { keyspace: table.keyspace, table: table.name, name: "partition key token", type: nativeType("bigint") },
-    context,
-  )
+}
+
+export function tokenRestriction(relation: Extract<Relation, { kind: "token" }>, term: CompiledTerm): TokenRestriction {
   const limit = { inclusive: relation.operator === "<=" || relation.operator === ">=", term }
   switch (relation.operator) {
     case "=":
@@ -449,4 +468,15 @@ export function compileToken(
     case "!=":
       throw unsupported(relation)
   }
+}
+
+export function refuseExpression(table: TableSchema, name: string): InvalidRequestError {
+  const index = table.indexes.find((each) => each.name === name)
+  if (index === undefined)
+    return new InvalidRequestError(
+      `Invalid index expression, index ${name} not found for ${table.keyspace}.${table.name}`,
+    )
+  if (index.descriptor.kind !== "CUSTOM")
+    return new InvalidRequestError(`Only CUSTOM indexes may be used in custom index expressions, ${name} is not valid`)
+  return new InvalidRequestError(`Index ${name} does not support custom expressions`)
 }

@@ -22,6 +22,7 @@ import {
   EVERYTHING,
   type Slice,
   comparisonSlices,
+  complementSlices,
   intersectSlices,
   normalizeSlices,
   prefixSlice,
@@ -161,7 +162,14 @@ export function boundSlices(
   let slices: Slice[] | null = null
   for (const restriction of restrictions) {
     if (restriction.kind === "slice") {
-      slices = prefixes.flatMap((prefix) => sliceOf(table, prefix, restriction, values, isRead))
+      const excluded = prefixes.length === 0 ? undefined : restriction.excluded?.(values)
+      checkProduct(prefixes.length, excluded?.length ?? 1, "clustering key")
+      slices = prefixes.flatMap((prefix) => {
+        const bounded = sliceOf(table, prefix, restriction, values, isRead)
+        if (excluded === undefined) return bounded
+        const gaps = excluded.map((tuple) => prefixSlice([...prefix, ...tuple]))
+        return intersectSlices(table, bounded, complementSlices(table, gaps))
+      })
     } else {
       const tuples = restriction.kind === "eq" ? [restriction.tuple(values)] : restriction.tuples(values)
       checkProduct(prefixes.length, tuples.length, "clustering key")

@@ -24,12 +24,28 @@ import {
   compileToken,
   compileTupleComparison,
   compileTupleIn,
+  refuseExpression,
 } from "./select-restriction.ts"
 import { compileLike } from "./select-like.ts"
-import { type IndexUse, type Searchable, chooseIndex, coversAll, indexesFor, isIndexedVector } from "./select-index.ts"
+import {
+  type IndexUse,
+  type Searchable,
+  chooseIndex,
+  coversAll,
+  indexesFor,
+  isIndexedVector,
+  withoutSharers,
+} from "./select-index.ts"
 import type { TermContext } from "../terms/term.ts"
 import { type WherePredicate, compilePredicate } from "./where-predicates.ts"
 import type { Selectable } from "../language/ast-terms.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { UniformCollector } from "./uniform-collector.ts"
+import { compileContainsRelation, compileValueRelation } from "./uniform-relation.ts"
+
+const CLUSTERING_NEEDS_FILTERING =
+  "Clustering column restrictions require the use of secondary indices or filtering for map-element restrictions " +
+  "and for the following operators: CONTAINS, CONTAINS KEY, LIKE, ANN, NOT CONTAINS, NOT CONTAINS KEY"
 
 export const NEEDS_FILTERING =
   "Cannot execute this query as it might involve data filtering and thus may have unpredictable performance. " +
@@ -39,6 +55,8 @@ export interface WhereClause {
   /** One restriction (= or IN) for each partition key column, in key order, or null for a scan. */
   readonly keys: readonly KeyRestriction[] | null
   readonly token: TokenRestriction | null
+  /** True if the rules for scans apply, which in some dialects includes keys that are combined with a token. */
+  readonly isRange: boolean
   /**
    * The restrictions on a prefix of the clustering columns, in order. All are = or IN, except that the last may be a
    * slice.
@@ -83,20 +101,35 @@ export function compileWhere(
   options: WhereOptions,
   context: TermContext,
 ): WhereClause {
-  const collector = new Collector()
-  for (const relation of relations) collect(table, relation, context, options.forWrite === true, collector)
+  const filtering = options.allowFiltering || table.kind === "virtual"
+  const isUniform = dialectOf(context.functions).hasUniformRestrictions
+  const collector = isUniform ? new UniformCollector(table, filtering, context) : new Collector()
+  for (const relation of relations) {
+    if (collector instanceof UniformCollector) collector.add(relation)
+    else collect(table, relation, context, options.forWrite === true, collector)
+  }
+  const planned = planWhere(table, collector, { ...options, allowFiltering: filtering })
+  const where =
+    collector instanceof Collector ? withExclusions(planned, collector.exclusions, options, filtering) : planned
+  const { predicates } = collector
+  return predicates.length === 0 ? where : filteredBy(where, compilePredicate(table, predicates, context), filtering)
+}
+
+function planWhere(table: TableSchema, collector: Collector | UniformCollector, options: WhereOptions): WhereClause {
+  const filtering = options.allowFiltering
+  const isUniform = collector instanceof UniformCollector
   const { conditions, token } = collector
   const all = collector.restrictions()
   const ann = options.ann ?? null
   const reads = options.forWrite !== true
   const hasIndex =
     ann !== null || (reads && [...all, ...conditions].some((restriction) => indexesFor(table, restriction).length > 0))
-  const filtering = options.allowFiltering || table.kind === "virtual"
-  checkClusteringMerge(
-    all.filter((restriction) => !reads || indexesFor(table, restriction).length === 0),
-    filtering,
-  )
-  if (!filtering && !hasIndex) checkClusteringConditions(all, conditions)
+  if (!isUniform)
+    checkClusteringMerge(
+      all.filter((restriction) => !reads || indexesFor(table, restriction).length === 0),
+      filtering,
+    )
+  if (!isUniform && !filtering && !hasIndex) checkClusteringConditions(all, conditions)
   const ofKind = (...kinds: ColumnSchema["kind"][]): Restriction[] =>
     all.filter((restriction) => kinds.includes(kindOf(restriction)))
   const partition = ofKind("partition_key")
@@ -117,23 +150,48 @@ export function compileWhere(
     token,
     partition: [...partition, ...conditionsOf("partition_key")],
     keysAreComplete: keys !== null,
+    isRange: keys === null || (token !== null && !isUniform),
     clustering: [...clustering, ...conditionsOf("clustering")],
     clusteringIsPrefix: rest.length === 0 && conditionsOf("clustering").length === 0,
     others: [...others, ...conditionsOf("regular", "static")],
   }
   if (options.isStaticOnly === true && planning.clustering.length > 0)
     throw new InvalidRequestError("Cannot restrict clustering columns when selecting only static columns")
+  if (
+    isUniform &&
+    !filtering &&
+    !hasIndex &&
+    planning.clustering.some((each) => each.kind === "like" || "column" in each)
+  )
+    throw new InvalidRequestError(CLUSTERING_NEEDS_FILTERING)
   if (ann !== null) checkAnn(planning)
   else if (reads) checkNoVectorRestriction(planning)
   if (rest.length > 0 && !filtering && !hasIndex) refuseGap(table, clustering)
-  const usesIndex = checkFiltering(planning, clustering.length > 0)
+  const usesIndex = checkFiltering(planning, clustering.length > 0, isUniform)
   if (usesIndex && partition.some(({ kind }) => kind === "in")) {
     throw new InvalidRequestError("Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
   }
   const grouped = { all, conditions, partition, clustering, others, keys, prefix, rest }
-  const where = buildWhereClause(planning, grouped, usesIndex)
-  const { predicates } = collector
-  return predicates.length === 0 ? where : filteredBy(where, compilePredicate(table, predicates, context), filtering)
+  return buildWhereClause(planning, grouped, usesIndex)
+}
+
+/** Adds NOT IN as plain filters, which never select slices. */
+function withExclusions(
+  where: WhereClause,
+  exclusions: readonly Restriction[],
+  options: WhereOptions,
+  filtering: boolean,
+): WhereClause {
+  if (exclusions.length === 0) return where
+  if ((options.ann ?? null) !== null) throw new InvalidRequestError("ANN ordering does not support NOT IN")
+  if (!filtering) throw new InvalidRequestError(NEEDS_FILTERING)
+  const kinds = exclusions.map(kindOf)
+  return {
+    ...where,
+    filters: [...where.filters, ...exclusions],
+    restrictsClustering: where.restrictsClustering || kinds.includes("clustering"),
+    restrictsRegulars: where.restrictsRegulars || kinds.includes("regular"),
+  }
 }
 
 function filteredBy(where: WhereClause, predicate: WherePredicate, filtering: boolean): WhereClause {
@@ -165,7 +223,7 @@ interface GroupedRestrictions {
 
 /** Chooses the index and the filters for restrictions that have passed validation. */
 function buildWhereClause(
-  { table, ann, token }: Planning,
+  { table, ann, token, isRange }: Planning,
   { all, conditions, partition, clustering, others, keys, prefix, rest }: GroupedRestrictions,
   usesIndex: boolean,
 ): WhereClause {
@@ -178,6 +236,7 @@ function buildWhereClause(
   return {
     keys,
     token,
+    isRange,
     clustering: prefix,
     conditions,
     predicate: null,
@@ -205,6 +264,7 @@ interface Planning {
   readonly token: TokenRestriction | null
   readonly partition: readonly Searchable[]
   readonly keysAreComplete: boolean
+  readonly isRange: boolean
   readonly clustering: readonly Searchable[]
   /** True if all clustering restrictions can be expressed as slices of the partition. */
   readonly clusteringIsPrefix: boolean
@@ -212,10 +272,10 @@ interface Planning {
 }
 
 /** Returns true if the query uses an index. Throws if it needs filtering and filtering is not allowed. */
-function checkFiltering(planning: Planning, restrictsClustering: boolean): boolean {
+function checkFiltering(planning: Planning, restrictsClustering: boolean, isUniform: boolean): boolean {
   const { table, ann, hasIndex, filtering, token, partition, keysAreComplete, clustering, clusteringIsPrefix, others } =
     planning
-  const isRange = token !== null || !keysAreComplete
+  const { isRange } = planning
   const filtersKeys = partition.length > 0 && !keysAreComplete
   // The restrictions that the primary key does not serve, so that an index or a filter must.
   const unserved: Searchable[] = []
@@ -231,7 +291,8 @@ function checkFiltering(planning: Planning, restrictsClustering: boolean): boole
   }
   if (filtering) return usesIndex
   if (unserved.length > 0 || ann !== null) {
-    if (!usesIndex || !coversAll(table, unserved, ann !== null)) throw new InvalidRequestError(NEEDS_FILTERING)
+    const needed = isUniform ? withoutSharers(table, unserved) : unserved
+    if (!usesIndex || !coversAll(table, needed, ann !== null)) throw new InvalidRequestError(NEEDS_FILTERING)
   } else if (isRange && restrictsClustering) throw new InvalidRequestError(NEEDS_FILTERING)
   return usesIndex
 }
@@ -289,6 +350,11 @@ function collect(
       return into.add(compileTupleIn(table, relation, context))
     case "contains":
       return into.condition(compileContains(table, relation, context))
+    case "notIn":
+    case "tupleNotIn":
+      return void into.exclusions.push(compileValueRelation(table, relation, context))
+    case "notContains":
+      return into.condition(compileContainsRelation(table, relation, context))
     case "element":
       return into.condition(compileElement(table, relation, context))
     case "token":
@@ -304,19 +370,9 @@ function collect(
   }
 }
 
-function refuseExpression(table: TableSchema, name: string): InvalidRequestError {
-  const index = table.indexes.find((each) => each.name === name)
-  if (index === undefined)
-    return new InvalidRequestError(
-      `Invalid index expression, index ${name} not found for ${table.keyspace}.${table.name}`,
-    )
-  if (index.descriptor.kind !== "CUSTOM")
-    return new InvalidRequestError(`Only CUSTOM indexes may be used in custom index expressions, ${name} is not valid`)
-  return new InvalidRequestError(`Index ${name} does not support custom expressions`)
-}
-
 /** Collects restrictions, merging those on the same columns. */
 class Collector {
+  readonly exclusions: Restriction[] = []
   readonly conditions: CollectionCondition[] = []
   readonly predicates: Selectable[] = []
   token: TokenRestriction | null = null

@@ -107,7 +107,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
         !where.restrictsClustering &&
         !where.restrictsRegulars &&
         !where.filters.some((filter) => indexesFor(indexed, filter).some(({ sasi }) => sasi !== null)),
-      warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where) : [],
+      warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : [],
       slowRows: slowRows(table, where, context),
       sizes: context.functions.sizes ?? DEFAULT_SIZES,
     },
@@ -211,20 +211,16 @@ function compileLimit(term: Term | null, name: string, table: TableSchema, conte
     : compileTerm(term, { keyspace: table.keyspace, table: table.name, name, type: nativeType("int") }, context)
 }
 
-function isScan(where: WhereClause): boolean {
-  return where.keys === null || where.token !== null
-}
-
 function keysAreIn(where: WhereClause): boolean {
   return where.keys !== null && where.keys.some((restriction) => restriction.kind === "in")
 }
 
-function aggregationWarnings(where: WhereClause): readonly string[] {
+function aggregationWarnings(where: WhereClause, { functions }: CompileContext): readonly string[] {
   const isFiltered =
     where.filters.some(({ columns }) => columns[0]?.kind === "partition_key") ||
     where.conditions.some(({ column }) => column.kind === "partition_key")
-  if (where.keys === null && where.token === null && !isFiltered)
-    return ["Aggregation query used without partition key"]
+  const tokenCounts = where.token !== null && !dialectOf(functions).hasUniformRestrictions
+  if (where.keys === null && !tokenCounts && !isFiltered) return ["Aggregation query used without partition key"]
   return keysAreIn(where) ? ["Aggregation query used on multiple partition keys (IN restriction)"] : []
 }
 
@@ -249,7 +245,7 @@ function checkDistinct(
       )
     }
   }
-  if (!isScan(where)) return
+  if (!where.isRange) return
   for (const column of table.partitionKey) {
     if (!selected.includes(column))
       throw new InvalidRequestError(
@@ -266,7 +262,7 @@ function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where
   }))
   if (where.usesIndex)
     throw new InvalidRequestError("ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
-  if (isScan(where))
+  if (where.isRange)
     throw new InvalidRequestError("ORDER BY is only supported when the partition key is restricted by an EQ or an IN.")
   let reversed: boolean | null = null
   let position = 0

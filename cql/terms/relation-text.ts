@@ -9,6 +9,24 @@ export function relationText(relation: Comparison): string {
   return `${leftText(relation)} ${relation.operator} ${termText(relation.value)}`
 }
 
+const OPERATORS = {
+  in: "IN",
+  tupleIn: "IN",
+  notIn: "NOT IN",
+  tupleNotIn: "NOT IN",
+  contains: "CONTAINS",
+  notContains: "NOT CONTAINS",
+  like: "LIKE",
+  isNotNull: "IS NOT",
+  customIndex: "expr",
+  predicate: "an expression",
+} as const
+
+export function operatorText(relation: Relation): string {
+  if ("operator" in relation) return "isBetween" in relation ? "BETWEEN" : relation.operator
+  return OPERATORS[relation.kind] + ("key" in relation && relation.key ? " KEY" : "")
+}
+
 function leftText(relation: Comparison): string {
   switch (relation.kind) {
     case "comparison":

@@ -24,11 +24,10 @@ import { type ColumnCondition, type Conditions, onlyStaticConditions } from "./c
 import { ByClustering } from "./by-clustering.ts"
 import { type ExistingRow, ExistingRows, rowsCommand } from "./existing-rows.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { boundKeys } from "../select/select-targets.ts"
 import { columnReceiver } from "../terms/term.ts"
 import { BallotPaths } from "./list-paths.ts"
 import type { ModificationPlan } from "./write-plan.ts"
-import { restrictedColumns } from "./write-where.ts"
+import { restrictedColumns, writtenKeys } from "./write-where.ts"
 
 export interface CasMember {
   readonly plan: ModificationPlan
@@ -159,7 +158,7 @@ export class BoundCas implements CasRequest {
         "java.lang.IllegalArgumentException: Batch with conditions cannot span multiple partitions (you cannot use IN on the partition key)",
       )
     }
-    const keys = boundKeys(target.keys, null, values)
+    const keys = writtenKeys(target, values)
     if (keys.length > 1)
       throw new InvalidRequestError(`IN on the partition key is not supported with conditional ${what}`)
     if (target.clustering.some(({ kind }) => kind === "in")) {

@@ -21,7 +21,7 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
     return compileDeletion(target, table, context)
   })
   const attributes = new WriteAttributes(statement.using, table, context)
-  const target = compileWriteWhere(table, statement.where, "DELETE", context)
+  const target = compileWriteWhere(table, statement, context)
   const conditions = compileConditions(
     table,
     statement.ifExists,

@@ -37,8 +37,8 @@ export function compileInsertJson(statement: InsertJsonStatement, compileContext
   source.check()
   const termOf = (column: ColumnSchema): CompiledTerm => columnTerm(column, source, table, statement.defaultUnset)
   const target = {
-    keys: table.partitionKey.map((column) => equalTo(column, termOf(column))),
-    clustering: table.clustering.map((column) => equalTo(column, termOf(column))),
+    keys: table.partitionKey.map((column) => equalTo(column, termOf(column), context)),
+    clustering: table.clustering.map((column) => equalTo(column, termOf(column), context)),
   }
   const operations = [...table.statics, ...table.regulars].map((column) =>
     setOperation(column, termOf(column), context),

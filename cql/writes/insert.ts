@@ -36,7 +36,9 @@ export function compileInsert(statement: InsertStatement, compileContext: Compil
   const restrict = (columns: readonly ColumnSchema[]) =>
     columns
       .filter((column) => given.has(column))
-      .map((column) => equalTo(column, compileTerm(given.get(column) as Term, columnReceiver(table, column), context)))
+      .map((column) =>
+        equalTo(column, compileTerm(given.get(column) as Term, columnReceiver(table, column), context), context),
+      )
   const target = { keys: restrict(table.partitionKey), clustering: restrict(table.clustering) }
   const attributes = new WriteAttributes(statement.using, table, context)
   const conditions: Conditions | null = statement.ifNotExists ? { kind: "notExists" } : null

@@ -27,7 +27,7 @@ export function compileUpdate(
     if (isKeyColumn(column)) throw new InvalidRequestError(`PRIMARY KEY part ${column.name} found in SET part`)
     return increments?.compile(assignment, column, table, context) ?? compileAssignment(assignment, table, context)
   })
-  const target = compileWriteWhere(table, statement.where, "UPDATE", context)
+  const target = compileWriteWhere(table, statement, context)
   const conditions = compileConditions(
     table,
     statement.ifExists,

@@ -25,11 +25,11 @@ import type { Conditions } from "./cas-conditions.ts"
 import { applyOperations } from "./drafted-row.ts"
 import { ExistingRead, type ExistingRow, ExistingRows, rowsCommand } from "./existing-rows.ts"
 import { RowDraft, deletionBefore } from "./row-draft.ts"
-import { boundKeys, boundSlices, checkProduct } from "../select/select-targets.ts"
+import { boundSlices, checkProduct } from "../select/select-targets.ts"
 import type { SimpleWrite } from "./simple-write.ts"
 import type { WriteAttributes, WriteTime } from "./write-attributes.ts"
 import type { Operation } from "./write-operation.ts"
-import { type WriteTarget, namesRows, restrictedColumns } from "./write-where.ts"
+import { type WriteTarget, namesRows, restrictedColumns, writtenKeys } from "./write-where.ts"
 
 const MAX_COPIED_BYTES = 256 << 20
 const CELL_OVERHEAD_BYTES = 16
@@ -155,7 +155,7 @@ export class ModificationPlan implements WritePlan {
 
   #keys(values: BoundValues): Buffer[] {
     const { table, target } = this.definition
-    const keys = boundKeys(target.keys, null, values)
+    const keys = writtenKeys(target, values)
     if (keys.length > 1)
       checkProduct(keys.length, boundSlices(table, target.clustering, values, false)?.length ?? 1, "primary key")
     return keys

@@ -1,24 +1,37 @@
 // Compiles the WHERE clause of UPDATE and DELETE. It must restrict the whole partition key with = or IN, and may
 // restrict a prefix of the clustering columns.
+import type { Buffer } from "../../runtime/pure.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { Relation } from "../language/ast-relations.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import type { DeleteStatement, UpdateStatement } from "../language/ast-dml.ts"
+import { requiredTerm } from "../select/relation-operand.ts"
+import { operatorText } from "../terms/relation-text.ts"
+import { compileUniformWriteWhere } from "./uniform-write-where.ts"
 import { type KeyRestriction, type Restriction, requiredValue } from "../select/select-restriction.ts"
+import type { BoundValues } from "../request.ts"
+import { boundKeys, boundTokenRange } from "../select/select-targets.ts"
 import { mayLackClusterings } from "./compact.ts"
 import { compileWhere } from "../select/select-where.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
+import type { WriteTarget } from "./write-target.ts"
 
-/** The rows that a statement writes. */
-export interface WriteTarget {
-  /** One restriction (= or IN) for each column of the partition key, in key order. */
-  readonly keys: readonly KeyRestriction[]
-  /** The clustering restrictions, in clustering order. In a DELETE, the last one may be a slice. */
-  readonly clustering: readonly KeyRestriction[]
-}
+export type { WriteTarget }
 
 /** Returns the restriction `column = term`, which is how an INSERT identifies its row. */
-export function equalTo(column: ColumnSchema, term: CompiledTerm): KeyRestriction {
+export function equalTo(column: ColumnSchema, given: CompiledTerm, context: TermContext): KeyRestriction {
+  const term = dialectOf(context.functions).hasUniformRestrictions
+    ? requiredTerm(given, `column ${quoteIdentifier(column.name)}`)
+    : given
   return { kind: "eq", columns: [column], tuple: (values) => [requiredValue(term, column.name, values)], term }
+}
+
+/** Returns the serialized keys of the partitions to write. */
+export function writtenKeys({ keys, token }: WriteTarget, values: BoundValues): Buffer[] {
+  if (token === undefined) return boundKeys(keys, null, values)
+  const range = boundTokenRange(token, values)
+  return range === null ? [] : boundKeys(keys, range, values)
 }
 
 /** Returns the number of clustering columns that are restricted by = or IN. */
@@ -37,21 +50,18 @@ export function namesRows(table: TableSchema, target: WriteTarget): boolean {
   return restricted === table.clustering.length || (restricted > 0 && mayLackClusterings(table))
 }
 
-/**
- * Validates and compiles the WHERE clause. `statement` is "UPDATE" or "DELETE", for error messages. Throws
- * InvalidRequestError.
- */
+/** Validates and compiles the WHERE clause. Throws InvalidRequestError. */
 export function compileWriteWhere(
   table: TableSchema,
-  relations: readonly Relation[],
-  statement: string,
+  write: UpdateStatement | DeleteStatement,
   context: TermContext,
 ): WriteTarget {
-  const contains = relations.find((relation) => relation.kind === "contains")
-  if (contains !== undefined)
-    throw new InvalidRequestError(`Cannot use ${statement} with ${contains.key ? "CONTAINS KEY" : "CONTAINS"}`)
+  if (dialectOf(context.functions).hasUniformRestrictions) return compileUniformWriteWhere(table, write, context)
+  const statement = write.kind === "update" ? "UPDATE" : "DELETE"
+  const filter = write.where.find(({ kind }) => kind === "contains" || kind === "notIn" || kind === "tupleNotIn")
+  if (filter !== undefined) throw new InvalidRequestError(`Cannot use ${statement} with ${operatorText(filter)}`)
   // Allow filtering here, so that the checks below can reject it with the error messages that are specific to writes.
-  const where = compileWhere(table, relations, { allowFiltering: true, forWrite: true }, context)
+  const where = compileWhere(table, write.where, { allowFiltering: true, forWrite: true }, context)
   if (where.token !== null)
     throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${statement} statements`)
   if (where.keys === null) refuseKeys(table, where.filters, statement)
