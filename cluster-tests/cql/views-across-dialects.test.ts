@@ -14,7 +14,7 @@ const ADDED_OPTIONS = /\n *AND (fast_path|transactional_mode|transactional_migra
  * Cases with a statement on a table that cassandra-6 treats differently: it rejects a tuple with missing components,
  * and does not rewrite a query that calls length().
  */
-const TABLE_DIFFERENCES = /^INSERT .* VALUES .*, \(1\)[,)]|length\(bidder\) FROM bids WHERE/m
+const TABLE_DIFFERENCES = /INSERT INTO forms [^;]*, \(1\)[,)]|length\(bidder\) FROM bids WHERE/m
 
 async function outputsIn(dialect: DialectName, file: GoldenFile): Promise<string[]> {
   const backEnd = await SimulatedBackEnd.start({
