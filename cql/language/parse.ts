@@ -70,11 +70,9 @@ export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Di
   if (dialect === undefined || (statement.kind !== "select" && statement.kind !== "createView")) return parsed
   // A view's conditions mean the same in every dialect, so relations such as BETWEEN are left to the SQL grammar.
   const plain = withoutAddedRelations(dialect)
-  if (plain === null || (statement.kind === "select" && acceptsSql?.(statement.table) !== true)) return parsed
-  const again = attempt(() => parseEitherGrammar(text, () => true, plain))
-  if (again instanceof SyntaxError) return parsed
-  if (statement.kind === "select" || again.statement.kind !== "createView" || acceptsSql?.(null) === true) return again
-  return { ...parsed, statement: { ...statement, where: again.statement.where } }
+  if (plain === null || acceptsSql?.(statement.kind === "select" ? statement.table : null) !== true) return parsed
+  const again = attempt(() => parseEitherGrammar(text, acceptsSql, plain))
+  return again instanceof SyntaxError ? parsed : again
 }
 
 function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {

@@ -93,7 +93,9 @@ export function vectorIndex(table: TableSchema, column: ColumnSchema): IndexSche
 export function coversAll(table: TableSchema, restrictions: readonly Searchable[], withVector: boolean): boolean {
   const served = restrictions.map((restriction) => indexesFor(table, restriction))
   if (served.every((indexes) => indexes.some(({ isStorageAttached }) => isStorageAttached))) return true
-  return !withVector && restrictions.length === 1 && (served[0] as readonly IndexSchema[]).length > 0
+  // Several patterns on one column count as one restriction.
+  const { size } = new Set(restrictions.map((each) => (each.kind === "like" ? columnOf(each) : each)))
+  return !withVector && size === 1 && (served[0] as readonly IndexSchema[]).length > 0
 }
 
 /** Keeps one restriction of each column that a storage-attached index serves. That index covers the others too. */
