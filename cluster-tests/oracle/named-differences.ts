@@ -37,6 +37,7 @@ const WRONG_VALUES = [
   /For time values, the floor/,
   /The padding argument .*/s,
   /Invalid null value in condition for column .*/,
+  /Invalid null (value|map key) for .*/,
   /Unsupported null value for column .*/,
   /Key may not be empty/,
   /Key length of /,
@@ -90,6 +91,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   // A read or write failure also means a Java exception, thrown on the replica.
   "java-exceptions": ({ theirs }) =>
     JAVA_EXCEPTION.test(rejectionOf(theirs)) || /^error (read|write)Failure: /.test(rejectionOf(theirs)),
+  "ignored-relations": (difference) =>
+    rejectionOf(difference.ours).endsWith("[index] = value) are not supported.") ||
+    (isAcceptedByBoth(difference) && /^SELECT .* (WHERE|AND) "?k\d+(?: x|""q)?"?\[/is.test(difference.statement)),
   "descending-columns": (difference) =>
     REJECTED_DESCENDING.test(rejectionOf(difference.theirs)) &&
     columnsWith(difference, "DESC").some((name) => difference.statement.includes(name)),

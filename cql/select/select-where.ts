@@ -1,6 +1,7 @@
 // Compiles the WHERE clause of a SELECT into the partitions and slices to read and the remaining row filters.
 //
 // 1. Each relation becomes a restriction (select-restriction.ts). Restrictions on the same column are merged.
+//    Dialects with uniform restrictions do this in uniform-collector.ts.
 // 2. If all partition key columns are restricted by = or IN, the keys are read one by one. Otherwise a token range is
 //    scanned.
 // 3. A prefix of clustering columns restricted by = or IN, optionally followed by one range, becomes the slices to
