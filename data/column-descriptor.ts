@@ -27,12 +27,26 @@ export interface ColumnDescriptor {
   readonly hidden: HiddenRole | null
   /** The column's MASKED WITH clause, if it has one. */
   readonly mask?: MaskDescriptor
+  /** The column's CHECK clause, which is never empty. Only tables have constraints. */
+  readonly constraints?: readonly Constraint[]
   /**
    * Set on a regular view column that stores no cells, and is instead computed from other view columns at read time.
    */
   readonly computed?: Computation
   /** Set on a partition key column of a result table that holds key forms, and that views therefore compare by value. */
   readonly isKeyForm?: true
+}
+
+export type Constraint = { readonly kind: "NOT_NULL" | "JSON" } | Comparison
+
+/** A constraint that compares the column's value ("scalar"), or a function of it, with an operand. */
+export interface Comparison {
+  readonly kind: "scalar" | "LENGTH" | "OCTET_LENGTH" | "REGEXP"
+  readonly operator: "=" | "!=" | "<" | "<=" | ">" | ">="
+  /** The operand as CQL. */
+  readonly literal: string
+  /** The operand, serialized and in base64: a value of the column's type, an int or a pattern. */
+  readonly value: string
 }
 
 /** A deterministic function of columns of one row. */

@@ -34,6 +34,7 @@ interface Finder {
 
 const FINDERS: readonly Finder[] = [
   // Constraints
+  { predicate: "hasConstraints", column: ({ constraints }) => (constraints === undefined ? null : "a constraint") },
   // Comments, security labels and Cassandra 6's options
   // Cassandra 6's indexes
   { predicate: "indexesFrozenElements", index: frozenElementsOf },

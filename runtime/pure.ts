@@ -188,6 +188,18 @@ function largeLz4DecompressInto(
   target.set(plain, at)
 }
 
+export interface LinearPattern {
+  testExact(text: string): boolean
+  programSize(): number
+}
+interface Re2 {
+  RE2JS: { compile(pattern: string): LinearPattern }
+}
+/** Compiles an RE2 pattern, which matches in linear time, or throws. The library is loaded on first use. */
+export function compileLinearPattern(pattern: string): LinearPattern {
+  return (createRequire(import.meta.url)("re2js") as Re2).RE2JS.compile(pattern)
+}
+
 interface Stemmers {
   newStemmer(language: string): { stem(word: string): string }
 }

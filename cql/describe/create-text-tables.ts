@@ -14,6 +14,7 @@ import type {
 import { shownTable } from "../../data/shown-table.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../writes/compact.ts"
+import { checkClauseText } from "../constraints/constraint-text.ts"
 import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
 import { writtenGroups } from "./create-text-grouped-join.ts"
@@ -74,8 +75,8 @@ function lastDrops(table: TableSchema): Map<string, DroppedColumn> {
   return new Map(table.descriptor.droppedColumns.map((column) => [column.name, column]))
 }
 
-function columnText(column: Pick<ColumnSchema, "name" | "type" | "kind" | "mask">): string {
-  return `${quoteIdentifier(column.name)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}${maskText(column.mask)}`
+function columnText(column: Pick<ColumnSchema, "name" | "type" | "kind" | "mask" | "constraints">): string {
+  return `${quoteIdentifier(column.name)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}${maskText(column.mask)}${checkClauseText(column)}`
 }
 
 export function primaryKeyText(table: TableSchema): string {

@@ -48,9 +48,9 @@ export function draftMutations(
   return { plans: members, mutations: context.writer.out.view(), count, paxosKey }
 }
 
-function withoutReads({ definition }: ModificationPlan): ModificationPlan {
+function withoutReads({ definition, readsFirst }: ModificationPlan): ModificationPlan {
   const operations = definition.operations.map((each) => (each.needsRead === true ? onAssumedElement(each) : each))
-  return new ModificationPlan({ ...definition, operations }, new BindVariables())
+  return new ModificationPlan({ ...definition, operations, assumesValues: readsFirst }, new BindVariables())
 }
 
 function onAssumedElement({ column, element }: Operation): Operation {

@@ -1,7 +1,7 @@
 // Syntax tree types for DESCRIBE and for the statements that define keyspaces, tables, types, indexes, views, functions
 // and triggers.
 import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
-import type { Relation } from "./ast-relations.ts"
+import type { ComparisonOperator, Relation } from "./ast-relations.ts"
 import type { FunctionName, Selectable, SortKey, Term, TypeNode } from "./ast-terms.ts"
 
 /** One property of a WITH clause. The parser rejects duplicate properties. */
@@ -46,6 +46,16 @@ export interface ColumnDefinition {
   /** True if the column definition itself ends in PRIMARY KEY. */
   readonly primaryKey: boolean
   readonly mask: ColumnMask | null
+  /** Set for a NOT NULL outside the CHECK clause. */
+  readonly isNotNull?: true
+  readonly constraints?: readonly WrittenConstraint[]
+}
+/** One condition of a CHECK clause: `c > 0`, `LENGTH() < 9` or `JSON`. */
+export interface WrittenConstraint {
+  readonly name: string
+  /** Null if the name has no parentheses. */
+  readonly argumentCount: number | null
+  readonly comparison: { readonly operator: ComparisonOperator; readonly operand: Term } | null
 }
 export interface PrimaryKeyDefinition {
   readonly partitionKey: readonly string[]
@@ -86,6 +96,13 @@ export type TableAlteration =
       readonly columns: readonly { readonly from: string; readonly to: string }[]
     }
   | { readonly kind: "alterType"; readonly column: string; readonly type: TypeNode }
+  /** `constraints` is empty for DROP CHECK. */
+  | {
+      readonly kind: "check"
+      readonly ifExists: boolean
+      readonly column: string
+      readonly constraints: readonly WrittenConstraint[]
+    }
   /** `mask` is null for DROP MASKED. */
   | { readonly kind: "mask"; readonly ifExists: boolean; readonly column: string; readonly mask: ColumnMask | null }
   | { readonly kind: "dropCompactStorage" }

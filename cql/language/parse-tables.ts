@@ -12,6 +12,7 @@ import type {
   Property,
   TableAlteration,
 } from "./ast-schema.ts"
+import { parseConstraints } from "./parse-constraints.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties, parseProperty } from "./parse-properties.ts"
 import { parseTerm } from "./parse-terms.ts"
@@ -58,10 +59,13 @@ function parseColumnDefinition(stream: TokenStream, mayBeKey: boolean): ColumnDe
   const name = stream.identifier()
   const type = parseType(stream)
   const isStatic = stream.takeWord("static")
+  const isNotNull = mayBeKey && stream.dialect.hasConstraints && stream.takeWords("not", "null")
   const mask = stream.takeWord("masked") ? parseMask(stream) : null
+  const constraints = parseConstraints(stream)
   const primaryKey = mayBeKey && stream.takeWord("primary")
   if (primaryKey) stream.expectWord("key")
-  return { name, type, static: isStatic, primaryKey, mask }
+  const declared = { ...(isNotNull ? { isNotNull } : {}), ...(constraints.length > 0 ? { constraints } : {}) }
+  return { name, type, static: isStatic, primaryKey, mask, ...declared }
 }
 
 /** Parses a column mask after MASKED. */
@@ -158,6 +162,9 @@ function parseAlterColumn(stream: TokenStream): TableAlteration {
   const column = stream.identifier()
   if (stream.takeWord("type")) return { kind: "alterType", column, type: parseType(stream) }
   if (stream.takeWords("drop", "masked")) return { kind: "mask", ifExists, column, mask: null }
+  const constraints = parseConstraints(stream)
+  if (constraints.length > 0 || (stream.dialect.hasConstraints && stream.takeWords("drop", "check")))
+    return { kind: "check", ifExists, column, constraints }
   stream.expectWord("masked")
   return { kind: "mask", ifExists, column, mask: parseMask(stream) }
 }

@@ -24,6 +24,7 @@ import type {
 } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
+import { withConstraints } from "../constraints/define-constraints.ts"
 import { dropCompactStorage } from "../writes/compact.ts"
 import { checkColumnName } from "./columns.ts"
 import { checkNestedCollections, refuseStatics, refuseTimeToLive } from "./create-table.ts"
@@ -105,7 +106,7 @@ function stepsOf(alteration: TableAlteration, { tables }: KeyspaceDescriptor): T
 function altered(alteration: TableAlteration, target: AlterTarget, nowMicros: number): TableDescriptor[] {
   switch (alteration.kind) {
     case "add":
-      return addColumns(alteration, target)
+      return addColumns(alteration, target, nowMicros)
     case "drop":
       return [dropColumns(alteration, target, nowMicros)]
     case "rename":
@@ -114,6 +115,8 @@ function altered(alteration: TableAlteration, target: AlterTarget, nowMicros: nu
       return [changeOptions(alteration, target)]
     case "alterType":
       throw new InvalidRequestError("Altering column types is no longer supported")
+    case "check":
+      return [alterConstraints(alteration, target, nowMicros)]
     case "mask":
       return alterMask(alteration, target)
     case "dropCompactStorage":
@@ -137,7 +140,21 @@ function alterMask(
   return [next, ...views.map((view) => withMasksOf(next, view))]
 }
 
-function addColumns(alteration: Alteration<"add">, { keyspace, table, views, masks }: AlterTarget): TableDescriptor[] {
+function alterConstraints(alteration: Alteration<"check">, { table }: AlterTarget, nowMicros: number): TableDescriptor {
+  const column = findVisibleColumn(table, alteration.column)
+  if (column === undefined) {
+    if (alteration.ifExists) return table
+    throw new InvalidRequestError(`Column '${alteration.column}' doesn't exist`)
+  }
+  const next = withConstraints(column, alteration, `${table.keyspace}.${table.name}`, nowMicros)
+  return { ...table, columns: table.columns.map((each) => (each === column ? next : each)) }
+}
+
+function addColumns(
+  alteration: Alteration<"add">,
+  { keyspace, table, views, masks }: AlterTarget,
+  nowMicros: number,
+): TableDescriptor[] {
   if (table.compact === true) throw new InvalidRequestError("Cannot add new column to a COMPACT STORAGE table")
   const hasIndexedKey = table.columns.some((column) => column.position >= 0 && dependentIndexes(table, column) !== null)
   const reusesDroppedIds = views.length === 0 && !hasIndexedKey
@@ -162,7 +179,8 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
     nextColumnId = Math.max(nextColumnId, id + 1)
     names.add(definition.name)
     // As in Cassandra, ADD accepts a mask even if dynamic data masking is disabled.
-    added.push(withMask({ id, ...newColumn(definition, table, keyspace, facts) }, definition.mask, masks))
+    const masked = withMask({ id, ...newColumn(definition, table, keyspace, facts) }, definition.mask, masks)
+    added.push(withConstraints(masked, definition, `${table.keyspace}.${table.name}`, nowMicros))
   }
   if (nextColumnId > WINDOW_END && views.some(({ view }) => view?.unnest !== undefined))
     throw new InvalidRequestError(`Views with UNNEST or windows need a table with at most ${WINDOW_END} columns`)
@@ -253,7 +271,7 @@ function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescripto
   const { includeAllColumns } = view
   if (added.length === 0 || (!includeAllColumns && view.newKeyColumns.length > 0)) return table
   const pairs = added.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))
-  const columns = added.map((column, index): ColumnDescriptor => {
+  const columns = added.map(({ constraints: _ofBase, ...column }, index): ColumnDescriptor => {
     const copy = { ...column, id: table.nextColumnId + index }
     return includeAllColumns ? copy : { ...copy, name: hiddenName("virtual", column.name), hidden: "virtual" }
   })

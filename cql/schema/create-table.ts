@@ -23,6 +23,7 @@ import {
   withTables,
   writtenName,
 } from "./edit.ts"
+import { withConstraints } from "../constraints/define-constraints.ts"
 import { compactColumns } from "../writes/compact.ts"
 import { isReversedClass } from "../values/custom-types.ts"
 import { checkMasksEnabled, withMask } from "../terms/masks.ts"
@@ -38,7 +39,7 @@ export function createTable(
   const name = statement.table.name
   const primaryKey = primaryKeyOf(statement)
   checkDeclarations(statement, functions)
-  return (schema, descriptor, _nowMicros, newUuid) => {
+  return (schema, descriptor, nowMicros, newUuid) => {
     checkModifiable(schema, descriptor, keyspaceName, `CREATE <all tables in ${keyspaceName}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
@@ -51,12 +52,12 @@ export function createTable(
         `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`,
       )
     }
-    const masks = new Map(
-      statement.columns.flatMap(({ name: column, mask }) => (mask === null ? [] : [[column, mask]])),
-    )
-    const declared = buildColumns(statement, primaryKey, keyspace).map((column) =>
-      withMask(column, masks.get(column.name) ?? null, { schema, keyspace: keyspaceName, functions }),
-    )
+    const definitions = new Map(statement.columns.map((column) => [column.name, column]))
+    const declared = buildColumns(statement, primaryKey, keyspace).map((column) => {
+      const definition = definitions.get(column.name) as ColumnDefinition
+      const masked = withMask(column, definition.mask, { schema, keyspace: keyspaceName, functions })
+      return withConstraints(masked, definition, `${keyspaceName}.${name}`, nowMicros)
+    })
     const columns = statement.compactStorage ? compactColumns(declared) : declared
     checkTableName(keyspaceName, name)
     if (columns.some(({ type }) => isCounter(type))) refuseTimeToLive(given.options)

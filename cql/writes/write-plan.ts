@@ -2,7 +2,8 @@
 //
 // The general path first resolves the timestamp and TTL, the partition keys, the rows or ranges, and the content
 // (RowDraft), so that an error leaves nothing written. It then encodes one mutation per partition key. A statement that
-// qualifies for the fast path (simple-write.ts), with no null or unset values, skips these steps.
+// qualifies for the fast path (simple-write.ts), with no null or unset values, skips these steps, unless its table has
+// constraints.
 //
 // Some list operations need the existing rows. In that case `readsFirst` is set, and the coordinator runs the reads
 // that `prior` returns and passes the result to `encode`.
@@ -14,6 +15,7 @@ import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/ro
 import type { TableSchema } from "../../data/schema.ts"
 import type { EncodeContext, PriorRead, PriorRows, WritePlan } from "../plan.ts"
 import type { ColumnSpecification } from "../metadata.ts"
+import { checkCells, checkKeys, checkNamedColumns, hasConstraints } from "../constraints/write-checks.ts"
 import { copyBoundValues } from "../copy-bound-values.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "./compact.ts"
@@ -49,6 +51,8 @@ export interface WriteDefinition {
   readonly simple: SimpleWrite | null
   /** The IF clause. It is null or absent if the statement has none. */
   readonly conditions?: Conditions | null
+  /** True if the operations write assumed values, for EXPLAIN. Constraints do not apply to these. */
+  readonly assumesValues?: boolean
 }
 
 /** The read-before-write results of one statement, by partition key. */
@@ -84,11 +88,15 @@ export class ModificationPlan implements WritePlan {
   readonly definition: WriteDefinition
   readonly readsFirst: boolean
   readonly #variables: readonly ColumnSpecification[]
+  readonly #isConstrained: boolean
 
   constructor(definition: WriteDefinition, variables: BindVariables) {
-    this.definition = definition
-    this.table = definition.table
-    this.readsFirst = definition.operations.some(({ needsRead }) => needsRead === true)
+    const { table, operations, isDelete = false } = definition
+    this.#isConstrained = table.columns.some(hasConstraints)
+    if (this.#isConstrained) checkNamedColumns(table, new Set(operations.map(({ column }) => column)), isDelete)
+    this.definition = this.#isConstrained ? { ...definition, simple: null } : definition
+    this.table = table
+    this.readsFirst = operations.some(({ needsRead }) => needsRead === true)
     this.#variables = variables.specifications()
   }
 
@@ -131,6 +139,7 @@ export class ModificationPlan implements WritePlan {
     const { table, attributes, deletes } = this.definition
     const time = attributes.resolve(values, context)
     const keys = this.#keys(values)
+    if (this.#isConstrained) this.#checkKeys(keys, values)
     const shared = deletes
       ? this.#deletion(values, time)
       : this.readsFirst
@@ -151,6 +160,21 @@ export class ModificationPlan implements WritePlan {
       count++
     })
     return count
+  }
+
+  /** As in Cassandra, a DELETE must satisfy the constraints on keys too, unless it has a range or a condition. */
+  #checkKeys(keys: readonly Buffer[], values: BoundValues): void {
+    const { table, target, deletes, isDelete, conditions = null } = this.definition
+    const isRange = deletes && !this.namesRows && target.clustering.length > 0
+    if (keys.length === 0 || isRange || (isDelete === true && conditions !== null)) return
+    const clusterings = this.clusterings(values)
+    if (clusterings.length > 0) checkKeys(table, keys, clusterings)
+  }
+
+  #checkCells(rows: readonly (Row | null)[]): void {
+    const { table, isDelete, assumesValues } = this.definition
+    if (isDelete === true || assumesValues === true) return
+    for (const row of rows) if (row !== null) checkCells(table, row)
   }
 
   #keys(values: BoundValues): Buffer[] {
@@ -187,6 +211,9 @@ export class ModificationPlan implements WritePlan {
     // Validate the clustering values even if no row is written.
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
+    // Rows have the same cells, unless they depend on existing rows.
+    if (this.#isConstrained && partitions > 0)
+      this.#checkCells([...(existing === null ? rows.slice(0, 1) : rows), staticRow])
     checkCopies(staticRow, partitions)
     checkCopies(rows[0] ?? null, partitions * rows.length)
     return ({ writer }) => {
