@@ -94,7 +94,7 @@ export class ReadExecution {
   }
 
   /**
-   * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `#run` would make V8
+   * Returns a callback that runs the SELECT. It is a method of its own, because a closure in `select` would make V8
    * allocate the captured variables for every request.
    */
   #selectCallback(
