@@ -75,6 +75,14 @@ test("belvedere/cdc can be imported", async () => {
   expect(stdout).toBe("function\n")
 })
 
+test("the libraries that are loaded on first use are included", async () => {
+  const script = `const pure = require("./node_modules/belvedere/dist/runtime/pure.js")
+    console.log([pure.compileLinearPattern("a+").testExact("aa"), pure.snowballStemmer("english")("running"),
+      pure.stopWords("en").has("the")].join())`
+  const { stdout } = await promisify(execFile)(process.execPath, ["-e", script], { cwd: folder })
+  expect(stdout).toBe("true,run,true\n")
+})
+
 test("npx runs the bin under the Node.js that came with the package", async () => {
   // The command prints its help only when it runs under Node.js 24.
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
