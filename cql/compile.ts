@@ -81,7 +81,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     case "insertJson":
     case "update":
     case "delete":
-      return conditional(compileModification(statement, context))
+      return conditional(compileModification(statement, context), context)
     case "batch":
       return compileBatch(statement, context)
     case "transaction":
@@ -97,7 +97,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
         throw new InvalidRequestError(`Keyspace '${statement.keyspace}' does not exist`)
       return statement
     case "describe":
-      return compileDescribe(statement, context.keyspace)
+      return compileDescribe(statement, context.keyspace, context.functions.dialect)
     case "createRole":
     case "alterRole":
     case "dropRole":
@@ -132,8 +132,10 @@ function compileChecked(statement: SelectStatement, context: CompileContext): Pl
 }
 
 /** Wraps a write that has an IF clause as a lightweight transaction. Other writes are returned unchanged. */
-function conditional(plan: ModificationPlan): Plan {
-  return (plan.definition.conditions ?? null) === null ? plan : new ConditionalPlan([plan], false)
+function conditional(plan: ModificationPlan, context: CompileContext): Plan {
+  return (plan.definition.conditions ?? null) === null
+    ? plan
+    : new ConditionalPlan([plan], false, context.functions.dialect)
 }
 
 function compileTruncate(statement: TruncateStatement, context: CompileContext): Plan {

@@ -2,6 +2,7 @@
 //
 // Everything that a dialect stores in the schema has a finder here. A finder looks at one kind of object, and returns
 // what that object uses, or null.
+import { cassandra6OptionsOf } from "./cassandra-6-options.ts"
 import type { DialectPredicate } from "./dialect.ts"
 import type {
   ColumnDescriptor,
@@ -36,6 +37,11 @@ const FINDERS: readonly Finder[] = [
   // Constraints
   { predicate: "hasConstraints", column: ({ constraints }) => (constraints === undefined ? null : "a constraint") },
   // Comments, security labels and Cassandra 6's options
+  {
+    predicate: "hasCassandra6Options",
+    keyspace: cassandra6OptionsOf,
+    table: ({ options }) => cassandra6OptionsOf(options),
+  },
   // Cassandra 6's indexes
   { predicate: "indexesFrozenElements", index: frozenElementsOf },
   // ScyllaDB's indexes and options

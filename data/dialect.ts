@@ -40,7 +40,21 @@ const PREDICATES = {
   /** `CHECK` and `NOT NULL` on columns. */
   hasConstraints: CASSANDRA_6,
 
+  // IF conditions
+  /** Conditions have Cassandra 6's order of checks, errors and names of bind markers. */
+  hasRewordedConditions: CASSANDRA_6,
+  /** `IF c IN ([])` does not hold for a missing collection, although `IF c = []` does. */
+  distinguishesEmptyInConditions: CASSANDRA_6,
+  /** A batch that is not applied shows the static columns if any statement writes one, even without a condition. */
+  showsStaticsOfWholeBatch: CASSANDRA_6,
+
   // Schema statements
+  /** `fast_path`, `auto_repair`, the transactional options, and new values of `compression` and `compaction`. */
+  hasCassandra6Options: CASSANDRA_6,
+  /** DESCRIBE prints `USING 'legacy_local_table'` for an index without a class. */
+  describesIndexKind: CASSANDRA_6,
+  /** Errors of schema statements have Cassandra 6's wording. */
+  hasRewordedSchemaErrors: CASSANDRA_6,
   /** `CREATE TABLE ... LIKE`. */
   hasCreateTableLike: CASSANDRA_6,
   /** `COMMENT ON` and `SECURITY LABEL ON`. */

@@ -4,6 +4,7 @@
 // serialized as JSON, so they have no Maps or cycles, and their property names are part of the format. `TableSchema`
 // and `Schema` are the resolved forms that code works with. `resolveSchema` builds them from descriptors. They are
 // immutable, so a schema change creates new ones.
+import type { Cassandra6Options } from "./cassandra-6-options.ts"
 import type { ScyllaOptions } from "./scylla-options.ts"
 import type { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
@@ -42,7 +43,7 @@ export type {
 
 export const FIRST_USER_TABLE: TableId = 1000
 
-export interface TableOptions {
+export interface TableOptions extends Cassandra6Options {
   readonly comment: string
   readonly gcGraceSeconds: number
   readonly defaultTimeToLive: number
@@ -158,6 +159,8 @@ export interface AggregateDescriptor {
 export interface KeyspaceDescriptor {
   readonly name: string
   readonly durableWrites: boolean
+  /** Absent for the default. */
+  readonly fastPath?: Readonly<Record<string, string>>
   /** ScyllaDB's options. Absent if there are none. */
   readonly scylla?: ScyllaOptions
   /** As in system_schema.keyspaces: `class` is the full class name, the factors are decimal text. */
@@ -285,6 +288,8 @@ export interface TableSchema {
 export interface KeyspaceSchema {
   readonly name: string
   readonly durableWrites: boolean
+  /** Absent for the default. */
+  readonly fastPath?: Readonly<Record<string, string>>
   /** ScyllaDB's options. Absent if there are none. */
   readonly scylla?: ScyllaOptions
   readonly replication: Readonly<Record<string, string>>

@@ -12,7 +12,9 @@
 // 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
-// Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped.
+// Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped. A table's `auto_repair` option can
+// exclude it too, or put it before other tables.
+import { allowsScheduledRepair, repairPriority } from "../../data/cassandra-6-options.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
@@ -101,7 +103,9 @@ export class RepairSchedule {
         .map((session) => ({ session, isFirst: isPrimary || isFirstLiveReplica(session) }))
         .filter((candidate) => this.#isDue(candidate))
         .map((one) => ({ ...one, at: records.repairedAt(one.session.table.id, one.session.range) }))
-        .sort((a, b) => a.at - b.at)
+        .sort(
+          (a, b) => repairPriority(b.session.table.options) - repairPriority(a.session.table.options) || a.at - b.at,
+        )
       // Check again before each repair, because another replica may have repaired the range in the meantime.
       for (const candidate of due) if (!this.#isStopped && this.#isDue(candidate)) await this.#repair(candidate)
     }
@@ -215,7 +219,9 @@ export class RepairSchedule {
 }
 
 export function isScheduled({ keyspace, kind, options }: TableSchema): boolean {
-  return kind === "table" && options.gcGraceSeconds > 0 && !isBuiltInKeyspace(keyspace)
+  return (
+    kind === "table" && options.gcGraceSeconds > 0 && !isBuiltInKeyspace(keyspace) && allowsScheduledRepair(options)
+  )
 }
 
 export function scheduledTables({ schema }: Snapshot): TableSchema[] {

@@ -1,4 +1,6 @@
 // Formats the WITH clause of CREATE TABLE and CREATE MATERIALIZED VIEW as DESCRIBE prints it.
+import { FAST_PATH_WORDS, TABLE_FAST_PATH } from "../../data/cassandra-6-options.ts"
+import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { TableOptions, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -18,7 +20,12 @@ export function mapText(map: Readonly<Record<string, string>>): string {
  * Returns the WITH clause, from ` WITH` to the final semicolon. Each option after the first is on its own indented
  * line.
  */
-export function optionsText(table: TableSchema, virtual: boolean, withInternals: boolean): string {
+export function optionsText(
+  table: TableSchema,
+  virtual: boolean,
+  withInternals: boolean,
+  dialect = DEFAULT_DIALECT,
+): string {
   const options: string[] = []
   if (table.descriptor.compact === true) options.push("COMPACT STORAGE")
   if (withInternals) options.push(`ID = ${table.descriptor.uuid}`)
@@ -28,7 +35,11 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
-  else pushAll(options, [...storedOptions(table.options, table.view !== null), ...viewOptions(table)])
+  else
+    pushAll(options, [
+      ...storedOptions(table.options, table.view !== null, dialect.hasCassandra6Options),
+      ...viewOptions(table),
+    ])
   return ` WITH ${withScyllaTexts(options, table.options.scylla).join("\n    AND ")};`
 }
 
@@ -50,8 +61,17 @@ function viewOptions(table: TableSchema): string[] {
   return texts.length === 0 && needsOne ? ["refresh = 'immediate'"] : texts
 }
 
-/** Lists the table options in Cassandra's order, which is almost alphabetical. */
-function storedOptions(options: TableOptions, isView: boolean): string[] {
+export function fastPathText({ kind = "", ...parameters }: Readonly<Record<string, string>>): string {
+  const word = FAST_PATH_WORDS[kind]
+  return `fast_path = ${word === undefined ? mapText(parameters) : quoteString(word)}`
+}
+
+/**
+ * Lists the table options in Cassandra's order, which is almost alphabetical. Without `showsAccord`, Accord's options
+ * appear only if they are set.
+ */
+function storedOptions(options: TableOptions, isView: boolean, showsAccord: boolean): string[] {
+  const { fastPath, autoRepair, migrationFrom } = options
   const extensions = Object.entries(options.extensions).map(([name, hex]) => `${quoteString(name)}: ${hex}`)
   return [
     `additional_write_policy = ${quoteString(options.additionalWritePolicy)}`,
@@ -64,6 +84,7 @@ function storedOptions(options: TableOptions, isView: boolean): string[] {
     `compression = ${mapText(options.compression)}`,
     `memtable = ${quoteString(options.memtable)}`,
     `crc_check_chance = ${formatDouble(options.crcCheckChance)}`,
+    ...(showsAccord || fastPath ? [fastPathText(fastPath ?? TABLE_FAST_PATH)] : []),
     // A view has no default TTL, because its data expires with the data of the base table.
     ...(isView ? [] : [`default_time_to_live = ${options.defaultTimeToLive}`]),
     `extensions = {${extensions.join(", ")}}`,
@@ -73,6 +94,9 @@ function storedOptions(options: TableOptions, isView: boolean): string[] {
     `memtable_flush_period_in_ms = ${options.memtableFlushPeriodInMs}`,
     `min_index_interval = ${options.minIndexInterval}`,
     `read_repair = ${quoteString(options.readRepair)}`,
+    ...(showsAccord ? ["transactional_mode = 'off'"] : []),
+    ...(showsAccord || migrationFrom ? [`transactional_migration_from = '${migrationFrom ?? "none"}'`] : []),
     `speculative_retry = ${quoteString(options.speculativeRetry)}`,
+    ...(autoRepair ? [`auto_repair = ${mapText(autoRepair)}`] : []),
   ]
 }

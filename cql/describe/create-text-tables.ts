@@ -1,5 +1,6 @@
 // Formats the CREATE statements of tables and views as DESCRIBE prints them. Executing the output recreates the same
 // schema, except for virtual and COMPACT STORAGE tables, which are printed inside a comment.
+import type { Dialect } from "../../data/dialect.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import { shownName } from "../../data/stages.ts"
 import type {
@@ -35,7 +36,12 @@ export function tableName(table: TableSchema): string {
  * Returns the CREATE TABLE statement. `withInternals` adds the table id and the dropped columns, with the ALTER TABLE
  * statements that drop them and, where applicable, add them again.
  */
-export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, withInternals: boolean): string {
+export function createTableText(
+  keyspace: KeyspaceSchema,
+  table: TableSchema,
+  withInternals: boolean,
+  dialect?: Dialect,
+): string {
   const dropped = withInternals ? lastDrops(table) : new Map<string, DroppedColumn>()
   const singleKey = table.partitionKey.length === 1 && table.clustering.length === 0
   const definitions: string[] = []
@@ -48,7 +54,7 @@ export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, wi
   for (const column of dropped.values()) definitions.push(columnText(column))
   if (!singleKey) definitions.push(primaryKeyText(table))
   const create = `${keyspace.virtual ? "VIRTUAL" : "CREATE"} TABLE ${tableName(table)} (\n${INDENT}${definitions.join(`,\n${INDENT}`)}\n)`
-  const text = create + optionsText(table, keyspace.virtual, withInternals)
+  const text = create + optionsText(table, keyspace.virtual, withInternals, dialect)
   if (table.descriptor.compact === true) return `/*\nWarning: Table ${tableName(table)} ${OMITTED}\n\n${text}\n*/`
   if (!keyspace.virtual) return text + [...dropped.values()].map((column) => dropText(table, column)).join("")
   return `/*\nWarning: Table ${tableName(table)} is a virtual table and cannot be recreated with CQL.\nStructure, for reference:\n${text}\n*/`

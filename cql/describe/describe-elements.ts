@@ -1,4 +1,5 @@
 // The schema elements that DESCRIBE lists and prints, and the order in which it does so.
+import type { Dialect } from "../../data/dialect.ts"
 import type {
   AggregateDescriptor,
   FunctionDescriptor,
@@ -24,7 +25,7 @@ export interface SchemaElement {
   readonly type: "keyspace" | "type" | "function" | "aggregate" | "table" | "index" | "materialized_view"
   /** The name as written in CQL, quoted if necessary. */
   readonly name: string
-  text(withInternals: boolean): string
+  text(withInternals: boolean, dialect?: Dialect): string
 }
 
 /** Sorts by name, ignoring case, as Cassandra's DESCRIBE does. */
@@ -38,7 +39,7 @@ export function keyspaceElement(keyspace: KeyspaceSchema): SchemaElement {
     keyspace: keyspace.name,
     type: "keyspace",
     name: quoteIdentifier(keyspace.name),
-    text: () => createKeyspaceText(keyspace),
+    text: (_withInternals, dialect) => createKeyspaceText(keyspace, dialect),
   }
 }
 
@@ -75,7 +76,7 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
       keyspace: keyspace.name,
       type: "table",
       name: quoteIdentifier(table.name),
-      text: (withInternals) => createTableText(keyspace, table, withInternals),
+      text: (withInternals, dialect) => createTableText(keyspace, table, withInternals, dialect),
     }
   }
   const from = table.view.written?.from ?? table.view.baseTable
@@ -97,7 +98,7 @@ export function indexElement(table: TableSchema, index: IndexSchema): SchemaElem
     keyspace: table.keyspace,
     type: "index",
     name: quoteIdentifier(index.name),
-    text: () => createIndexText(table, index),
+    text: (_withInternals, dialect) => createIndexText(table, index, dialect),
   }
 }
 

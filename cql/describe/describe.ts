@@ -1,5 +1,6 @@
 // Server-side DESCRIBE, which returns lists of names or CREATE statements as rows. The result is paged by row number.
 // The paging state contains the schema version, so a schema change between two pages is detected.
+import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -56,11 +57,15 @@ interface Rows {
  * Compiles a DESCRIBE statement. `keyspace` is the session's keyspace at compile time, and is used only if the context
  * has none at execution time.
  */
-export function compileDescribe(statement: DescribeStatement, keyspace: string | null): DescribePlan {
+export function compileDescribe(
+  statement: DescribeStatement,
+  keyspace: string | null,
+  dialect = DEFAULT_DIALECT,
+): DescribePlan {
   return {
     kind: "describe",
     run(schema, context, options) {
-      const found = describe(statement, schema, { ...context, keyspace: context.keyspace ?? keyspace })
+      const found = describe(statement, schema, { ...context, keyspace: context.keyspace ?? keyspace }, dialect)
       return page(found, schema, options)
     },
   }
@@ -79,7 +84,12 @@ function page(found: Rows, schema: Schema, options: QueryOptions): ReturnType<De
   return { metadata: found.metadata, count: rows.length, rows: out.take(), pagingState }
 }
 
-function describe({ target, withInternals }: DescribeStatement, schema: Schema, context: DescribeContext): Rows {
+function describe(
+  { target, withInternals }: DescribeStatement,
+  schema: Schema,
+  context: DescribeContext,
+  dialect: Dialect,
+): Rows {
   switch (target.kind) {
     case "cluster":
       return cluster(context)
@@ -113,18 +123,19 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
       const keyspaces = byName(schema.keyspaces.values()).filter(
         (keyspace) => target.full || !isBuiltInKeyspace(keyspace.name),
       )
-      return elements(keyspaces.flatMap(keyspaceElements), withInternals)
+      return elements(keyspaces.flatMap(keyspaceElements), withInternals, dialect)
     }
     case "keyspace": {
       const keyspace = existing(schema, target.keyspace ?? sessionKeyspace(context))
-      return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), withInternals)
+      return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), withInternals, dialect)
     }
     case "any":
-      return elements(describeAnyName(target, schema, context), withInternals)
+      return elements(describeAnyName(target, schema, context), withInternals, dialect)
     default:
       return elements(
         describeNamed(target, existing(schema, target.keyspace ?? sessionKeyspace(context))),
         withInternals,
+        dialect,
       )
   }
 }
@@ -214,10 +225,10 @@ function list(found: readonly SchemaElement[]): Rows {
   return { metadata: LIST_METADATA, rows: found.map(names) }
 }
 
-function elements(found: readonly SchemaElement[], withInternals: boolean): Rows {
+function elements(found: readonly SchemaElement[], withInternals: boolean, dialect: Dialect): Rows {
   return {
     metadata: ELEMENT_METADATA,
-    rows: found.map((element) => [...names(element), Buffer.from(element.text(withInternals))]),
+    rows: found.map((element) => [...names(element), Buffer.from(element.text(withInternals, dialect))]),
   }
 }
 

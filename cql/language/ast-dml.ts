@@ -151,6 +151,8 @@ export interface BatchStatement {
   readonly kind: "batch"
   /** Where the first statement is whose timestamp conflicts with the batch's, if the dialect reports that. */
   readonly timestampLocation?: string
+  /** Returns the position of a statement, in a dialect whose errors show it. */
+  readonly locationOf?: (index: number) => string
   readonly type: "LOGGED" | "UNLOGGED" | "COUNTER"
   readonly using: UsingClause
   readonly statements: readonly ModificationStatement[]

@@ -205,17 +205,27 @@ export function parseBatch(stream: TokenStream): BatchStatement {
   const using = parseUsing(stream)
   const statements: ModificationStatement[] = []
   const locatesTimestamp = using.timestamp !== null && stream.dialect.hasRewordedTermErrors
+  const offsets: number[] | null = stream.dialect.hasRewordedConditions ? [] : null
+  const { source } = stream
   let timestampLocation: string | undefined
   while (!stream.takeWord("apply")) {
     const { offset } = stream
     const statement = parseModification(stream)
     statements.push(statement)
+    offsets?.push(offset)
     if (locatesTimestamp && statement.using.timestamp !== null)
       timestampLocation ??= statementLocation(stream.source, offset)
     stream.takeSymbol(";")
   }
   stream.expectWord("batch")
-  return { kind: "batch", type, using, statements, ...(timestampLocation === undefined ? {} : { timestampLocation }) }
+  return {
+    kind: "batch",
+    type,
+    using,
+    statements,
+    ...(timestampLocation === undefined ? {} : { timestampLocation }),
+    ...(offsets && { locationOf: (index: number) => statementLocation(source, offsets[index] ?? 0) }),
+  }
 }
 
 export function parseModification(stream: TokenStream): ModificationStatement {

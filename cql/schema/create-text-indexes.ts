@@ -1,4 +1,5 @@
 // Formats CREATE INDEX statements as DESCRIBE prints them.
+import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import type { IndexPart, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { quoteString } from "../terms/term-text.ts"
@@ -16,11 +17,15 @@ export function targetOption(table: TableSchema, column: string, { part, isLocal
   return JSON.stringify({ pk: table.partitionKey.map(({ name }) => name), ck: [target] })
 }
 
-export function createIndexText(table: TableSchema, { name, column, descriptor }: IndexSchema): string {
+export function createIndexText(
+  table: TableSchema,
+  { name, column, descriptor }: IndexSchema,
+  dialect = DEFAULT_DIALECT,
+): string {
   const { class_name: className, ...options } = descriptor.options
   const key = descriptor.isLocal ? `(${table.partitionKey.map((each) => quoteIdentifier(each.name)).join(", ")}), ` : ""
   const on = `INDEX ${quoteIdentifier(name)} ON ${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)} (${key}${indexTargetText(column.name, descriptor.part)})`
-  if (className === undefined) return `CREATE ${on};`
+  if (className === undefined) return `CREATE ${on}${dialect.describesIndexKind ? " USING 'legacy_local_table'" : ""};`
   const entries = Object.entries(options)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, value]) => `${quoteString(key)}: ${quoteString(value)}`)

@@ -1,4 +1,5 @@
 // Parses and validates the WITH options of CREATE and ALTER for tables and views, with Cassandra's error messages.
+import { definedOptions } from "../../data/cassandra-6-options.ts"
 import type { TableOptions } from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -96,6 +97,7 @@ function applied(previous: TableOptions, given: Properties): TableOptions {
     allowAutoSnapshot: given.boolean("allow_auto_snapshot") ?? previous.allowAutoSnapshot,
     incrementalBackups: given.boolean("incremental_backups") ?? previous.incrementalBackups,
     extensions: map("extensions", extensionsOption) ?? previous.extensions,
+    ...definedOptions(previous),
   }
 }
 

@@ -1,5 +1,7 @@
 // Compiles a schema statement into a plan. Checks that do not depend on the schema run at compile time. The others run
 // in `transform`, which gets the current schema and may be retried against a newer one.
+import { withRewordedErrors } from "./reworded-errors.ts"
+import { withCassandra6Options } from "./cassandra-6-statements.ts"
 import { schemaVersion } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -30,9 +32,13 @@ export function compileSchemaStatement(
   functions: FunctionContext,
 ): SchemaPlan {
   const compile = (native: SchemaStatement): SchemaPlan["transform"] => transformOf(native, keyspace, functions)
-  const transform = dialectOf(functions).hasScyllaOptions
+  const dialect = dialectOf(functions)
+  const compiled = dialect.hasScyllaOptions
     ? withScyllaOptions(statement, keyspace, compile)
-    : compile(statement)
+    : dialect.hasCassandra6Options
+      ? withCassandra6Options(statement, keyspace, compile)
+      : compile(statement)
+  const transform = dialect.hasRewordedSchemaErrors ? withRewordedErrors(compiled) : compiled
   return {
     kind: "schema",
     needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),

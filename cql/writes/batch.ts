@@ -51,7 +51,7 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
   checkBatchTables(type, plans)
   const [first, ...others] = plans
   if (first !== undefined && isConditional) {
-    return new ConditionalPlan([first, ...others], true)
+    return new ConditionalPlan([first, ...others], true, context.functions.dialect, statement.locationOf)
   }
   return new Batch(type, plans, timestamp, context.variables.specifications())
 }

@@ -3,12 +3,14 @@
 //
 // Unlike in SQL, null can be compared: `IF c = null` holds if the column has no value. Non-frozen collections and user
 // types are compared as whole values, and one without elements equals null.
+import { quoteString, termText } from "../terms/term-text.ts"
+import { dialectOf } from "../../data/dialect.ts"
 import { type Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { isCounterColumn, isCounterTable } from "../../data/counters.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { packCollection, unpackCollection } from "../../data/types/collections.ts"
-import { nativeType } from "../../data/types/type-name.ts"
+import { nativeType, quoteIdentifier } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ComparisonOperator, Condition, InValues } from "../language/ast-relations.ts"
@@ -96,12 +98,14 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
           ? "CONTAINS KEY"
           : "CONTAINS"
   const source = compileSource(condition, column, table, context)
+  const { hasRewordedConditions, distinguishesEmptyInConditions } = dialectOf(context.functions)
+  if (hasRewordedConditions) refuseKeyColumn(column, source.receiver.name)
   if (condition.kind === "comparison") refuseDurations(source.type, condition.operator)
   const receiver =
     condition.kind === "contains" ? containsReceiver(column, condition.key, source.receiver) : source.receiver
   const operands =
     condition.kind === "in"
-      ? compileInValues(condition.values, column, receiver, context)
+      ? compileInValues(condition.values, hasRewordedConditions ? receiver : column, receiver, context)
       : compileValue(condition.value, receiver, context)
   refuseKeyColumn(column)
   const bind = (values: BoundValues): RowTest => {
@@ -110,15 +114,15 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
     if (operator === "CONTAINS" || operator === "CONTAINS KEY") return containsTest(column, operator, wanted[0] ?? null)
     return (row) => {
       const value = valueOf(row)
+      if (distinguishesEmptyInConditions && operator === "IN" && value === null) return wanted.includes(null)
       return wanted.some((operand) => holds(operator === "IN" ? "=" : operator, source.type, value, operand))
     }
   }
   return { column, bind }
 }
 
-function refuseKeyColumn(column: ColumnSchema): void {
-  if (isKeyColumn(column))
-    throw new InvalidRequestError(`PRIMARY KEY column '${column.name}' cannot have IF conditions`)
+function refuseKeyColumn(column: ColumnSchema, name = column.name): void {
+  if (isKeyColumn(column)) throw new InvalidRequestError(`PRIMARY KEY column '${name}' cannot have IF conditions`)
 }
 
 function compileLike(
@@ -156,17 +160,26 @@ interface Source {
 function compileSource(condition: Condition, column: ColumnSchema, table: TableSchema, context: TermContext): Source {
   const receiver = columnReceiver(table, column)
   const { target } = condition
+  const { hasRewordedConditions } = dialectOf(context.functions)
+  const named = (source: Source, suffix: () => string): Source =>
+    hasRewordedConditions
+      ? { ...source, receiver: pseudoReceiver(receiver, quoteIdentifier(column.name) + suffix(), source.type) }
+      : source
   switch (target.kind) {
     case "column":
       return { type: column.type, receiver, bind: () => (row) => row?.value(column) ?? null }
     case "element":
-      return elementSource(
-        column,
-        (name, type) => pseudoReceiver(receiver, name, type),
-        (element) => compileTerm(target.key, element, context),
+      return named(
+        elementSource(
+          column,
+          (name, type) => pseudoReceiver(receiver, name, type),
+          (element) => compileTerm(target.key, element, context),
+          hasRewordedConditions,
+        ),
+        () => `[${termText(target.key)}]`,
       )
     case "field":
-      return fieldSource(column, target.field, receiver)
+      return named(fieldSource(column, target.field, receiver), () => `.${quoteString(target.field)}`)
   }
 }
 
@@ -174,6 +187,7 @@ function elementSource(
   column: ColumnSchema,
   receive: (name: string, type: CqlType) => ColumnSpecification,
   compileKey: (receiver: ColumnSpecification) => CompiledTerm,
+  checksIndexLate: boolean,
 ): Source {
   const { type } = column
   if (type.kind === "set") throw new InvalidRequestError(`Invalid element access syntax for set column ${column.name}`)
@@ -187,7 +201,8 @@ function elementSource(
     if (key === UNSET) throw new InvalidRequestError(`Invalid unset value for ${type.kind} element access`)
     if (type.kind === "list") {
       const index = key.readInt32BE(0)
-      if (index < 0) throw new InvalidRequestError(`Invalid negative list index ${index}`)
+      if (index < 0 && checksIndexLate) return (row) => (row?.parts(column) ? refuseIndex(index) : null)
+      if (index < 0) refuseIndex(index)
       return (row) => row?.parts(column)?.parts[index] ?? null
     }
     return (row) => {
@@ -198,6 +213,10 @@ function elementSource(
   }
   const elementType = type.kind === "list" ? type.element : type.value
   return { type: elementType, receiver: receive(`value(${column.name})`, elementType), bind }
+}
+
+function refuseIndex(index: number): never {
+  throw new InvalidRequestError(`Invalid negative list index ${index}`)
 }
 
 function fieldSource(column: ColumnSchema, field: string, receiver: ColumnSpecification): Source {
@@ -251,7 +270,7 @@ function compileValue(
 /** Compiles the operands of IN. Unset variables in a list of values are skipped. */
 function compileInValues(
   given: InValues,
-  column: ColumnSchema,
+  column: { readonly name: string },
   receiver: ColumnSpecification,
   context: TermContext,
 ): Operands {

@@ -1,5 +1,6 @@
 // Plans for lightweight transactions: a single statement with IF, a CQL BATCH that contains one, or the statements of a
 // native protocol BATCH message.
+import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { CasPlan, CasRequest, WritePlan } from "../plan.ts"
@@ -7,17 +8,27 @@ import type { BoundValues } from "../request.ts"
 import { BoundCas } from "./cas-request.ts"
 import { ModificationPlan } from "./write-plan.ts"
 
+/** Says where a statement of a batch is in its text. */
+type Location = (index: number) => string
+
 export class ConditionalPlan implements CasPlan {
   readonly kind = "cas"
   readonly table: TableSchema
   readonly statements: readonly ModificationPlan[]
+  readonly dialect: Dialect
   readonly #isBatch: boolean
 
-  constructor(statements: readonly [ModificationPlan, ...ModificationPlan[]], isBatch: boolean) {
+  constructor(
+    statements: readonly [ModificationPlan, ...ModificationPlan[]],
+    isBatch: boolean,
+    dialect = DEFAULT_DIALECT,
+    location?: Location,
+  ) {
+    this.dialect = dialect
     this.table = statements[0].table
     this.statements = statements
     this.#isBatch = isBatch
-    checkOneTable(statements)
+    checkOneTable(statements, location)
   }
 
   /** Binds all statements to one copy of the values, because they share one set of bind markers. */
@@ -27,14 +38,18 @@ export class ConditionalPlan implements CasPlan {
       this.statements.map((plan) => ({ plan, values: copiedValues })),
       this.#isBatch,
       nowSeconds,
+      this.dialect,
     )
   }
 }
 
-function checkOneTable(statements: readonly ModificationPlan[]): void {
+function checkOneTable(statements: readonly ModificationPlan[], location?: Location): void {
   const first = statements[0]
-  if (statements.some(({ table }) => table.id !== first?.table.id))
-    throw new InvalidRequestError("Batch with conditions cannot span multiple tables")
+  const other = statements.findIndex(({ table }) => table.id !== first?.table.id)
+  if (other >= 0)
+    throw new InvalidRequestError(
+      `Batch with conditions cannot span multiple tables${location ? `: ${location(other)}` : ""}`,
+    )
 }
 
 /** One entry of a BATCH message: a statement, conditional or not, with its own bound values. */
@@ -57,5 +72,11 @@ export function bindConditionalBatch(entries: readonly ConditionalEntry[], nowSe
     return { plan: statement, values: statement.copyValues(values) }
   })
   checkOneTable(members.map(({ plan }) => plan))
-  return new BoundCas(members, true, nowSeconds)
+  const conditional = entries.find(({ plan }) => plan.kind === "cas")?.plan
+  return new BoundCas(
+    members,
+    true,
+    nowSeconds,
+    conditional instanceof ConditionalPlan ? conditional.dialect : DEFAULT_DIALECT,
+  )
 }

@@ -6,6 +6,7 @@
 // 3. If every condition holds, the changes are encoded as one mutation with the ballot's timestamp.
 // 4. Otherwise the result shows the rows that the conditions refer to: all columns for IF [NOT] EXISTS, or else the
 //    columns in the conditions.
+import type { Dialect } from "../../data/dialect.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -53,6 +54,7 @@ export class BoundCas implements CasRequest {
   readonly key: Buffer
   readonly #members: readonly CasMember[]
   readonly #isBatch: boolean
+  readonly #dialect: Dialect
   readonly #nowSeconds: number
   #statics: RowConditions | null = null
   readonly #rows: ByClustering<RowConditions>
@@ -65,12 +67,13 @@ export class BoundCas implements CasRequest {
   #existing: ExistingRows
 
   /** Throws InvalidRequestError. REQUIRES: at least one statement has conditions, and all are on the same table. */
-  constructor(members: readonly CasMember[], isBatch: boolean, nowSeconds: number) {
+  constructor(members: readonly CasMember[], isBatch: boolean, nowSeconds: number, dialect: Dialect) {
     const first = members[0]
     assert(first !== undefined, "a conditional update has a statement")
     this.table = first.plan.table
     this.#members = members
     this.#isBatch = isBatch
+    this.#dialect = dialect
     this.#nowSeconds = nowSeconds
     this.#rows = new ByClustering(first.plan.table)
     this.#existing = new ExistingRows(first.plan.table, nowSeconds)
@@ -221,8 +224,10 @@ export class BoundCas implements CasRequest {
   #addColumns(conditions: readonly ColumnCondition[], clustering: Uint8Array | null, values: BoundValues): void {
     if (conditions.length === 0) return
     let known = this.#conditionsAt(clustering)
-    if (known !== null && known.kind !== "columns")
-      throw new InvalidRequestError("Cannot mix IF conditions and IF NOT EXISTS for the same row")
+    if (known !== null && known.kind !== "columns") {
+      const not = this.#dialect.hasRewordedConditions && known.kind === "exists" ? "" : "NOT "
+      throw new InvalidRequestError(`Cannot mix IF conditions and IF ${not}EXISTS for the same row`)
+    }
     if (known === null) {
       known = { clustering, kind: "columns", tests: [] }
       this.#setConditions(known)
@@ -243,7 +248,7 @@ export class BoundCas implements CasRequest {
     const { clustering } = this.table
     return this.#members.some(({ plan: { definition } }) =>
       column.kind === "static"
-        ? (definition.conditions ?? null) !== null &&
+        ? (this.#dialect.showsStaticsOfWholeBatch || (definition.conditions ?? null) !== null) &&
           definition.operations.some((operation) => operation.column.kind === "static")
         : clustering.length === 0 || definition.target.clustering.length > 0,
     )

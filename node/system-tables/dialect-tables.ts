@@ -1,6 +1,7 @@
 // How the system tables of a dialect differ from those of the default dialect.
 //
 // A row may hold values for columns that its table lacks, so one function computes the rows for every dialect.
+import { OPTION_ADDITIONS } from "./schema-keyspace.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Dialect, DialectPredicate } from "../../data/dialect.ts"
 import type { ColumnDescriptor, TableDescriptor } from "../../data/schema.ts"
@@ -16,7 +17,7 @@ export interface SystemAdditions {
   readonly columns?: Readonly<Record<string, Columns>>
 }
 
-const ADDITIONS: readonly SystemAdditions[] = [NODE_ADDITIONS]
+const ADDITIONS: readonly SystemAdditions[] = [NODE_ADDITIONS, OPTION_ADDITIONS]
 
 /** Returns the tables of a system keyspace in `dialect`, given those of the default dialect. */
 export function tablesInDialect(

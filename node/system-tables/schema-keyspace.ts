@@ -145,6 +145,15 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   },
 ]
 
+export const OPTION_ADDITIONS = {
+  predicate: "hasCassandra6Options",
+  columns: {
+    "system_schema.keyspaces": { fast_path: frozenMap(TEXT, TEXT) },
+    "system_schema.tables": { auto_repair: frozenMap(TEXT, TEXT), fast_path: frozenMap(TEXT, TEXT) },
+    "system_schema.views": { auto_repair: frozenMap(TEXT, TEXT) },
+  },
+} as const
+
 export const SCHEMA_TABLES: readonly TableDescriptor[] = DEFINITIONS.map((definition) =>
   systemTable("system_schema", definition, { gcGraceSeconds: ONE_WEEK_SECONDS, memtableFlushPeriodInMs: ONE_HOUR_MS }),
 )

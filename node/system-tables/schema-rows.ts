@@ -2,6 +2,7 @@
 // others only in system_schema. A view appears in `views` and not in `tables`. Hidden views (a join's right side or a
 // rebuild's copy) are not listed. Nor are hidden columns (stored columns that CQL cannot name), except those of COMPACT
 // STORAGE tables.
+import { KEYSPACE_FAST_PATH } from "../../data/cassandra-6-options.ts"
 import type { Dialect } from "../../data/dialect.ts"
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
 import { rootTables, lookupInKeyspace } from "../../data/stages.ts"
@@ -23,6 +24,7 @@ export const keyspacesRows: SchemaRows = (keyspaces) =>
   keyspaces.map((keyspace) => ({
     keyspace_name: keyspace.name,
     durable_writes: keyspace.durableWrites,
+    fast_path: toMap(keyspace.fastPath ?? KEYSPACE_FAST_PATH),
     replication: toMap(keyspace.replication),
   }))
 
@@ -224,6 +226,7 @@ function optionColumns(options: TableOptions): SystemRow {
   return {
     additional_write_policy: options.additionalWritePolicy,
     allow_auto_snapshot: options.allowAutoSnapshot ? null : false,
+    auto_repair: options.autoRepair === undefined ? null : toMap(options.autoRepair),
     bloom_filter_fp_chance: options.bloomFilterFpChance,
     caching: toMap(options.caching),
     cdc: options.cdc ? true : null,

@@ -66,6 +66,7 @@ const CODEC_OF: Readonly<Record<string, Codec>> = {
   SnappyCompressor: CODEC.snappy,
   DeflateCompressor: CODEC.deflate,
   ZstdCompressor: CODEC.zstd,
+  ZstdDictionaryCompressor: CODEC.zstd,
   NoopCompressor: CODEC.none,
 }
 

@@ -1,0 +1,100 @@
+// Runs schema statements that may have Cassandra 6's options. The statement is compiled without them, and they are
+// then stored on the keyspace, table or view that it changed.
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
+import { definedOptions } from "../../data/cassandra-6-options.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { TableName } from "../language/ast-dml.ts"
+import type {
+  AlterKeyspaceStatement,
+  CreateKeyspaceStatement,
+  Property,
+  SchemaStatement,
+} from "../language/ast-schema.ts"
+import type { SchemaPlan } from "../plan.ts"
+import { type SplitOptions, splitTableOptions } from "./cassandra-6-table-options.ts"
+import { findKeyspace, findVisibleTable, keyspaceOf, withKeyspace, withTables } from "./edit.ts"
+import { fastPathOption } from "./fast-path-option.ts"
+
+type Transform = SchemaPlan["transform"]
+type Compile = (statement: SchemaStatement) => Transform
+
+export function withCassandra6Options(
+  statement: SchemaStatement,
+  keyspace: string | null,
+  compile: Compile,
+): Transform {
+  const onTable = (
+    name: TableName,
+    given: readonly Property[],
+    rewrite: (native: Property[]) => SchemaStatement,
+  ): Transform => {
+    const options = splitTableOptions(given)
+    if (options.native.length === given.length) return compile(statement)
+    return tableTransform(compile(rewrite(options.native)), keyspaceOf(name, keyspace), name.name, options)
+  }
+  switch (statement.kind) {
+    case "createKeyspace":
+    case "alterKeyspace":
+      return keyspaceTransform(statement, compile)
+    case "createTable":
+      return onTable(statement.table, statement.properties, (properties) => ({ ...statement, properties }))
+    case "createView":
+    case "alterView":
+      return onTable(statement.view, statement.properties, (properties) => ({ ...statement, properties }))
+    case "alterTable": {
+      const { table, alteration } = statement
+      if (alteration.kind !== "options") return compile(statement)
+      return onTable(table, alteration.properties, (properties) => ({
+        ...statement,
+        alteration: { ...alteration, properties },
+      }))
+    }
+    default:
+      return compile(statement)
+  }
+}
+
+function keyspaceTransform(statement: CreateKeyspaceStatement | AlterKeyspaceStatement, compile: Compile): Transform {
+  const given = statement.properties.find(({ name }) => name === "fast_path")
+  if (given === undefined) return compile(statement)
+  const fastPath = fastPathOption(given, "keyspace")
+  const transform = compile({ ...statement, properties: statement.properties.filter((each) => each !== given) })
+  return (...parameters) => {
+    const outcome = transform(...parameters)
+    if (fastPath !== undefined && isBuiltInKeyspace(statement.keyspace))
+      throw new InvalidRequestError(`Cannot set fast_path on system keyspace ${statement.keyspace}`)
+    const keyspace = findKeyspace(outcome.next, statement.keyspace)
+    if (outcome.event === null || keyspace === null) return outcome
+    const { fastPath: _replaced, ...rest } = keyspace
+    return { ...outcome, next: withKeyspace(outcome.next, { ...rest, ...(fastPath && { fastPath }) }) }
+  }
+}
+
+function tableTransform(transform: Transform, keyspaceName: string, name: string, given: SplitOptions): Transform {
+  return (...parameters) => {
+    const outcome = transform(...parameters)
+    const keyspace = findKeyspace(outcome.next, keyspaceName)
+    const table = keyspace && findVisibleTable(keyspace, name)
+    if (outcome.event === null || keyspace === null || table === null) return outcome
+    refuseAccord(table, outcome.event.change === "CREATED", given)
+    const { fastPath, autoRepair, migrationFrom, ...rest } = { ...table.options, ...given.changes }
+    const options = { ...rest, ...definedOptions({ fastPath, autoRepair, migrationFrom }) }
+    return { ...outcome, next: withKeyspace(outcome.next, withTables(keyspace, { ...table, options })) }
+  }
+}
+
+function refuseAccord(table: TableDescriptor, isNew: boolean, { mode, changes }: SplitOptions): void {
+  if (mode === "off" && changes.migrationFrom === undefined) return
+  const name = `${table.keyspace}.${table.name}`
+  if (!isNew && table.columns.some(({ type }) => type.kind === "native" && type.name === "counter"))
+    throw new InvalidRequestError(`Counters are not supported with Accord for table ${name}`)
+  const action = isNew
+    ? `create table ${name} with transactional mode ${mode}`
+    : `change transactional mode to ${mode} for ${name}`
+  if (mode !== "off") throw new InvalidRequestError(`Cannot ${action} with accord.enabled set to false`)
+  if (isNew)
+    throw new InvalidRequestError(
+      `Cannot set transactional migration on new tables (${name}), ${changes.migrationFrom}`,
+    )
+}
