@@ -41,12 +41,14 @@ const PREDICATES = {
   hasConstraints: CASSANDRA_6,
 
   // IF conditions
-  /** Conditions have Cassandra 6's order of checks, errors and names of bind markers. */
+  /** An error in the IF clause is reported before errors in the other clauses. */
+  checksConditionsFirst: CASSANDRA_6,
+  /** Conditions have Cassandra 6's errors and names of bind markers. */
   hasRewordedConditions: CASSANDRA_6,
   /** `IF c IN ([])` does not hold for a missing collection, although `IF c = []` does. */
   distinguishesEmptyInConditions: CASSANDRA_6,
-  /** A batch that is not applied shows the static columns if any statement writes one, even without a condition. */
-  showsStaticsOfWholeBatch: CASSANDRA_6,
+  /** A batch that is not applied shows the static columns if its first statement writes one, even without IF. */
+  showsStaticsOfFirstStatement: CASSANDRA_6,
 
   // Schema statements
   /** `fast_path`, `auto_repair`, the transactional options, and new values of `compression` and `compaction`. */

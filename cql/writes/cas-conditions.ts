@@ -3,6 +3,7 @@
 //
 // Unlike in SQL, null can be compared: `IF c = null` holds if the column has no value. Non-frozen collections and user
 // types are compared as whole values, and one without elements equals null.
+import type { DeleteStatement, UpdateStatement } from "../language/ast-dml.ts"
 import { quoteString, termText } from "../terms/term-text.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { type Buffer } from "../../runtime/pure.ts"
@@ -69,6 +70,16 @@ export function compileConditions(
     regulars: compiled.filter(({ column }) => column.kind !== "static"),
     statics: compiled.filter(({ column }) => column.kind === "static"),
   }
+}
+
+/** Compiles the IF clause ahead of the other clauses, in a dialect that checks it first. Otherwise returns null. */
+export function earlyConditions(
+  table: TableSchema,
+  { conditions, using }: UpdateStatement | DeleteStatement,
+  context: TermContext,
+): Conditions | null {
+  if (!dialectOf(context.functions).checksConditionsFirst) return null
+  return compileConditions(table, false, conditions, using.timestamp !== null, context)
 }
 
 export function checkConditional(table: TableSchema, hasTimestamp: boolean): void {

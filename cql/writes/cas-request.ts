@@ -246,9 +246,9 @@ export class BoundCas implements CasRequest {
   #isRead(column: ColumnSchema): boolean {
     if (this.#testedColumns.has(column)) return true
     const { clustering } = this.table
-    return this.#members.some(({ plan: { definition } }) =>
+    return this.#members.some(({ plan: { definition } }, index) =>
       column.kind === "static"
-        ? (this.#dialect.showsStaticsOfWholeBatch || (definition.conditions ?? null) !== null) &&
+        ? ((index === 0 && this.#dialect.showsStaticsOfFirstStatement) || (definition.conditions ?? null) !== null) &&
           definition.operations.some((operation) => operation.column.kind === "static")
         : clustering.length === 0 || definition.target.clustering.length > 0,
     )

@@ -1,7 +1,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { DeleteStatement } from "../language/ast-dml.ts"
-import { type Conditions, compileConditions, onlyStaticConditions } from "./cas-conditions.ts"
+import { type Conditions, compileConditions, earlyConditions, onlyStaticConditions } from "./cas-conditions.ts"
 import { checkConditionalDelete } from "./cas-request.ts"
 import type { CompileContext, TermContext } from "../terms/term.ts"
 import { WriteAttributes } from "./write-attributes.ts"
@@ -14,6 +14,7 @@ import { type WriteTarget, compileWriteWhere, restrictedColumns } from "./write-
 export function compileDelete(statement: DeleteStatement, compileContext: CompileContext): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
   const context: TermContext = { ...compileContext, table }
+  const early = earlyConditions(table, statement, context)
   const operations = statement.targets.map((target) => {
     const column = findColumn(table, target.column)
     if (isKeyColumn(column))
@@ -22,13 +23,8 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
   })
   const attributes = new WriteAttributes(statement.using, table, context)
   const target = compileWriteWhere(table, statement, context)
-  const conditions = compileConditions(
-    table,
-    statement.ifExists,
-    statement.conditions,
-    attributes.hasTimestamp,
-    context,
-  )
+  const conditions =
+    early ?? compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
   if (operations.length > 0) checkClustering(table, target, operations, conditions)
   const deletes = operations.length === 0
   const definition = {

@@ -1,7 +1,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { UpdateStatement } from "../language/ast-dml.ts"
-import { type Conditions, compileConditions, onlyStaticConditions } from "./cas-conditions.ts"
+import { type Conditions, compileConditions, earlyConditions, onlyStaticConditions } from "./cas-conditions.ts"
 import { SimpleWrite } from "./simple-write.ts"
 import type { CompileContext, TermContext } from "../terms/term.ts"
 import { WriteAttributes } from "./write-attributes.ts"
@@ -22,19 +22,15 @@ export function compileUpdate(
   const context: TermContext = { ...compileContext, table }
   const attributes = new WriteAttributes(statement.using, table, context)
   const increments = readsRow && dialectOf(context.functions).hasConditionalIncrements ? new Increments() : null
+  const early = earlyConditions(table, statement, context)
   const operations = statement.assignments.map((assignment) => {
     const column = findColumn(table, assignment.column)
     if (isKeyColumn(column)) throw new InvalidRequestError(`PRIMARY KEY part ${column.name} found in SET part`)
     return increments?.compile(assignment, column, table, context) ?? compileAssignment(assignment, table, context)
   })
   const target = compileWriteWhere(table, statement, context)
-  const conditions = compileConditions(
-    table,
-    statement.ifExists,
-    statement.conditions,
-    attributes.hasTimestamp,
-    context,
-  )
+  const conditions =
+    early ?? compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
   checkClustering(table, target, operations, conditions)
   const simple = attributes.areDefaults ? SimpleWrite.of(table, target, operations, false) : null
   return new ModificationPlan(
