@@ -55,6 +55,8 @@ const PREDICATES = {
   hasCassandra6Options: CASSANDRA_6,
   /** DESCRIBE prints `USING 'legacy_local_table'` for an index without a class. */
   describesIndexKind: CASSANDRA_6,
+  /** DESCRIBE omits the order of the hidden clustering column of a COMPACT STORAGE table. */
+  hidesCompactOrder: CASSANDRA_6,
   /** Errors of schema statements have Cassandra 6's wording. */
   hasRewordedSchemaErrors: CASSANDRA_6,
   /** `CREATE TABLE ... LIKE`. */

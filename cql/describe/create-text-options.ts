@@ -29,7 +29,9 @@ export function optionsText(
   const options: string[] = []
   if (table.descriptor.compact === true) options.push("COMPACT STORAGE")
   if (withInternals) options.push(`ID = ${table.descriptor.uuid}`)
-  const clustering = table.clustering.filter(({ hidden }) => hidden !== "source")
+  const clustering = table.clustering.filter(
+    ({ hidden }) => hidden !== "source" && !(hidden === "compact" && dialect.hidesCompactOrder),
+  )
   if (clustering.length > 0) {
     const order = clustering.map((column) => `${quoteIdentifier(column.name)} ${column.reversed ? "DESC" : "ASC"}`)
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
