@@ -51,7 +51,7 @@ const PARTS: Readonly<Record<string, string>> = {
   coordinator:
     "statements explain guardrails moves repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs stages view-manager.ts scrub backfill outbox aggregates entries state",
-  cql: "compile.ts explain subscribe describe roles rewrite schema writes select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
+  cql: "compile.ts explain subscribe describe roles rewrite schema writes constraints select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   storage:
     "open-store.ts store.ts store-operations.ts snapshot-rows.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }

@@ -2,6 +2,7 @@
 //
 // Everything that a dialect stores in the schema has a finder here. A finder looks at one kind of object, and returns
 // what that object uses, or null.
+import { objectKind, objectPath } from "./annotations.ts"
 import { cassandra6OptionsOf } from "./cassandra-6-options.ts"
 import type { DialectPredicate } from "./dialect.ts"
 import type {
@@ -10,7 +11,6 @@ import type {
   KeyspaceDescriptor,
   SchemaDescriptor,
   TableDescriptor,
-  TypeDescriptor,
 } from "./schema.ts"
 import { hasFrozenElements } from "./index-table.ts"
 
@@ -26,7 +26,6 @@ export interface DialectUse {
 interface Finder {
   readonly predicate: DialectPredicate
   readonly keyspace?: (keyspace: KeyspaceDescriptor) => string | null
-  readonly type?: (type: TypeDescriptor) => string | null
   /** Called for tables and views. */
   readonly table?: (table: TableDescriptor) => string | null
   readonly column?: (column: ColumnDescriptor) => string | null
@@ -36,7 +35,7 @@ interface Finder {
 const FINDERS: readonly Finder[] = [
   // Constraints
   { predicate: "hasConstraints", column: ({ constraints }) => (constraints === undefined ? null : "a constraint") },
-  // Comments, security labels and Cassandra 6's options
+  // Cassandra 6's options
   {
     predicate: "hasCassandra6Options",
     keyspace: cassandra6OptionsOf,
@@ -51,7 +50,18 @@ const FINDERS: readonly Finder[] = [
 
 /** Returns every use of a dialect feature in the schema. */
 export function dialectUses(schema: Pick<SchemaDescriptor, "keyspaces">): DialectUse[] {
-  return schema.keyspaces.flatMap((keyspace) => FINDERS.flatMap((finder) => usesIn(keyspace, finder)))
+  return schema.keyspaces.flatMap((keyspace) => [
+    ...FINDERS.flatMap((finder) => usesIn(keyspace, finder)),
+    ...annotationUses(keyspace),
+  ])
+}
+
+function annotationUses(keyspace: KeyspaceDescriptor): DialectUse[] {
+  return (keyspace.annotations ?? []).map((each) => ({
+    predicate: "hasSchemaAnnotations",
+    what: `a ${each.kind}`,
+    object: `${objectKind(each)} ${[keyspace.name, ...(objectPath(each, keyspace) ?? [])].join(".")}`,
+  }))
 }
 
 function scyllaOptionsOf({ scylla }: Pick<KeyspaceDescriptor, "scylla">): string | null {
@@ -70,7 +80,6 @@ function usesIn(keyspace: KeyspaceDescriptor, finder: Finder): DialectUse[] {
     uses.push({ predicate: finder.predicate, what, object: `${kind} ${[keyspace.name, ...path].join(".")}` })
   }
   add(finder.keyspace?.(keyspace), "keyspace")
-  for (const type of keyspace.types) add(finder.type?.(type), "type", type.name)
   for (const table of keyspace.tables) {
     add(finder.table?.(table), table.view === null ? "table" : "view", table.name)
     for (const column of table.columns) add(finder.column?.(column), "column", table.name, column.name)

@@ -129,6 +129,7 @@ export function resolveKeyspace(
   return {
     name: descriptor.name,
     durableWrites: descriptor.durableWrites,
+    ...(descriptor.annotations && { annotations: descriptor.annotations }),
     ...(descriptor.fastPath && { fastPath: descriptor.fastPath }),
     ...(descriptor.scylla && { scylla: descriptor.scylla }),
     replication: descriptor.replication,

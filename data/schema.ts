@@ -4,6 +4,7 @@
 // serialized as JSON, so they have no Maps or cycles, and their property names are part of the format. `TableSchema`
 // and `Schema` are the resolved forms that code works with. `resolveSchema` builds them from descriptors. They are
 // immutable, so a schema change creates new ones.
+import type { Annotation } from "./annotations.ts"
 import type { Cassandra6Options } from "./cassandra-6-options.ts"
 import type { ScyllaOptions } from "./scylla-options.ts"
 import type { Buffer } from "../runtime/pure.ts"
@@ -167,6 +168,8 @@ export interface KeyspaceDescriptor {
   readonly replication: Readonly<Record<string, string>>
   readonly tables: readonly TableDescriptor[]
   readonly types: readonly TypeDescriptor[]
+  /** Comments and security labels. Absent if there are none. */
+  readonly annotations?: readonly Annotation[]
   /**
    * Sorted by name, then by argument types. It is omitted when empty, so that it does not affect the digest of schemas
    * that never had functions.
@@ -296,6 +299,8 @@ export interface KeyspaceSchema {
   /** Tables and views by name. */
   readonly tables: ReadonlyMap<string, TableSchema>
   readonly types: ReadonlyMap<string, TypeDescriptor>
+  /** Comments and security labels. Absent if there are none. */
+  readonly annotations?: readonly Annotation[]
   readonly functions: readonly FunctionDescriptor[]
   readonly aggregates: readonly AggregateDescriptor[]
   /** Virtual keyspaces hold no data: system_views, system_virtual_schema. */

@@ -219,6 +219,7 @@ function usageOf(statement: Statement, plan: Plan): Usage {
   const hasProperties =
     definition.kind === "options" ||
     definition.kind === "createTable" ||
+    definition.kind === "copyTable" ||
     definition.kind === "createView" ||
     definition.kind === "alterView"
   return {

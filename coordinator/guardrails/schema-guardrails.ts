@@ -24,8 +24,9 @@ export function guardSchema(settings: GuardrailSettings, before: SchemaDescripto
     keyspaces.find(({ name }) => name === outcome.event?.keyspace),
   )
   if (next === undefined) return collected.warnings
-  if (outcome.event?.target === "KEYSPACE") guardReplication(guard, next)
-  else guardDefinition(guard, outcome.event?.name ?? "", old, next)
+  if (outcome.event?.target !== "KEYSPACE") guardDefinition(guard, outcome.event?.name ?? "", old, next)
+  // COMMENT ON KEYSPACE also updates the keyspace, but cannot change its replication.
+  else if (old?.annotations === next.annotations) guardReplication(guard, next)
   return collected.warnings
 }
 
@@ -53,6 +54,10 @@ function guardDefinition(
   const isNamed = (each: { readonly name: string }): boolean => each.name === name
   const isUncompressed = (keyspace?: KeyspaceDescriptor): boolean =>
     keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
+  // CREATE TABLE ... LIKE uses these features without naming them.
+  const created = old?.tables.some(isNamed) === true ? undefined : next.tables.find(isNamed)
+  if (created?.compact === true) guard.feature("compact_tables_enabled")
+  if (created?.indexes !== undefined) guard.feature("secondary_indexes_enabled")
   if (isUncompressed(next) && !isUncompressed(old)) guard.feature("uncompressed_tables_enabled")
   if (isTwcsWithoutTtl(next.tables.find(isNamed)) && !isTwcsWithoutTtl(old?.tables.find(isNamed)))
     guard.feature("zero_ttl_on_twcs_enabled")

@@ -11,6 +11,7 @@ import type {
 import { lookupInKeyspace, rootTables } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { keyspaceAnnotationsText, tableAnnotationsText, typeAnnotationsText } from "./annotation-text.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
 import { createIndexText } from "../schema/create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
@@ -39,7 +40,7 @@ export function keyspaceElement(keyspace: KeyspaceSchema): SchemaElement {
     keyspace: keyspace.name,
     type: "keyspace",
     name: quoteIdentifier(keyspace.name),
-    text: (_withInternals, dialect) => createKeyspaceText(keyspace, dialect),
+    text: (_withInternals, dialect) => createKeyspaceText(keyspace, dialect) + keyspaceAnnotationsText(keyspace),
   }
 }
 
@@ -48,7 +49,7 @@ export function typeElement(keyspace: KeyspaceSchema, type: TypeDescriptor): Sch
     keyspace: keyspace.name,
     type: "type",
     name: quoteIdentifier(type.name),
-    text: () => createTypeText(keyspace.name, type),
+    text: () => createTypeText(keyspace.name, type) + typeAnnotationsText(keyspace, type),
   }
 }
 
@@ -76,7 +77,8 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
       keyspace: keyspace.name,
       type: "table",
       name: quoteIdentifier(table.name),
-      text: (withInternals, dialect) => createTableText(keyspace, table, withInternals, dialect),
+      text: (withInternals, dialect) =>
+        createTableText(keyspace, table, withInternals, dialect) + tableAnnotationsText(keyspace, table, dialect),
     }
   }
   const from = table.view.written?.from ?? table.view.baseTable

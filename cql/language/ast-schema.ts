@@ -1,5 +1,6 @@
 // Syntax tree types for DESCRIBE and for the statements that define keyspaces, tables, types, indexes, views, functions
 // and triggers.
+import type { AnnotationKind } from "../../data/annotations.ts"
 import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
 import type { ComparisonOperator, Relation } from "./ast-relations.ts"
 import type { FunctionName, Selectable, SortKey, Term, TypeNode } from "./ast-terms.ts"
@@ -348,7 +349,35 @@ export interface DescribeStatement {
   readonly withInternals: boolean
 }
 
+/** CREATE TABLE ... LIKE. */
+export interface CopyTableStatement {
+  readonly kind: "copyTable"
+  readonly table: TableName
+  readonly source: TableName
+  readonly ifNotExists: boolean
+  /** What is copied besides columns and options. */
+  readonly copies: readonly ("index" | AnnotationKind)[]
+  readonly properties: readonly Property[]
+}
+
+/** COMMENT ON or SECURITY LABEL. */
+export interface AnnotateStatement {
+  readonly kind: "annotate"
+  readonly annotation: AnnotationKind
+  readonly provider: string | null
+  readonly target: "KEYSPACE" | "TABLE" | "TYPE"
+  readonly keyspace: string | null
+  /** The table or type. Empty for a keyspace. */
+  readonly name: string
+  /** The column or field, if any. */
+  readonly part: string | null
+  /** Null removes the annotation. */
+  readonly text: string | null
+}
+
 export type SchemaStatement =
+  | AnnotateStatement
+  | CopyTableStatement
   | CreateKeyspaceStatement
   | AlterKeyspaceStatement
   | DropKeyspaceStatement

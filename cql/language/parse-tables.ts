@@ -6,6 +6,7 @@ import type {
   ClusteringOrder,
   ColumnDefinition,
   ColumnMask,
+  CopyTableStatement,
   CreateKeyspaceStatement,
   CreateTableStatement,
   PrimaryKeyDefinition,
@@ -38,9 +39,11 @@ export function parseAlterKeyspace(stream: TokenStream): AlterKeyspaceStatement 
 }
 
 /** Parses the rest of a statement after CREATE TABLE. */
-export function parseCreateTable(stream: TokenStream): CreateTableStatement {
+export function parseCreateTable(stream: TokenStream): CreateTableStatement | CopyTableStatement {
   const ifNotExists = takeIfNotExists(stream)
   const table = parseTableName(stream)
+  if (stream.dialect.hasCreateTableLike && stream.takeWord("like"))
+    return { kind: "copyTable", table, ifNotExists, source: parseTableName(stream), ...parseCopyOptions(stream) }
   const columns: ColumnDefinition[] = []
   const primaryKeys: PrimaryKeyDefinition[] = []
   stream.expectSymbol("(")
@@ -53,6 +56,18 @@ export function parseCreateTable(stream: TokenStream): CreateTableStatement {
   } while (stream.takeSymbol(","))
   stream.expectSymbol(")")
   return { kind: "createTable", table, ifNotExists, columns, primaryKeys, ...parseTableProperties(stream) }
+}
+
+function parseCopyOptions(stream: TokenStream): Pick<CopyTableStatement, "copies" | "properties"> {
+  const copies: CopyTableStatement["copies"][number][] = []
+  const properties: Property[] = []
+  for (let word = "with"; stream.takeWord(word); word = "and") {
+    if (stream.takeWord("indexes")) copies.push("index")
+    else if (stream.takeWord("comments")) copies.push("comment")
+    else if (stream.takeWords("security", "labels")) copies.push("security label")
+    else addProperty(properties, parseProperty(stream))
+  }
+  return { copies, properties }
 }
 
 function parseColumnDefinition(stream: TokenStream, mayBeKey: boolean): ColumnDefinition {

@@ -81,6 +81,15 @@ const WORDS_AFTER_TABLES = new Set(
   ),
 )
 
+function isDialectWordAfterTable(stream: TokenStream): boolean {
+  const { hasBypassCache, hasCreateTableLike, hasSchemaAnnotations } = stream.dialect
+  return (
+    (hasBypassCache && stream.isWord("bypass")) ||
+    (hasCreateTableLike && stream.isWord("like")) ||
+    (hasSchemaAnnotations && stream.isWord("is"))
+  )
+}
+
 /**
  * Parses the name of a table or view. An unqualified name is a syntax error unless the next token can follow a table
  * name in some statement.
@@ -89,7 +98,7 @@ export function parseTableName(stream: TokenStream): TableName {
   const table = parseQualifiedName(stream, "table")
   const follows =
     stream.kind() === TOKEN.word
-      ? WORDS_AFTER_TABLES.has(stream.text()) || (stream.dialect.hasBypassCache && stream.isWord("bypass"))
+      ? WORDS_AFTER_TABLES.has(stream.text()) || isDialectWordAfterTable(stream)
       : stream.kind() === TOKEN.end || stream.isSymbol("(") || stream.isSymbol(";")
   if (!follows && table.keyspace === null) throw stream.noAlternative(stream.at - 1)
   return table

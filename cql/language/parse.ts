@@ -4,6 +4,7 @@ import { type Dialect, withoutAddedRelations } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import type { Statement } from "./ast.ts"
 import type { ExplainStatement } from "./ast-dml.ts"
+import { parseAnnotate } from "./parse-annotations.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import {
   parseBatch,
@@ -132,9 +133,9 @@ function parseAny(stream: TokenStream): Statement {
   if (stream.takeWord("list")) return parseList(stream)
   if (stream.takeWords("add", "identity")) return parseAddIdentity(stream)
   if (stream.takeWord("explain")) return parseExplain(stream)
-  const job = parseViewJob(stream)
-  if (job === null) throw stream.noAlternative()
-  return job
+  const other = parseAnnotate(stream) ?? parseViewJob(stream)
+  if (other === null) throw stream.noAlternative()
+  return other
 }
 
 /** Other statements are rejected without being parsed or quoted, because they may contain passwords. */

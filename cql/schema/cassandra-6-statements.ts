@@ -38,6 +38,7 @@ export function withCassandra6Options(
     case "alterKeyspace":
       return keyspaceTransform(statement, compile)
     case "createTable":
+    case "copyTable":
       return onTable(statement.table, statement.properties, (properties) => ({ ...statement, properties }))
     case "createView":
     case "alterView":

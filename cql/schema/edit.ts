@@ -1,6 +1,7 @@
 // Helpers that edit schema descriptors, and the checks that all schema statements share. Descriptors are the plain data
 // in which the schema is stored and replicated; a `Schema` is resolved from them and adds the built-in tables. They are
 // immutable: each edit returns a new descriptor that shares the unchanged parts with the old one.
+import { withoutStaleAnnotations } from "../../data/annotations.ts"
 import type {
   KeyspaceDescriptor,
   Schema,
@@ -132,7 +133,10 @@ export function typeScope(keyspace: KeyspaceDescriptor): TypeScope {
 export function withKeyspace(descriptor: SchemaDescriptor, keyspace: KeyspaceDescriptor): SchemaDescriptor {
   return {
     ...descriptor,
-    keyspaces: byName([...descriptor.keyspaces.filter(({ name }) => name !== keyspace.name), keyspace]),
+    keyspaces: byName([
+      ...descriptor.keyspaces.filter(({ name }) => name !== keyspace.name),
+      withoutStaleAnnotations(keyspace),
+    ]),
   }
 }
 

@@ -73,7 +73,7 @@ export function createIndex(
       if (isCustom) checkName(target.column.name)
       checkTarget(target, table, isStorageAttachedClass(className), dialect)
     }
-    const name = givenName ?? availableName(keyspace, table, targets)
+    const name = givenName ?? freeIndexName(keyspace, defaultIndexName(table.name, targets))
     const [first] = targets
     const same =
       targets.length === 1
@@ -220,16 +220,20 @@ function indexNames(keyspace: KeyspaceDescriptor): Set<string> {
   return new Set(keyspace.tables.flatMap(({ indexes = [] }) => indexes.map(({ name }) => name)))
 }
 
-function availableName(keyspace: KeyspaceDescriptor, table: TableDescriptor, targets: readonly Target[]): string {
-  const only = targets.length === 1 ? `_${(targets[0] as Target).column.name}` : ""
-  const base = `${table.name}${only}_idx`.replaceAll(/\W/g, "")
+export function defaultIndexName(table: string, targets: readonly Pick<Target, "column">[]): string {
+  const only = targets.length === 1 ? `_${targets[0]?.column.name}` : ""
+  return `${table}${only}_idx`.replaceAll(/\W/g, "")
+}
+
+/** Returns `base`, with a number appended if an index has that name. */
+export function freeIndexName(keyspace: KeyspaceDescriptor, base: string): string {
   const taken = indexNames(keyspace)
   let name = base
   for (let count = 1; taken.has(name); count++) name = `${base}_${count}`
   return name
 }
 
-function withIndex(table: TableDescriptor, index: IndexDescriptor): TableDescriptor {
+export function withIndex(table: TableDescriptor, index: IndexDescriptor): TableDescriptor {
   return { ...table, indexes: [...(table.indexes ?? []), index].toSorted((a, b) => (a.name < b.name ? -1 : 1)) }
 }
 

@@ -4,7 +4,8 @@ import type { Permission } from "../../data/roles.ts"
 import { rootsOf } from "../../data/stages.ts"
 import type { AggregateDescriptor, FunctionDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import type { SchemaStatement } from "../language/ast-schema.ts"
+import type { TableName } from "../language/ast-dml.ts"
+import type { AnnotateStatement, SchemaStatement } from "../language/ast-schema.ts"
 import type { FunctionName, TypeNode } from "../language/ast-terms.ts"
 import { resolveType } from "../values/types.ts"
 import type { SchemaNeed } from "../permissions/need.ts"
@@ -49,6 +50,10 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
     case "createTable":
     case "createType":
       return allTables("CREATE")
+    case "copyTable":
+      return [...sourceNeeds(statement.source, context), ...allTables("CREATE")]
+    case "annotate":
+      return [{ permission: "ALTER", resource: annotatedResource(statement, keyspace) }]
     case "alterType":
       return allTables("ALTER")
     case "dropType":
@@ -96,6 +101,7 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
 
 function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace" }>): string | null {
   switch (statement.kind) {
+    case "annotate":
     case "alterKeyspace":
     case "dropKeyspace":
       return statement.keyspace
@@ -118,6 +124,15 @@ function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace"
     default:
       return statement.table.keyspace
   }
+}
+
+function sourceNeeds({ keyspace, name }: TableName, context: NeedsContext): SchemaNeed[] {
+  return [{ permission: "SELECT", resource: tableResource(keyspace ?? context.keyspace ?? "", name) }]
+}
+
+function annotatedResource({ target, name }: AnnotateStatement, keyspace: string): string {
+  if (target === "KEYSPACE") return keyspaceResource(keyspace)
+  return target === "TABLE" ? tableResource(keyspace, name) : allTablesResource(keyspace)
 }
 
 function indexedTable(schema: Schema, keyspace: string, index: string): string | null {

@@ -11,6 +11,8 @@ import { schemaNeeds } from "./schema-needs.ts"
 import { alterTable, dropTable } from "./alter-table.ts"
 import { alterView, dropView } from "./alter-view.ts"
 import { createAggregate, dropAggregate } from "./aggregates.ts"
+import { annotate } from "./annotate.ts"
+import { copyTable } from "./copy-table.ts"
 import { createTable } from "./create-table.ts"
 import { createFunction, dropFunction } from "./functions.ts"
 import { createIndex, dropIndex } from "./indexes.ts"
@@ -59,7 +61,9 @@ function withoutProperties(statement: SchemaStatement, names: readonly string[])
   const { kind } = statement
   if (kind === "alterTable" && statement.alteration.kind === "options")
     return { ...statement, alteration: without(statement.alteration) }
-  return kind === "createTable" || kind === "createView" || kind === "alterView" ? without(statement) : statement
+  return kind === "createTable" || kind === "copyTable" || kind === "createView" || kind === "alterView"
+    ? without(statement)
+    : statement
 }
 
 /** Turns an update that leaves the schema as it was into an outcome without a schema change event. */
@@ -87,6 +91,10 @@ function transformOf(
       return dropKeyspace(statement)
     case "createTable":
       return createTable(statement, keyspace, functions)
+    case "copyTable":
+      return copyTable(statement, keyspace)
+    case "annotate":
+      return annotate(statement, keyspace)
     case "alterTable":
       return alterTable(statement, keyspace, functions)
     case "dropTable":

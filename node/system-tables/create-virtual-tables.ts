@@ -6,6 +6,7 @@ import { OPERATION, type Operation } from "../../coordinator/requests/request-la
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
+import { annotationRows } from "./annotation-tables.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { EstimateTable } from "./estimate-table.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
@@ -128,6 +129,8 @@ const STORED_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
   "system_schema.types": typesRows,
   "system_schema.functions": functionsRows,
   "system_schema.aggregates": aggregatesRows,
+  "system_views.schema_comments": annotationRows("comment"),
+  "system_views.schema_security_labels": annotationRows("security label"),
 }
 
 const VIRTUAL_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {

@@ -5,6 +5,7 @@ import { OPTION_ADDITIONS } from "./schema-keyspace.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Dialect, DialectPredicate } from "../../data/dialect.ts"
 import type { ColumnDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { ANNOTATION_ADDITIONS } from "./annotation-tables.ts"
 import { NODE_ADDITIONS } from "./cassandra-6-tables.ts"
 
 type Columns = Readonly<Record<string, CqlType>>
@@ -17,7 +18,7 @@ export interface SystemAdditions {
   readonly columns?: Readonly<Record<string, Columns>>
 }
 
-const ADDITIONS: readonly SystemAdditions[] = [NODE_ADDITIONS, OPTION_ADDITIONS]
+const ADDITIONS: readonly SystemAdditions[] = [NODE_ADDITIONS, OPTION_ADDITIONS, ANNOTATION_ADDITIONS]
 
 /** Returns the tables of a system keyspace in `dialect`, given those of the default dialect. */
 export function tablesInDialect(

@@ -1,0 +1,51 @@
+// system_views.schema_comments and schema_security_labels.
+import { type Annotation, type AnnotationKind, objectKind } from "../../data/annotations.ts"
+import type { KeyspaceSchema } from "../../data/schema.ts"
+import { isHidden } from "../../data/shown-table.ts"
+import type { SchemaRows } from "./schema-rows.ts"
+import { systemTable } from "./system-table.ts"
+import { TEXT } from "./system-types.ts"
+import type { SystemRow } from "./virtual-rows.ts"
+
+const KEY = {
+  partitionKey: { object_type: TEXT, keyspace_name: TEXT },
+  clustering: { table_name: TEXT, column_name: TEXT, udt_name: TEXT, field_name: TEXT },
+}
+
+export const ANNOTATION_ADDITIONS = {
+  predicate: "hasSchemaAnnotations",
+  tables: [
+    systemTable("system_views", { id: 660, name: "schema_comments", ...KEY, regular: { comment: TEXT } }),
+    systemTable("system_views", { id: 661, name: "schema_security_labels", ...KEY, regular: { security_label: TEXT } }),
+  ],
+  columns: {},
+} as const
+
+export function annotationRows(kind: AnnotationKind): SchemaRows {
+  return (keyspaces) =>
+    keyspaces.flatMap((keyspace) =>
+      [...(keyspace.annotations ?? []), ...tableComments(keyspace)]
+        .filter((each) => each.kind === kind)
+        .map((each) => rowOf(keyspace, each)),
+    )
+}
+
+function tableComments({ tables }: KeyspaceSchema): Annotation[] {
+  return [...tables.values()]
+    .filter(({ view, descriptor }) => view === null && !isHidden(descriptor) && descriptor.options.comment !== "")
+    .map(({ name, descriptor }) => ({ kind: "comment", table: name, text: descriptor.options.comment }))
+}
+
+function rowOf(keyspace: KeyspaceSchema, annotation: Annotation): SystemRow {
+  const { kind, text, table = "", column, type = "", field } = annotation
+  const object = objectKind(annotation)
+  return {
+    object_type: object === "type" ? "UDT" : object.toUpperCase(),
+    keyspace_name: keyspace.name,
+    table_name: table,
+    column_name: column === undefined ? "" : (keyspace.tables.get(table)?.columnById[column]?.name ?? ""),
+    udt_name: type,
+    field_name: field === undefined ? "" : (keyspace.types.get(type)?.fields[field]?.name ?? ""),
+    [kind.replace(" ", "_")]: text,
+  }
+}
