@@ -12,9 +12,19 @@ const TIME_LIMITS: Readonly<Record<string, string>> = {
   timestamp: ">= '2017-07-14T03:00:00Z'",
 }
 
+/**
+ * Whether the column may get a constraint. A comparison avoids those that Cassandra mishandles (`unchecked-constraints`
+ * in COMPAT.md), because the first statement that only one server accepts ends the world.
+ */
+export function canConstrain({ profile }: Choices, column: Column): boolean {
+  if (!profile.isComparable) return true
+  if (typeName(column.type) === "counter" || nameOf(column) !== column.name) return false
+  return column.kind === "regular" || (column.kind === "clustering" && !profile.hasConditions)
+}
+
 /** Returns the end of a column definition, which is sometimes a valid constraint and otherwise empty. */
 export function constraintSuffix(choices: Choices, column: Column): string {
-  if (!choices.dialect.hasConstraints || !choices.chance(isKey(column) ? 4 : 20)) return ""
+  if (!choices.dialect.hasConstraints || !canConstrain(choices, column) || !choices.chance(isKey(column) ? 6 : 25)) return ""
   if (!isKey(column) && choices.chance(8)) return " NOT NULL"
   const check = choices.maybe(validChecks(choices, column))
   return check === null ? "" : ` CHECK ${check}`

@@ -1,7 +1,7 @@
 // Generates the statements, clauses and function calls that Cassandra 6 adds, except for relations.
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
-import { anyCheck } from "./constraints.ts"
+import { anyCheck, canConstrain } from "./constraints.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
 import { KEYSPACE, type Model, type Table, isText, keyColumns, nameOf } from "./model.ts"
 import { RandomValues, textOf } from "./random-values.ts"
@@ -17,7 +17,7 @@ export function dialectSchemaChange(choices: Choices, model: Model): SchemaChang
   const column = choices.one(table.columns)
   const alter = `ALTER TABLE ${table.name} ALTER ${nameOf(column)}`
   const text = choices.weighted([
-    [4, `${alter} CHECK ${anyCheck(choices, column)}`],
+    [canConstrain(choices, column) ? 10 : 0, `${alter} CHECK ${anyCheck(choices, column)}`],
     [2, `${alter} DROP CHECK`],
     [5, annotation(choices, model, table)],
   ])
