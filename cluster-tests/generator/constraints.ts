@@ -14,7 +14,7 @@ const TIME_LIMITS: Readonly<Record<string, string>> = {
 
 /**
  * Whether the column may get a constraint. A comparison avoids those that Cassandra mishandles (`unchecked-constraints`
- * in COMPAT.md), because the first statement that only one server accepts ends the world.
+ * and `quoted-constraints` in COMPAT.md), because a write that only one server accepts ends the world.
  */
 export function canConstrain({ profile }: Choices, column: Column): boolean {
   if (!profile.isComparable) return true
@@ -24,7 +24,8 @@ export function canConstrain({ profile }: Choices, column: Column): boolean {
 
 /** Returns the end of a column definition, which is sometimes a valid constraint and otherwise empty. */
 export function constraintSuffix(choices: Choices, column: Column): string {
-  if (!choices.dialect.hasConstraints || !canConstrain(choices, column) || !choices.chance(isKey(column) ? 6 : 25)) return ""
+  if (!choices.dialect.hasConstraints || !canConstrain(choices, column) || !choices.chance(isKey(column) ? 6 : 25))
+    return ""
   if (!isKey(column) && choices.chance(8)) return " NOT NULL"
   const check = choices.maybe(validChecks(choices, column))
   return check === null ? "" : ` CHECK ${check}`

@@ -5,6 +5,7 @@
 // The patterns rely on the generator's name prefixes: t for tables, w for views, u for user types, k for partition key
 // columns, c for clustering columns and r for renamed key columns.
 import { hash } from "node:crypto"
+import { DIALECTS } from "../../data/dialect.ts"
 import {
   type CellTest,
   type Difference,
@@ -15,6 +16,7 @@ import {
   isNotApplied,
   schemaText,
 } from "./difference.ts"
+import { CASSANDRA_6_RULES } from "./named-differences-6.ts"
 import { type RecordedResponse, rejectionOf } from "./requests.ts"
 
 type Rule = (difference: Difference) => boolean
@@ -158,7 +160,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "types-in-vectors": isOfAlteredTypeInVector,
 }
 
-export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CELL_RULES })
+export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CASSANDRA_6_RULES, ...CELL_RULES })
 
 /**
  * Returns the difference's name in COMPAT.md, or null if it is not intentional. It never is if Belvedere returned an
@@ -166,7 +168,8 @@ export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CELL_RULES })
  */
 export function nameOfDifference(difference: Difference): string | null {
   if (/^error (?!invalid|syntax|functionFailure)/.test(rejectionOf(difference.ours))) return null
-  return Object.entries(RULES).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
+  const rules = DIALECTS[difference.dialect].reportsCassandra6 ? { ...RULES, ...CASSANDRA_6_RULES } : RULES
+  return Object.entries(rules).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
 }
 
 /** If every differing cell matches a cell rule, returns the last cell's rule name, and otherwise null. */
