@@ -15,6 +15,14 @@ test.each([
   ["\\Q[.\\E", "[.", true],
   ["[].]+", "].", true],
   ["", "", true],
+  ["(?i)[a-z]", "\u212a", false],
+  ["(?i)é", "É", false],
+  ["(?i)(?<name>a)\\x62[]c]\\Qd\\E+\\pL", "ABCDdé", true],
+  ["(?i)[^-k]", "K", false],
+  ["(?i:a)a", "AA", false],
+  ["(?i)a(?-i)a", "AA", false],
+  ["[\\Qa.\\E]\\é", ".é", true],
+  ["a{01}", "a", true],
 ])("%s on %j is %s, as in Java", (pattern, text, matches) => {
   expect(wholeMatcher(pattern)(text)).toBe(matches)
 })
@@ -22,4 +30,12 @@ test.each([
 test("the work of a match is bounded", () => {
   expect(wholeMatcher("(a+)+b")("a".repeat(5000))).toBe(false)
   expect(() => wholeMatcher(".*a.{900}")("a".repeat(100_000))).toThrow("can check at most")
+})
+
+test.each(["a{,2}", "a{", "(?P<n>a)"])("%s is invalid, as in Java", (pattern) => {
+  expect(() => wholeMatcher(pattern)).toThrow("is not a valid regular expression")
+})
+
+test.each([".{1,2000}", "a{1}+", "\\p{IsLatin}", "(?i)\\p{Lu}"])("%s is valid, but not supported", (pattern) => {
+  expect(() => wholeMatcher(pattern)).toThrow("does not support")
 })
