@@ -51,8 +51,17 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
   // which have no mask of their own.
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !rootsOf(plan.table, schema).some(hasMasks)) return null
-  const tested = new Set(testedColumns(statement))
+  const tested = new Set([...testedColumns(statement), ...constrainedIncrements(plan)])
   return masked.filter((name) => tested.has(name))
+}
+
+/** Returns the incremented columns that have constraints. A violation reveals a bound on the stored value. */
+function constrainedIncrements(plan: Plan): readonly string[] {
+  if (!(plan instanceof ConditionalPlan)) return []
+  return plan.statements
+    .flatMap(({ definition }) => definition.operations)
+    .filter(({ needsRead, column }) => needsRead === true && column.constraints !== undefined)
+    .map(({ column }) => column.name)
 }
 
 /** Returns the columns whose values a client could infer from the response, even if they are not selected. */
