@@ -1,9 +1,9 @@
 // Tests constraints where the comparison with Cassandra cannot: with restarts, several nodes and view extensions.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { dialectUses } from "../../data/dialect-usage.ts"
 import { DIALECTS } from "../../data/dialect.ts"
 import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, compileLinearPattern } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const KEYSPACE =
@@ -48,4 +48,15 @@ test("views and indexes do not inherit constraints", () => {
   expect(objects()).toEqual(["column ks.t.k", "column ks.t.v", "column ks.t.w"])
   for (const column of "kvw") sandbox.run(`ALTER TABLE ks.t ALTER ${column} DROP CHECK`)
   expect(objects()).toEqual([])
+})
+
+test("a value that IN writes to many rows is matched once", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ dialect: "cassandra-6" }) })
+  const run = (text: string) => cluster.wait(cluster.client(1).query(text))
+  await run(KEYSPACE)
+  await run("CREATE TABLE ks.t (k int, c int, v text CHECK REGEXP() = 'a+', l list<int>, PRIMARY KEY (k, c))")
+  const match = vi.spyOn(Object.getPrototypeOf(compileLinearPattern("")), "testExact")
+  await run("UPDATE ks.t SET v = 'a', l = l - [1] WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)")
+  expect(match).toHaveBeenCalledOnce()
+  match.mockRestore()
 })

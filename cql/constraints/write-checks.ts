@@ -32,10 +32,18 @@ export function checkKeys(table: TableSchema, keys: readonly Uint8Array[], clust
   }
 }
 
+/** The last value of each column that passed in one statement. IN repeats a value, and a check can be slow. */
+export type PassedValues = Map<ColumnSchema, Uint8Array>
+
 /** Checks the values and nulls that are written to a row. Throws InvalidRequestError. */
-export function checkCells(table: TableSchema, { cells }: Row): void {
+export function checkCells(table: TableSchema, { cells }: Row, passed: PassedValues): void {
   for (const { column: id, value } of cells) {
     const column = table.columnById[id]
-    if (column?.constraints !== undefined) checkValue(column, value === null ? null : asBuffer(value))
+    if (column?.constraints === undefined) continue
+    const bytes = value === null ? null : asBuffer(value)
+    const last = passed.get(column)
+    if (last !== undefined && bytes?.equals(last) === true) continue
+    checkValue(column, bytes)
+    if (bytes !== null) passed.set(column, bytes)
   }
 }

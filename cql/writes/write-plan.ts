@@ -15,7 +15,13 @@ import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/ro
 import type { TableSchema } from "../../data/schema.ts"
 import type { EncodeContext, PriorRead, PriorRows, WritePlan } from "../plan.ts"
 import type { ColumnSpecification } from "../metadata.ts"
-import { checkCells, checkKeys, checkNamedColumns, hasConstraints } from "../constraints/write-checks.ts"
+import {
+  type PassedValues,
+  checkCells,
+  checkKeys,
+  checkNamedColumns,
+  hasConstraints,
+} from "../constraints/write-checks.ts"
 import { copyBoundValues } from "../copy-bound-values.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "./compact.ts"
@@ -140,13 +146,14 @@ export class ModificationPlan implements WritePlan {
     const time = attributes.resolve(values, context)
     const keys = this.#keys(values)
     if (this.#isConstrained) this.#checkKeys(keys, values)
+    const passed: PassedValues | null = this.#isConstrained ? new Map() : null
     const shared = deletes
       ? this.#deletion(values, time)
       : this.readsFirst
         ? null
-        : this.#rows(values, time, null, keys.length)
+        : this.#rows(values, time, null, keys.length, passed)
     const contents = keys.map((key) =>
-      this.readsFirst ? this.#rows(values, time, existing(key), keys.length) : shared,
+      this.readsFirst ? this.#rows(values, time, existing(key), keys.length, passed) : shared,
     )
     let count = 0
     keys.forEach((key, index) => {
@@ -171,10 +178,10 @@ export class ModificationPlan implements WritePlan {
     if (clusterings.length > 0) checkKeys(table, keys, clusterings)
   }
 
-  #checkCells(rows: readonly (Row | null)[]): void {
+  #checkCells(rows: readonly (Row | null)[], passed: PassedValues): void {
     const { table, isDelete, assumesValues } = this.definition
     if (isDelete === true || assumesValues === true) return
-    for (const row of rows) if (row !== null) checkCells(table, row)
+    for (const row of rows) if (row !== null) checkCells(table, row, passed)
   }
 
   #keys(values: BoundValues): Buffer[] {
@@ -194,6 +201,7 @@ export class ModificationPlan implements WritePlan {
     time: WriteTime,
     existing: ExistingRows | null,
     partitions: number,
+    passed: PassedValues | null,
   ): ((context: EncodeContext) => void) | null {
     const { table, operations } = this.definition
     const statics = this.#staticDraft(values, time, existing?.statics ?? null)
@@ -211,11 +219,11 @@ export class ModificationPlan implements WritePlan {
     // Validate the clustering values even if no row is written.
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
-    // Rows have the same cells, unless they depend on existing rows.
-    if (this.#isConstrained && partitions > 0)
-      this.#checkCells([...(existing === null ? rows.slice(0, 1) : rows), staticRow])
     checkCopies(staticRow, partitions)
     checkCopies(rows[0] ?? null, partitions * rows.length)
+    // Rows have the same cells, unless they depend on existing rows.
+    if (passed !== null && partitions > 0)
+      this.#checkCells([...(existing === null ? rows.slice(0, 1) : rows), staticRow], passed)
     return ({ writer }) => {
       if (staticRow !== null) writer.row(staticRow)
       for (const row of rows) writer.row(row)
