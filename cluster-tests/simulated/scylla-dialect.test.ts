@@ -10,6 +10,8 @@ import { restartOne, writeToTwo } from "./index-cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { dialectUses } from "../../data/dialect-usage.ts"
+import { operationParts } from "../../node/admin/operation-parts.ts"
+import { beginRepair } from "../../node/admin/repair-operations.ts"
 
 const CONFIGURED_MS = 200
 const { readTimeout, writeTimeout, truncate } = ERROR_CODE
@@ -213,4 +215,24 @@ test("DESCRIBE recreates ScyllaDB's options after a restart, and each can be rem
   await run(cluster, "ALTER KEYSPACE ks WITH tablets = {}")
   await run(cluster, "DROP INDEX ks.i")
   expect(JSON.stringify(cluster.state.schema)).not.toMatch(/scylla|isLocal/)
+})
+
+test("tombstone_gc mode repair purges only after a repair that began later than the propagation delay", async () => {
+  const mode = "{'mode': 'repair', 'propagation_delay_in_seconds': 100}"
+  const cluster = await start([
+    `CREATE TABLE ks.t (k int PRIMARY KEY) WITH gc_grace_seconds = 0 AND tombstone_gc = ${mode}`,
+    "DELETE FROM ks.t WHERE k = 1",
+  ])
+  const { parts } = cluster.node(1)
+  const store = cluster.node(1).store as Store
+  const { id } = cluster.table("ks", "t")
+  const isKept: boolean[] = []
+  for (const command of [1, 2]) {
+    await cluster.sleep(150_000)
+    beginRepair(operationParts(parts), new URLSearchParams({ keyspace: "ks" }))
+    await cluster.simulation.run(() => parts.repairCommands.progress(command)?.state !== "running", { maxMs: 120_000 })
+    await cluster.wait(store.flush().then(() => store.compact(id)))
+    isKept.push(store.stats(id).sstables > 0)
+  }
+  expect(isKept).toEqual([true, false])
 })
