@@ -75,6 +75,7 @@ function withAnnotation(
 ): KeyspaceDescriptor {
   const { annotations = [] } = keyspace
   const index = annotations.findIndex((each) => each.kind === kind && isOn(each, object))
-  const added = text === null ? [] : [{ kind, text, ...object }]
-  return { ...keyspace, annotations: annotations.toSpliced(index < 0 ? annotations.length : index, 1, ...added) }
+  const at = index < 0 ? annotations.length : index
+  if (text === null) return { ...keyspace, annotations: annotations.toSpliced(at, 1) }
+  return { ...keyspace, annotations: annotations.toSpliced(at, 1, { kind, text, ...object }) }
 }
