@@ -2,7 +2,7 @@
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
 import { anyCheck, canConstrain } from "./constraints.ts"
-import { type Fragment, cql, join } from "./fragment.ts"
+import { type Fragment, type Value, cql, join } from "./fragment.ts"
 import { KEYSPACE, type Model, type Table, isText, keyColumns, nameOf } from "./model.ts"
 import { RandomValues, textOf } from "./random-values.ts"
 import type { SchemaChange } from "./schema-changes.ts"
@@ -73,11 +73,15 @@ export function selectOfDialectFunction(choices: Choices, table: Table): Fragmen
     isFormat ? typeName(type).endsWith("int") : name === "length" ? isText(type) : type.kind === "native",
   )
   const column = choices.chance(30) ? null : choices.maybe(choices.chance(90) ? suitable : table.columns)
-  const constant = isFormat
-    ? cql`(bigint)${choices.one(AMOUNTS)}`
-    : [{ hinted: new RandomValues(choices).of(nativeType("text")) }]
+  const constant = isFormat ? cql`(bigint)${choices.one(AMOUNTS)}` : [{ hinted: shortText(choices) }]
   const units = isFormat ? choices.many(0, 2, () => [textOf(choices.chance(97) ? choices.one(UNITS[name]) : "x")]) : []
   return cql`SELECT ${name}(${join([column === null ? constant : [nameOf(column)], ...units], ", ")}) FROM ${table.name}`
+}
+
+/** A literal becomes part of the result column's name, and Cassandra never responds if that exceeds 64 KiB. */
+function shortText(choices: Choices): Value {
+  const value = new RandomValues(choices).of(nativeType("text"))
+  return (value.bytes?.length ?? 0) > 0xffff ? textOf("long") : value
 }
 
 /** Returns a transaction. Both servers reject it, because Accord is disabled. */

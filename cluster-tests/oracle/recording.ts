@@ -2,6 +2,7 @@
 // it). It includes the statements, so it stays valid when the generator changes. To record it again:
 //
 //   node cluster-tests/oracle/generated.ts --seed 1001 --statements 1600 --quick --record
+//   CASSANDRA_VERSION=6.0-alpha2 node cluster-tests/oracle/generated.ts --seed 1 --statements 6000 --quick --record
 import { readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync, gzipSync } from "node:zlib"
 import { DEFAULT_DIALECT, type DialectName } from "../../data/dialect.ts"
