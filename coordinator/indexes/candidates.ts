@@ -4,6 +4,7 @@
 // Entries arrive in token order, but within a partition they are ordered by the bytes of their clusterings. That
 // differs from the table's order for DESC columns, texts of different lengths and negative numbers. The rows of a
 // partition can therefore be looked up only after all of its entries have been seen.
+import { partitionPoint } from "../../data/arrays.ts"
 import type { EntryPosition } from "../../data/index-table.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
@@ -98,7 +99,7 @@ export class Candidate {
   #isWanted(clustering: Buffer): boolean {
     const { slices, table } = this.#command
     if (this.after !== null && this.#compare(clustering, this.after) <= 0) return false
-    return slices === null || slices.some((slice) => isInside(slice, clustering, table))
+    return slices === null || isInside(slices, clustering, table)
   }
 
   #compare(a: Uint8Array, b: Uint8Array): number {
@@ -158,9 +159,11 @@ export class Candidates {
   }
 }
 
-function isInside(slice: ClusteringSlice, clustering: Buffer, { compareClustering }: TableSchema): boolean {
-  const startSide = slice.start.length === 0 || slice.startInclusive ? -1 : 1
-  const endSide = slice.end.length === 0 || slice.endInclusive ? 1 : -1
-  if (compareToBound(clustering, 0, clustering.length, slice.start, startSide, compareClustering) < 0) return false
-  return compareToBound(clustering, 0, clustering.length, slice.end, endSide, compareClustering) < 0
+/** Searches the sorted slices, of which IN and NOT IN make one for each value. */
+function isInside(slices: readonly ClusteringSlice[], clustering: Buffer, { compareClustering }: TableSchema): boolean {
+  const isPast = (prefix: Uint8Array, side: -1 | 1): boolean =>
+    compareToBound(clustering, 0, clustering.length, prefix, side, compareClustering) >= 0
+  const at = partitionPoint(slices, ({ end, endInclusive }) => isPast(end, end.length === 0 || endInclusive ? 1 : -1))
+  const slice = slices[at]
+  return slice !== undefined && isPast(slice.start, slice.start.length === 0 || slice.startInclusive ? -1 : 1)
 }
