@@ -179,14 +179,14 @@ function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, val
 }
 
 /** Whether the query filters on more than one non-key column, and indexes do not cover all of its restrictions. */
-function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): boolean {
+function filtersSeveral({ definition: { indexed, where, ann } }: SelectPlan): boolean {
   const restrictions = [...where.filters, ...where.conditions]
   const columns = restrictions.flatMap((each) => ("columns" in each ? each.columns : [each.column]))
   return (
     new Set(
       [...columns, ...(where.predicate?.columns ?? [])].filter(({ kind }) => kind === "regular" || kind === "static"),
     ).size > 1 &&
-    (where.predicate !== null || !coversAll(table, restrictions, ann !== null))
+    (where.predicate !== null || !coversAll(indexed, restrictions, ann !== null))
   )
 }
 

@@ -38,6 +38,8 @@ export interface SelectDefinition {
   /** The views that store the branches, if the table is a union. */
   readonly branches: readonly TableSchema[] | null
   readonly where: WhereClause
+  /** The table with the indexes that remain after hints. */
+  readonly indexed: TableSchema
   /**
    * A fast serializer for the key of the one partition to read. Set if the partition key is restricted only by `=` and
    * is not stored normalized (data/key-forms.ts).

@@ -39,7 +39,7 @@ import { dialectOf } from "../../data/dialect.ts"
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
   SelectDefinition,
-  "table" | "join" | "ann" | "where" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
+  "table" | "join" | "ann" | "where" | "indexed" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
 > {
   /**
    * The query translated to the view's stored rows, if the table is a view with GROUP BY or aggregates. Otherwise null.
@@ -47,8 +47,6 @@ interface CompiledClauses extends Pick<
   readonly groups: GroupsSelect | null
   /** The statement as written, or as rewritten for a view with groups. */
   readonly statement: SelectStatement
-  /** The table with the indexes that remain after hints. */
-  readonly indexed: TableSchema
   readonly groupFilters: readonly FilterSource[]
 }
 
@@ -108,6 +106,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
         !where.restrictsRegulars &&
         !where.filters.some((filter) => indexesFor(indexed, filter).some(({ sasi }) => sasi !== null)),
       warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : [],
+      indexed,
       slowRows: slowRows(table, where, context),
       sizes: context.functions.sizes ?? DEFAULT_SIZES,
     },
@@ -187,12 +186,15 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
 
 /**
  * Returns the batching settings if rows are expensive to process, otherwise null. A user-defined function may run for
- * 200 ms per row by default, and an analyzer a few microseconds per word. A SQL condition may be of any size.
+ * 200 ms per row by default, and an analyzer a few microseconds per word. A SQL condition may be of any size, and a
+ * query may have any number of patterns.
  */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }
   if (where.predicate !== null && table.view?.groups === undefined) return { functions, first: 256 }
-  return [...where.filters, ...where.conditions].some((filter) => analyzingIndex(table, filter) !== null)
+  return [...where.filters, ...where.conditions].some(
+    (filter) => filter.kind === "like" || analyzingIndex(table, filter) !== null,
+  )
     ? { functions, first: 256 }
     : null
 }
