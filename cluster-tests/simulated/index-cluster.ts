@@ -4,6 +4,7 @@ import { expect } from "vitest"
 import type { Consistency } from "../../cql/errors.ts"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { compileStatement } from "../../cql/compile.ts"
+import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -35,11 +36,17 @@ export async function everyPage(
  * Applies the statement's mutation directly on two of the three nodes. `without` is the zero-based index of the node to
  * skip.
  */
-export async function writeToTwo(cluster: SimulatedCluster, text: string, without: number): Promise<void> {
+export async function writeToTwo(
+  cluster: SimulatedCluster,
+  text: string,
+  without: number,
+  dialect = DEFAULT_DIALECT,
+): Promise<void> {
   const { schema } = cluster.node(1).metadata.current()
   const { plan } = compileStatement(text, schema, null, {
     nowMicros: () => 0,
     randomBytes: (count) => Buffer.alloc(count),
+    dialect,
   })
   assert(plan.kind === "write", "a write")
   const writer = new MutationWriter()
