@@ -12,6 +12,7 @@ const REWORDINGS: readonly Rewording[] = [
       `Cannot add a column ${name} ${added}, incompatible with previously dropped column ${name} of ${dropped}`,
   ],
   [/^Can't (rename column .* because it has dependent .*)/s, ([, rest]) => `Cannot ${rest}`],
+  [/^Invalid analyzer class option specified \[(.*)\]$/s, ([, name]) => `Unable to find analyzer class '${name}'`],
   [/^Transient replication is disabled/, () => "Transient replication is not enabled on this node"],
   [
     /^Trigger class '(.*)' couldn't be loaded$/s,

@@ -9,10 +9,12 @@ import { NO_LIMIT } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { type Similarity, QueryVector } from "../../data/vector-similarity.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
+import { dialectOf } from "../../data/dialect.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
 import { compileTerm } from "../terms/compile-term.ts"
+import { columnOperand, compileValue } from "./relation-operand.ts"
 import { filterValue } from "./row-filter.ts"
 import { vectorIndex } from "./select-index.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -32,7 +34,10 @@ export function compileAnn(table: TableSchema, orderBy: readonly Ordering[], con
   const found = orderBy.flatMap(({ column: name, ann, descending }) => {
     if (ann === null) return []
     const column = columnNamed(table, name)
-    return [{ column, descending, vector: compileTerm(ann, columnReceiver(table, column), context) }]
+    const vector = dialectOf(context.functions).hasUniformRestrictions
+      ? compileValue(columnOperand(table, column), ann, context)
+      : compileTerm(ann, columnReceiver(table, column), context)
+    return [{ column, descending, vector }]
   })
   const [first] = found
   if (first === undefined) return null
