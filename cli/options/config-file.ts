@@ -1,12 +1,14 @@
 // The option --config of `belvedere node`, and the warnings about settings that the node does not follow.
 import { existsSync } from "node:fs"
 import { type Command, Option } from "commander"
+import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
 import { variableWarnings } from "./security-variables.ts"
 
 export interface ConfigFileOptions {
   readonly config?: string
+  readonly dialect?: DialectName
   readonly endpointSnitch?: string
   readonly listIgnoredSettings?: boolean
   readonly ignoredSettings?: string
@@ -92,7 +94,10 @@ export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions
 
 function individualWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
   const isSnitchUnused = options.endpointSnitch !== undefined && options.config === undefined
+  const { name, hasGeneratedCredentials } = dialectNamed(options.dialect)
+  const isPolicyUnused = !hasGeneratedCredentials && (options.passwordPolicy ?? options.roleNamePolicy) !== undefined
   return [
+    ...(isPolicyUnused ? [`--password-policy and --role-name-policy have no effect in the dialect ${name}`] : []),
     ...(isSnitchUnused ? ["--endpoint-snitch has no effect without --config"] : []),
     // With --nodes, each node gets the expanded arguments and expands the file again.
     ...new Set(options.configWarning),

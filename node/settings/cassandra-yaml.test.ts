@@ -350,3 +350,23 @@ test.each(["constructor", "toString", "__proto__", "valueOf_in_ms"])("%s is an u
 test("an inherited property is not a unit", () => {
   expect(() => read("read_request_timeout: 5constructor")).toThrow("is not a number with a unit")
 })
+
+test.each([
+  "password_policy: {validator_class_name: CassandraPasswordValidator}",
+  "role_name_policy: {generator_class_name: Other}",
+  "pasword_policy: {length_warn: 12}",
+  "sai_options: {password_policy: {length_warn: 12}}",
+])("%s stops a new node only in a dialect that has the policies", (line) => {
+  const inCassandra6 = `${line}\ndialect: cassandra-6`
+  expect(read(line)).toMatchObject({ args: [], blocking: [], ignored: [line.replace(/:.*/, "")] })
+  expect(read(inCassandra6, {}, ["--dialect=scylla"]).blocking).toEqual([])
+  expect(read(inCassandra6).blocking).toHaveLength(1)
+  expect(read(line, {}, ["--dialect", "cassandra-6"]).blocking).toHaveLength(1)
+})
+
+test("a policy without values is off", () => {
+  expect(read("dialect: cassandra-6\npassword_policy: {}\nrole_name_policy:\n  generator_class_name:")).toMatchObject({
+    args: ["--dialect", "cassandra-6"],
+    blocking: [],
+  })
+})

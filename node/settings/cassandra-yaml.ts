@@ -6,6 +6,7 @@
 // (yaml-faults.ts).
 import { dirname, resolve, sep } from "node:path"
 import { pushAll } from "../../data/arrays.ts"
+import { DIALECTS } from "../../data/dialect.ts"
 import { ownValue } from "../../data/own-value.ts"
 import { parseYaml } from "./parse-yaml.ts"
 import { assertDecoded, readSettingsFile } from "./settings-file.ts"
@@ -14,7 +15,7 @@ import type { Convert } from "./yaml-converters.ts"
 import { severityOf } from "./yaml-faults.ts"
 import { KNOWN_NAMES } from "./yaml-known-names.ts"
 import { toCurrentSetting } from "./yaml-old-names.ts"
-import { SECURITY_SETTINGS } from "./yaml-security.ts"
+import { POLICY_SETTINGS, SECURITY_SETTINGS } from "./yaml-security.ts"
 import { SETTINGS } from "./yaml-settings.ts"
 import { type Section, classOf, isSection } from "./yaml-values.ts"
 
@@ -38,7 +39,9 @@ interface Report {
   readonly block: (message: string) => void
 }
 
-const CONVERTERS: Readonly<Record<string, Convert>> = { ...SETTINGS, ...SECURITY_SETTINGS }
+type Converters = Readonly<Record<string, Convert>>
+
+const CONVERTERS: Converters = { ...SETTINGS, ...SECURITY_SETTINGS }
 /** The switches of security sections. At the top level, they have lost their indentation. */
 const NESTED_SWITCHES = ["enabled", "internode_encryption", "require_client_auth", "require_endpoint_verification"]
 
@@ -60,18 +63,19 @@ export function readCassandraYaml(path: string, commandLine: readonly string[] =
   try {
     const settings = byCurrentName(readTopLevel(path, warn), report)
     const file = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
+    const security = securitySettingsOf(lastValue(commandLine, "--dialect") ?? file["dialect"])
     for (const [name, { nameInFile: setting, value }] of settings) {
-      const convert = ownValue(CONVERTERS, name)
+      const convert = ownValue(security, name) ?? ownValue(SETTINGS, name)
       const ignore = (): void => void ignored.push(setting)
       const context = { setting, file, warn, block, ignore }
       if (convert !== undefined) orBlock(() => assertDecoded(setting, value), block)
       if (convert !== undefined) pushAll(args, attempt(setting, value, report, () => convert(value, context)) ?? [])
       else if (KNOWN_NAMES.has(name)) ignore()
       else unknown.push(name)
-      if (!unknown.includes(name)) orBlock(() => refuseIndentedSecurity(setting, value), block)
+      if (!unknown.includes(name)) orBlock(() => refuseIndentedSecurity(setting, value, security), block)
     }
     warnIfDataIsElsewhere(file["data_file_directories"], lastValue(commandLine, "--data"), warn)
-    for (const name of unknown) orBlock(() => refuseIfMeantForSecurity(name), block)
+    for (const name of unknown) orBlock(() => refuseIfMeantForSecurity(name, security), block)
     if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
     orBlock(() => {
       const snitchClass =
@@ -84,6 +88,12 @@ export function readCassandraYaml(path: string, commandLine: readonly string[] =
     throw new Error(`${path}: ${(error as Error).message}`)
   }
   return { args, ignored: [...ignored, ...unknown], warnings, blocking }
+}
+
+/** An invalid dialect is reported when its setting or option is parsed. */
+function securitySettingsOf(dialect: unknown): Converters {
+  const hasPolicies = ownValue(DIALECTS, String(dialect).trim().toLowerCase())?.hasGeneratedCredentials === true
+  return hasPolicies ? { ...SECURITY_SETTINGS, ...POLICY_SETTINGS } : SECURITY_SETTINGS
 }
 
 /** Runs a step that reads one setting. If it fails and the fault is not fatal, reports it and returns null. */
@@ -147,25 +157,24 @@ function byCurrentName(given: ReadonlyMap<string, unknown>, report: Report): Map
 }
 
 /** Throws if an unknown name looks like a mistyped security setting. */
-function refuseIfMeantForSecurity(name: string): void {
+function refuseIfMeantForSecurity(name: string, security: Converters): void {
   // Text that is copied from a web page may be indented with no-break spaces, which YAML takes for part of the name.
   const ascii = name.replace(/[^\x21-\x7e]/g, "")
-  if (/[^\x20-\x7e]/.test(name) && (NESTED_SWITCHES.includes(ascii) || Object.hasOwn(SECURITY_SETTINGS, ascii)))
+  if (/[^\x20-\x7e]/.test(name) && (NESTED_SWITCHES.includes(ascii) || Object.hasOwn(security, ascii)))
     throw new Error(`the name ${ascii} contains a character that is not ASCII, such as a no-break space`)
   if (NESTED_SWITCHES.includes(name)) throw new Error(`${name} belongs to a section and must be indented`)
   const typed = name.toLowerCase().replaceAll("-", "_")
-  const meant = Object.keys(SECURITY_SETTINGS).find((known) => differsSlightly(typed, known))
+  const meant = Object.keys(security).find((known) => differsSlightly(typed, known))
   if (meant !== undefined) throw new Error(`unknown setting ${name}; did you mean ${meant}?`)
 }
 
 /** Throws if a security setting is inside another setting. */
-function refuseIndentedSecurity(setting: string, value: unknown): void {
+function refuseIndentedSecurity(setting: string, value: unknown, security: Converters): void {
   // The loop also visits what it adds, and visits a YAML alias only once.
   const parts = new Set([value])
   for (const part of parts)
     for (const [key, inner] of typeof part === "object" ? Object.entries(part ?? {}) : []) {
-      if (Object.hasOwn(SECURITY_SETTINGS, key))
-        throw new Error(`${key} is indented under ${setting}, where it has no effect`)
+      if (Object.hasOwn(security, key)) throw new Error(`${key} is indented under ${setting}, where it has no effect`)
       parts.add(inner)
     }
 }

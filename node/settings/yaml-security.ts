@@ -15,8 +15,6 @@ const ACCESS: Readonly<Record<string, Convert>> = {
   authorizer: oneClassOf(["AllowAllAuthorizer", "CassandraAuthorizer"], "--authorizer"),
   network_authorizer: oneClassOf(["AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"], "--network-authorizer"),
   cidr_authorizer: cidrAuthorizer,
-  password_policy: policy("--password-policy", parsePasswordPolicy),
-  role_name_policy: policy("--role-name-policy", parseRoleNamePolicy),
   role_manager: oneClassOf(["CassandraRoleManager"]),
   internode_authenticator: oneClassOf(["AllowAllInternodeAuthenticator"]),
   start_native_transport: (value, { setting }) => {
@@ -83,6 +81,12 @@ export const SECURITY_SETTINGS: Readonly<Record<string, Convert>> = {
   audit_tables: warnAlways("the audit log covers every table"),
 }
 
+/** The additional security settings of a dialect with generated credentials. Other dialects do not know these names. */
+export const POLICY_SETTINGS: Readonly<Record<string, Convert>> = {
+  password_policy: policy("--password-policy", parsePasswordPolicy),
+  role_name_policy: policy("--role-name-policy", parseRoleNamePolicy),
+}
+
 function oneClassOf(supported: readonly string[], option?: string, readParameters: readonly string[] = []): Convert {
   return (value, { setting, warn }) => {
     const { name, parameters } = classOf(value, setting)
@@ -95,7 +99,8 @@ function oneClassOf(supported: readonly string[], option?: string, readParameter
 }
 
 function policy(option: string, check: (text: string) => unknown): Convert {
-  return (value) => {
+  return (value, { setting }) => {
+    if (Object.keys(sectionOf(value, setting)).length === 0) return []
     const text = JSON.stringify(value)
     check(text)
     return [option, text]
