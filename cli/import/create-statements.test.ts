@@ -135,3 +135,11 @@ test("the source's connection refuses anything but reads", async () => {
   await expect(source.prepare("DROP TABLE ks.t")).rejects.toThrow("not a read")
   await expect(source.select("DELETE FROM ks.t WHERE k = 1", {})).rejects.toThrow("not a read")
 })
+
+test("Cassandra 6's dictionary compression becomes Zstandard, not the default", () => {
+  const compression = { class: "org.apache.cassandra.io.compress.ZstdDictionaryCompressor", compression_level: "5" }
+  expect(translateOptions({ compression })).toEqual({
+    clauses: ["compression = {'class': 'ZstdCompressor', 'compression_level': '5'}"],
+    notes: ["replaced ZstdDictionaryCompressor with ZstdCompressor"],
+  })
+})

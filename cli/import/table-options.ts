@@ -30,6 +30,7 @@ const REPLACED_CLASSES: ReadonlyMap<string, string> = new Map([
   ["DateTieredCompactionStrategy", "TimeWindowCompactionStrategy"],
   ["IncrementalCompactionStrategy", "SizeTieredCompactionStrategy"],
   ["LZ4WithDictsCompressor", "LZ4Compressor"],
+  ["ZstdDictionaryCompressor", "ZstdCompressor"],
   ["ZstdWithDictsCompressor", "ZstdCompressor"],
 ])
 
