@@ -105,3 +105,20 @@ test("a backup names the dialect that it needs", async () => {
   const restoring = RESTORE_CONTROLS["restoretables"]!(cluster.node(1).parts, new URLSearchParams(), body)
   await expect(cluster.wait(Promise.resolve(restoring))).rejects.toThrow(CONFLICT)
 })
+
+test("a node that missed the removal of a feature explains how it can catch up", async () => {
+  const operated = await startOperated()
+  const { cluster, start } = operated
+  await changeTo(operated, "scylla")
+  await run(cluster, 1, LOCAL_INDEX)
+  cluster.kill(3)
+  await cluster.sleep(15_000)
+  await run(cluster, 1, "DROP INDEX ks.by_v")
+  await changeTo(operated, "cassandra-5", [1, 2])
+  await expect(cluster.wait(start(3, { dialect: "cassandra-5" }))).rejects.toThrow(
+    "run all nodes in the earlier dialect",
+  )
+  await changeTo(operated, "scylla")
+  await changeTo(operated, "cassandra-5")
+  expect(serving(operated)).toEqual([1, 2, 3])
+})

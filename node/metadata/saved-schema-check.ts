@@ -10,12 +10,16 @@ import { readLog } from "../raft/log-file.ts"
 import { DataDirectoryError } from "../support/identity.ts"
 import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
 
+const CHANGE_ADVICE =
+  "To change the dialect, first run all nodes in the earlier dialect and remove these features. " +
+  "A node that was down during the removal can catch up only in that dialect"
+
 /** Throws DataDirectoryError. It writes nothing. */
 export function checkSavedSchema(disk: Disk, directory: string, saved: MetadataState, dialect: Dialect): void {
   const log = readLog<Proposal>(disk, directory, logStart(saved)).saved
   const check = ({ schema }: MetadataState): void => {
     const conflict = dialectConflict(schema, dialect)
-    if (conflict !== null) throw new DataDirectoryError(`The schema in ${directory} ${conflict}`)
+    if (conflict !== null) throw new DataDirectoryError(`The schema in ${directory} ${conflict}. ${CHANGE_ADVICE}`)
   }
   let state = applyCommitted(saved, log)
   check(state)
