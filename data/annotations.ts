@@ -1,5 +1,7 @@
 // Comments and security labels. A keyspace stores those of all its objects in one list, so that they are not copied
 // into views, or into the columns that embed a user type. A table's comment is its `comment` option instead.
+import { md5Text } from "../runtime/pure.ts"
+import { canonicalJson } from "./canonical-json.ts"
 import type { ColumnId } from "./schema-ids.ts"
 
 export type AnnotationKind = "comment" | "security label"
@@ -59,11 +61,57 @@ export function objectPath({ table, column, type, field }: AnnotatedObject, keys
   return names.every((name) => name !== undefined) ? names : null
 }
 
+/** Returns how many annotations the lists share at their start, and then at their end. */
+export function sharedEnds(a: readonly Annotation[], b: readonly Annotation[]): [head: number, tail: number] {
+  const isSameAt = (index: number): boolean => {
+    const [one, other] = [a.at(index) as Annotation, b.at(index) as Annotation]
+    return one === other || (one.kind === other.kind && one.text === other.text && isOn(one, other))
+  }
+  const length = Math.min(a.length, b.length)
+  let [head, tail] = [0, 0]
+  while (head < length && isSameAt(head)) head++
+  while (head + tail < length && isSameAt(-1 - tail)) tail++
+  return [head, tail]
+}
+
+/** Returns the annotations that are in only one of the lists. */
+export function changedAnnotations(a: readonly Annotation[] = [], b: readonly Annotation[] = []): Annotation[] {
+  const [head, tail] = sharedEnds(a, b)
+  const changed = new Map<string, Annotation>()
+  for (const each of [a, b].flatMap((list) => list.slice(head, list.length - tail))) {
+    const key = annotationJson(each)
+    if (!changed.delete(key)) changed.set(key, each)
+  }
+  return [...changed.values()]
+}
+
+// Every schema change computes the schema version several times, and there may be thousands of annotations.
+const digests = new WeakMap<readonly Annotation[], string>()
+const texts = new WeakMap<Annotation, string>()
+
+export function annotationsDigest(annotations: readonly Annotation[]): string {
+  let digest = digests.get(annotations)
+  if (digest === undefined) digests.set(annotations, (digest = md5Text(annotations.map(annotationJson).join(""))))
+  return digest
+}
+
+function annotationJson(annotation: Annotation): string {
+  let text = texts.get(annotation)
+  if (text === undefined) texts.set(annotation, (text = canonicalJson(annotation)))
+  return text
+}
+
 /** Removes the annotations of dropped objects, and the list itself if it is empty. */
 export function withoutStaleAnnotations<K extends Keyspace>(keyspace: K): K {
   const { annotations, ...rest } = keyspace
   if (annotations === undefined) return keyspace
-  const kept = annotations.filter((each) => objectPath(each, keyspace) !== null)
+  const tables = new Map(keyspace.tables.map(({ name, columns }) => [name, new Set(columns.map(({ id }) => id))]))
+  const types = new Set(keyspace.types.map(({ name }) => name))
+  const kept = annotations.filter(({ table, column, type }) => {
+    // Fields cannot be dropped.
+    if (table === undefined) return type === undefined || types.has(type)
+    return column === undefined ? tables.has(table) : tables.get(table)?.has(column) === true
+  })
   if (kept.length === 0) return rest as K
   return kept.length === annotations.length ? keyspace : { ...keyspace, annotations: kept }
 }

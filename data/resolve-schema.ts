@@ -2,6 +2,7 @@
 // the event loop for each schema change, so the resolved form of an unchanged table is reused, unless it is a view or
 // has views. Descriptors are never modified in place, so an unchanged table has the same descriptor object.
 import { assert, md5, md5Text } from "../runtime/pure.ts"
+import { annotationsDigest } from "./annotations.ts"
 import { canonicalJson } from "./canonical-json.ts"
 import { clusteringComparator } from "./comparator.ts"
 import { droppedCells } from "./dropped-cells.ts"
@@ -196,7 +197,10 @@ export function schemaVersion(descriptor: SchemaDescriptor): string {
   const keyspaces = descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const digest = md5(
     keyspaces
-      .map(({ tables, ...rest }) => `${canonicalJson(rest)}${tables.length} ${tables.map(tableDigest).join("")}`)
+      .map(({ tables, annotations, ...rest }) => {
+        const own = canonicalJson({ ...rest, annotations: annotations && annotationsDigest(annotations) })
+        return `${own}${tables.length} ${tables.map(tableDigest).join("")}`
+      })
       .join(""),
   )
   digest[6] = ((digest[6] as number) & 0x0f) | 0x30

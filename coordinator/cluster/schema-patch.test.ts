@@ -11,6 +11,9 @@ const keyspace = fc.record({
   name: fc.constantFrom("k1", "k2", "k3"),
   durableWrites: fc.boolean(),
   tables: fc.uniqueArray(table, { selector: ({ id }) => id }),
+  annotations: fc.option(fc.array(fc.record({ text: fc.constantFrom("a", "b") }), { maxLength: 4 }), {
+    nil: undefined,
+  }),
 }) as fc.Arbitrary<unknown> as fc.Arbitrary<KeyspaceDescriptor>
 const schema: fc.Arbitrary<SchemaDescriptor> = fc.record({
   keyspaces: fc.uniqueArray(keyspace, { selector: ({ name }) => name }),

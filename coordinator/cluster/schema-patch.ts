@@ -1,5 +1,6 @@
 // Computes and applies the difference between two schemas, so that an entry of the metadata log need not carry the
 // whole schema.
+import { sharedEnds } from "../../data/annotations.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 
@@ -14,14 +15,17 @@ export interface SchemaPatch {
 
 export type KeyspacePatch = Omit<KeyspaceDescriptor, "tables"> & {
   readonly tables: readonly (TableId | TableDescriptor)[]
+  /** If set, `annotations` goes between this many of the first and of the last old annotations. */
+  readonly keptAnnotations?: readonly [head: number, tail: number]
 }
 
 export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): SchemaPatch {
   const keyspaces = after.keyspaces.map((keyspace): string | KeyspacePatch => {
     const old = before.keyspaces.find(({ name }) => name === keyspace.name)
     if (old === undefined) return keyspace
-    const patch = { ...keyspace, tables: tablePatches(old.tables, keyspace.tables) }
-    return isSame(patch, { ...old, tables: old.tables.map(({ id }) => id) }) ? keyspace.name : patch
+    const patch = { ...keyspace, tables: tablePatches(old.tables, keyspace.tables), ...annotationPatch(old, keyspace) }
+    const unchanged = { ...old, tables: old.tables.map(({ id }) => id), ...annotationPatch(old, old) }
+    return isSame(patch, unchanged) ? keyspace.name : patch
   })
   return { nextTableId: after.nextTableId, keyspaces }
 }
@@ -32,6 +36,15 @@ function tablePatches(
 ): (TableId | TableDescriptor)[] {
   const old = new Map(before.map((table) => [table.id, table]))
   return after.map((table) => (isSame(old.get(table.id), table) ? table.id : table))
+}
+
+function annotationPatch(
+  { annotations: before }: KeyspaceDescriptor,
+  { annotations: after }: KeyspaceDescriptor,
+): Pick<KeyspacePatch, "annotations" | "keptAnnotations"> {
+  if (before === undefined || after === undefined) return {}
+  const [head, tail] = sharedEnds(before, after)
+  return { annotations: after.slice(head, after.length - tail), keptAnnotations: [head, tail] }
 }
 
 function isSame(a: unknown, b: unknown): boolean {
@@ -55,5 +68,11 @@ function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch):
     assert(found !== undefined, "an unchanged keyspace or table exists in the old schema")
     return found
   })
-  return { ...patch, tables }
+  const { keptAnnotations, ...keyspace } = { ...patch, tables }
+  if (keptAnnotations === undefined) return keyspace
+  const [head, tail] = keptAnnotations
+  const earlier = old?.annotations ?? []
+  assert(head + tail <= earlier.length, "the kept annotations exist in the old schema")
+  const annotations = earlier.slice(0, head).concat(patch.annotations ?? [], earlier.slice(earlier.length - tail))
+  return { ...keyspace, annotations }
 }

@@ -1,6 +1,7 @@
 // Guardrails on schema changes. They examine the resulting schema, before the change is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
 import { shownName } from "../../data/stages.ts"
+import { changedAnnotations } from "../../data/annotations.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
@@ -26,8 +27,12 @@ export function guardSchema(settings: GuardrailSettings, before: SchemaDescripto
   if (next === undefined) return collected.warnings
   if (outcome.event?.target !== "KEYSPACE") guardDefinition(guard, outcome.event?.name ?? "", old, next)
   // COMMENT ON KEYSPACE also updates the keyspace, but cannot change its replication.
-  else if (old?.annotations === next.annotations) guardReplication(guard, next)
+  else if (!isAnnotated(old, next)) guardReplication(guard, next)
   return collected.warnings
+}
+
+function isAnnotated(old: KeyspaceDescriptor | undefined, next: KeyspaceDescriptor | undefined): boolean {
+  return changedAnnotations(old?.annotations, next?.annotations).length > 0
 }
 
 function guardReplication(
@@ -102,7 +107,9 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
   if (event.target === "KEYSPACE")
     return event.change === "CREATED" ? [{ name: "keyspaces", what: event.keyspace, value: next.keyspaces.length }] : []
-  if (event.target === "TYPE")
+  // COMMENT ON TYPE also updates the type, but cannot add fields.
+  const old = before.keyspaces.find(({ name }) => name === event.keyspace)
+  if (event.target === "TYPE" && !isAnnotated(old, keyspace))
     return (keyspace?.types ?? [])
       .filter(({ name }) => name === event.name)
       .map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
@@ -126,10 +133,7 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
   }
   // Views count towards the number of tables, although this guardrail never rejects the creation of a view.
   const tables = all.filter(({ indexOf }) => indexOf === undefined)
-  return [
-    { name: "columns_per_table", what: table.name, value: table.columns.length },
-    { name: "tables", what: table.name, value: tables.length },
-  ]
+  return [...alterationsOf(undefined, table), { name: "tables", what: table.name, value: tables.length }]
 }
 
 function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Measurement[] {

@@ -35,12 +35,14 @@ export function tableAnnotationsText(
   if (dialect.hasSchemaAnnotations && comment !== "" && comment.length <= MAX_ANNOTATION_LENGTH.comment)
     annotations.push({ kind: "comment", table, text: comment })
   const scope = { name: keyspace.name, annotations }
-  return [
+  const text = [
     ...KINDS.map((kind) => statementText(scope, kind, { table }, [table])),
     ...columns.flatMap(({ id, name }) =>
       KINDS.map((kind) => statementText(scope, kind, { table, column: id }, [table, name])),
     ),
   ].join("")
+  // The CREATE statement of a compact table is commented out, so these statements would fail when a dump is loaded.
+  return descriptor.compact === true ? text.replaceAll(/[\r\n]/g, "$&-- ") : text
 }
 
 function statementText(

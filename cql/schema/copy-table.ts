@@ -8,6 +8,7 @@ import type {
   IndexDescriptor,
   KeyspaceDescriptor,
   Schema,
+  SchemaDescriptor,
   TableDescriptor,
   TypeDescriptor,
 } from "../../data/schema.ts"
@@ -24,6 +25,7 @@ import {
   checkTableName,
   findKeyspace,
   findVisibleTable,
+  isReplicatedSystem,
   keyspaceOf,
   unchanged,
   withKeyspace,
@@ -37,7 +39,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
   const { name } = statement.table
   return (schema, descriptor, _nowMicros, newUuid) => {
     checkModifiable(schema, descriptor, to, `CREATE <all tables in ${to}>`)
-    const source = findSource(schema, from, statement.source.name)
+    const source = findSource(schema, descriptor, from, statement.source.name)
     const [origin, keyspace] = [findKeyspace(descriptor, from), findKeyspace(descriptor, to)]
     if (keyspace === null) throw new InvalidRequestError(`Target Keyspace '${to}' doesn't exist`)
     if (findVisibleTable(keyspace, name) !== null) {
@@ -76,8 +78,8 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
   }
 }
 
-function findSource(schema: Schema, keyspace: string, name: string): TableDescriptor {
-  if (schema.keyspaces.get(keyspace)?.virtual !== false)
+function findSource(schema: Schema, descriptor: SchemaDescriptor, keyspace: string, name: string): TableDescriptor {
+  if (findKeyspace(descriptor, keyspace) === null && !isReplicatedSystem(schema, descriptor, keyspace))
     throw new InvalidRequestError(`Source Keyspace '${keyspace}' doesn't exist`)
   const source = schema.table(keyspace, name)?.descriptor
   if (source === undefined || isHidden(source))

@@ -1,6 +1,7 @@
 // Derives the schema and topology events that clients register for from the difference between two metadata snapshots.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../../cql/request.ts"
+import { type Annotation, changedAnnotations, objectKind } from "../../data/annotations.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -14,20 +15,40 @@ export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
     const old = before.schema.keyspaces.get(name)
     // Skip unchanged keyspaces, which always include the system's: comparing their tables as text takes milliseconds.
     if (old === keyspace) continue
+    const annotations = changedAnnotations(old?.annotations, keyspace.annotations)
     if (old === undefined) events.push({ change: "CREATED", target: "KEYSPACE", keyspace: name, name: "" })
     else if (
-      JSON.stringify([old.replication, old.durableWrites]) !==
-      JSON.stringify([keyspace.replication, keyspace.durableWrites])
+      annotations.some((each) => objectKind(each) === "keyspace") ||
+      JSON.stringify([old.replication, old.durableWrites, old.fastPath, old.scylla]) !==
+        JSON.stringify([keyspace.replication, keyspace.durableWrites, keyspace.fastPath, keyspace.scylla])
     ) {
       events.push({ change: "UPDATED", target: "KEYSPACE", keyspace: name, name: "" })
     }
-    pushAll(events, differences(old, keyspace))
+    const changes = differences(old, keyspace)
+    pushAll(events, changes)
+    pushAll(events, annotationEvents(name, annotations, changes))
   }
   for (const name of before.schema.keyspaces.keys()) {
     if (!after.schema.keyspaces.has(name))
       events.push({ change: "DROPPED", target: "KEYSPACE", keyspace: name, name: "" })
   }
   return events
+}
+
+/** Returns an event for each table or type whose annotations changed, unless it has one in `reported`. */
+function annotationEvents(
+  keyspace: string,
+  changed: readonly Annotation[],
+  reported: readonly SchemaEvent[],
+): SchemaEvent[] {
+  const events = new Map<string, SchemaEvent>()
+  for (const { table, type } of changed) {
+    const name = table ?? type
+    const target = table === undefined ? "TYPE" : "TABLE"
+    if (name !== undefined) events.set(`${target} ${name}`, { change: "UPDATED", target, keyspace, name })
+  }
+  for (const { target, name } of reported) events.delete(`${target} ${name}`)
+  return [...events.values()]
 }
 
 function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema): SchemaEvent[] {
