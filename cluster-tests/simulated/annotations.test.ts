@@ -96,3 +96,18 @@ test("a dump that omits a compact table does not annotate it", async () => {
     "\n-- COMMENT ON TABLE ks.c IS 'a';\n-- COMMENT ON COLUMN ks.c.v IS 'b\n-- c';",
   )
 })
+
+// Importing a snapshot into a table that was recreated from its schema.cql requires the same column ids.
+test("a copy numbers its columns as CREATE TABLE does", async () => {
+  const change = await start(
+    "ALTER TABLE ks.t ADD aa text",
+    "CREATE INDEX ON ks.t (aa)",
+    "COMMENT ON COLUMN ks.t.aa IS 'a'",
+    "CREATE TABLE ks.fresh (k int PRIMARY KEY, a int, b int, aa text)",
+  )
+  const [, { schema }] = await change("CREATE TABLE ks.c LIKE ks.t WITH INDEXES AND COMMENTS")
+  const copy = schema.table("ks", "c")
+  expect(copy?.columns).toEqual(schema.table("ks", "fresh")?.columns)
+  expect(copy?.indexes.map(({ column }) => column.name)).toEqual(["aa"])
+  expect(schema.keyspaces.get("ks")?.annotations?.at(-1)).toMatchObject({ table: "c", column: 2 })
+})

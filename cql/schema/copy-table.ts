@@ -78,6 +78,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
   }
 }
 
+/** Returns the source table, with its columns in the order of their ids in the copy. */
 function findSource(schema: Schema, descriptor: SchemaDescriptor, keyspace: string, name: string): TableDescriptor {
   if (findKeyspace(descriptor, keyspace) === null && !isReplicatedSystem(schema, descriptor, keyspace))
     throw new InvalidRequestError(`Source Keyspace '${keyspace}' doesn't exist`)
@@ -86,7 +87,13 @@ function findSource(schema: Schema, descriptor: SchemaDescriptor, keyspace: stri
     throw new InvalidRequestError(`Source Table '${keyspace}.${name}' doesn't exist`)
   if (source.view !== null)
     throw new InvalidRequestError(`Cannot use CREATE TABLE LIKE on a materialized view '${keyspace}.${name}'.`)
-  return source
+  return { ...source, columns: source.columns.toSorted(byCreationOrder) }
+}
+
+/** The order in which CREATE TABLE numbers columns. A snapshot can be imported only into a table with the same ids. */
+function byCreationOrder(a: ColumnDescriptor, b: ColumnDescriptor): number {
+  const kinds = ["partition_key", "clustering", "static", "regular"]
+  return kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.position - b.position || (a.name < b.name ? -1 : 1)
 }
 
 /** Returns the source's columns for another keyspace, which must define the same user types. */
