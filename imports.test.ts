@@ -53,7 +53,7 @@ const PARTS: Readonly<Record<string, string>> = {
   "coordinator/views": "jobs stages view-manager.ts scrub backfill outbox aggregates entries state",
   cql: "compile.ts explain subscribe describe roles rewrite schema writes constraints select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   storage:
-    "open-store.ts store.ts store-operations.ts snapshot-rows.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
+    "open-store.ts store.ts store-operations.ts snapshot-rows.ts snapshot-columns.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }
 
 const isTest = (file: string): boolean => /\.(test|bench)\.ts$/.test(file)

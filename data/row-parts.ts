@@ -11,6 +11,8 @@ import type { CellFilter, TableId } from "./schema.ts"
 import type { Token } from "./topology.ts"
 import type { Buffer } from "../runtime/pure.ts"
 
+export type RowRewriter = Pick<CellFilter, "touches" | "filterAt">
+
 /** A mutation is ended at these limits, which are far below the largest mutation that the commit log accepts. */
 const MAX_ITEMS = 100
 const MAX_BYTES = 64 * 1024
@@ -32,18 +34,18 @@ export class RowMutations {
   readonly #writer = new MutationWriter()
   readonly #table: TableId
   readonly #maxBytes: number
-  readonly #hidden: CellFilter | null
+  readonly #rewriter: RowRewriter | null
   #key: Buffer | null = null
   #token: Token = { high: 0, low: 0 }
   #items = 0
 
   /**
-   * `limitBytes` is the largest mutation that the table accepts. `hidden`, if given, matches the cells of dropped
-   * columns, which are left out.
+   * `limitBytes` is the largest mutation that the table accepts. `rewriter`, if given, removes the cells of dropped
+   * columns, or renumbers columns.
    */
-  constructor(table: TableId, limitBytes: number, hidden: CellFilter | null = null) {
+  constructor(table: TableId, limitBytes: number, rewriter: RowRewriter | null = null) {
     this.#table = table
-    this.#hidden = hidden
+    this.#rewriter = rewriter
     this.#maxBytes = Math.min(MAX_BYTES, limitBytes / 4)
   }
 
@@ -68,11 +70,11 @@ export class RowMutations {
   }
 
   *item(bytes: Buffer, at: number): Generator<RowMutation> {
-    if (this.#hidden === null || !this.#hidden.touches(bytes, at)) {
+    if (this.#rewriter === null || !this.#rewriter.touches(bytes, at)) {
       yield* this.#add(bytes, at)
       return
     }
-    const left = this.#hidden.filterAt(bytes, at)
+    const left = this.#rewriter.filterAt(bytes, at)
     if (left !== null) yield* this.#add(rowBytes(left), 0)
   }
 

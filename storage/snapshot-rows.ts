@@ -2,7 +2,7 @@
 import type { Disk } from "../runtime/disk.ts"
 import type { RangeTombstone } from "../data/row.ts"
 import { type RowMutation, RowMutations } from "../data/row-parts.ts"
-import { resolveTable } from "../data/resolve-schema.ts"
+import { rowRewriter } from "./snapshot-columns.ts"
 import type { TableSchema } from "../data/schema.ts"
 import { FULL_RANGE, MIN_TOKEN, rangeContains } from "../data/token.ts"
 import type { TokenRange } from "../data/topology.ts"
@@ -29,10 +29,7 @@ export function* mutationsOf(
   limitBytes: number,
   ranges: readonly TokenRange[] = [FULL_RANGE],
 ): Generator<RowMutation> {
-  // When importing into another table, omit the cells of dropped columns, because their ids may belong to other columns
-  // there.
-  const hidden = info.table.id === table.id ? null : (resolveTable(info.table).dropped?.hidden ?? null)
-  const mutations = new RowMutations(table.id, limitBytes, hidden)
+  const mutations = new RowMutations(table.id, limitBytes, rowRewriter(info.table, table.descriptor))
   for (const { number } of info.sstables) {
     const sstable = SSTable.open(disk, number, sstablePath(folder, number), new BlockCache(CACHE_BYTES), null)
     try {

@@ -8,12 +8,13 @@ import { type Buffer, type MaybePromise, assert } from "../runtime/pure.ts"
 import { pushAll } from "../data/arrays.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
-import type { TableDescriptor, TableId } from "../data/schema.ts"
+import type { TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
 import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
+import { checkColumns } from "./snapshot-columns.ts"
 import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
 import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
@@ -293,23 +294,5 @@ export class StoreOperations implements FileDigests {
     const table = this.#state.tables.get(id)
     if (table === undefined) throw new UnknownTableError(id, "an operation")
     return table
-  }
-}
-
-/** Rows refer to columns by id, so each id in the snapshot must still mean the same column, or a dropped one. */
-function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
-  const dropped = new Set(now.droppedColumns.map(({ id }) => id))
-  for (const column of then.columns) {
-    if (then.id === now.id && dropped.has(column.id)) continue
-    const other = now.columns.find(({ id }) => id === column.id)
-    const isSame =
-      other !== undefined &&
-      other.name === column.name &&
-      other.kind === column.kind &&
-      JSON.stringify(other.type) === JSON.stringify(column.type)
-    if (!isSame)
-      throw new SnapshotError(
-        `the snapshot's column ${column.name} is not that of ${now.keyspace}.${now.name}: create the table with the columns of the snapshot's schema.cql`,
-      )
   }
 }

@@ -110,6 +110,27 @@ test("a dropped table's snapshot can be imported into a new table with the same 
   await untilEqual(before)
 })
 
+test("the snapshot of an altered table can be imported into a new table, which numbers its columns differently", async () => {
+  await client.execute("CREATE KEYSPACE o WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await client.execute("CREATE TABLE o.t (k int, c int, gone int, z int, PRIMARY KEY (k, c))")
+  await client.execute("ALTER TABLE o.t ADD (b int, a set<int>, s int static)")
+  await client.execute("INSERT INTO o.t (k, c, gone, z, b, a, s) VALUES (1, 1, 9, 2, 3, {4, 5}, 6)")
+  await client.execute("ALTER TABLE o.t DROP gone")
+  for (const node of NODES) await nodetool(node, "snapshot", "-t", "altered", "o")
+  const recreate = async (order) => {
+    await client.execute("DROP TABLE o.t")
+    await client.execute(`CREATE TABLE o.t (k int, c int, a set<int>, b int, s int static, z int, PRIMARY KEY (k, c))
+      WITH CLUSTERING ORDER BY (c ${order})`)
+  }
+  await recreate("DESC")
+  expect((await nodetool(1, "import", "o", "t", "altered")).error).toContain("column c is not that of o.t")
+  await recreate("ASC")
+  for (const node of NODES) expect(await nodetool(node, "import", "o", "t", "altered")).toMatchObject({ code: 0 })
+  const { rows } = await client.execute("SELECT * FROM o.t")
+  expect(rows).toEqual([{ k: 1, c: 1, z: 2, b: 3, a: [4, 5], s: 6 }])
+  await client.execute("DROP KEYSPACE o")
+})
+
 test("snapshots are taken, listed and cleared", async () => {
   expect(await nodetool(1, "snapshot", "-t", "mine", "ks")).toMatchObject({
     code: 0,
