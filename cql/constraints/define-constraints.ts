@@ -9,10 +9,11 @@ import { className } from "../protocol/type-option.ts"
 import { termCql } from "../terms/term-text.ts"
 import { valueOfText } from "../values/text-values.ts"
 import { checkCombinations } from "./combinations.ts"
-import { constraintText } from "./constraint-text.ts"
 import { wholeMatcher } from "./java-pattern.ts"
 
 const MAX_CONSTRAINTS_PER_COLUMN = 256
+const TESTS = ["NOT_NULL", "JSON"] as const
+const FUNCTIONS = ["LENGTH", "OCTET_LENGTH", "REGEXP"] as const
 
 /** The column types that each kind of constraint accepts, in the order of Cassandra's error message. */
 const COLUMN_TYPES: Readonly<Record<Exclude<Constraint["kind"], "NOT_NULL">, readonly NativeTypeName[]>> = {
@@ -49,6 +50,7 @@ export function withConstraints(
   nowMicros: number,
 ): ColumnDescriptor {
   const { constraints: _replaced, ...plain } = column
+  checkConstraintNames(column.name, declared.constraints ?? [])
   const constraints = (declared.constraints ?? []).map((written) => resolve(written, column, nowMicros))
   if (declared.isNotNull === true) {
     if (constraints.some(({ kind }) => kind === "NOT_NULL"))
@@ -69,23 +71,31 @@ export function withConstraints(
   return { ...plain, constraints }
 }
 
+/** Checks the names in a CHECK clause, which needs no schema. Throws InvalidRequestError. */
+export function checkConstraintNames(column: string, written: readonly WrittenConstraint[]): void {
+  for (const { name, argumentCount, comparison } of written) {
+    if (comparison === null) functionNamed(name, TESTS)
+    else if (argumentCount !== null) functionNamed(name, FUNCTIONS)
+  }
+  for (const { name, argumentCount, comparison } of written) {
+    if (comparison === null || argumentCount !== null || name === column) continue
+    throw new InvalidRequestError(
+      `Constraint ${name} ${comparison.operator} ${termCql(comparison.operand)} was not specified on a column it operates on: ${quoteIdentifier(column)} but on: ${name}`,
+    )
+  }
+}
+
 function resolve(
   { name, argumentCount, comparison }: WrittenConstraint,
   column: ColumnDescriptor,
   nowMicros: number,
 ): Constraint {
-  if (comparison === null) return { kind: functionNamed(name, ["NOT_NULL", "JSON"]) }
+  if (comparison === null) return { kind: functionNamed(name, TESTS) }
   const { operator, operand } = comparison
-  const kind = argumentCount === null ? "scalar" : functionNamed(name, ["LENGTH", "OCTET_LENGTH", "REGEXP"])
+  const kind = argumentCount === null ? "scalar" : functionNamed(name, FUNCTIONS)
   const type = kind === "scalar" ? column.type : nativeType(kind === "REGEXP" ? "text" : "int")
   const value = operand.kind === "constant" ? serialized(type, operand.text, nowMicros) : ""
-  const constraint: Comparison = { kind, operator, literal: termCql(operand), value }
-  if (kind === "scalar" && name !== column.name) {
-    throw new InvalidRequestError(
-      `Constraint ${constraintText(constraint, name)} was not specified on a column it operates on: ${quoteIdentifier(column.name)} but on: ${name}`,
-    )
-  }
-  return constraint
+  return { kind, operator, literal: termCql(operand), value }
 }
 
 function functionNamed<Kind extends Constraint["kind"]>(name: string, kinds: readonly Kind[]): Kind {

@@ -24,7 +24,7 @@ import type {
 } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
-import { withConstraints } from "../constraints/define-constraints.ts"
+import { checkConstraintNames, withConstraints } from "../constraints/define-constraints.ts"
 import { dropCompactStorage } from "../writes/compact.ts"
 import { checkColumnName } from "./columns.ts"
 import { checkNestedCollections, refuseStatics, refuseTimeToLive } from "./create-table.ts"
@@ -72,6 +72,8 @@ export function alterTable(
 ): Transform {
   const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   const name = statement.table.name
+  const { alteration } = statement
+  if (alteration.kind === "check") checkConstraintNames(alteration.column, alteration.constraints)
   return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)

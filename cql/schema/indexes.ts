@@ -225,11 +225,12 @@ export function defaultIndexName(table: string, targets: readonly Pick<Target, "
   return `${table}${only}_idx`.replaceAll(/\W/g, "")
 }
 
-/** Returns `base`, with a number appended if an index has that name. */
+/** Returns `base` if no index has that name, and otherwise appends a number or increases the one that it ends in. */
 export function freeIndexName(keyspace: KeyspaceDescriptor, base: string): string {
   const taken = indexNames(keyspace)
   let name = base
-  for (let count = 1; taken.has(name); count++) name = `${base}_${count}`
+  const [, stem = base, last = "0"] = /^(.*)_(\d{1,9})$/.exec(base) ?? []
+  for (let count = Number(last) + 1; taken.has(name); count++) name = `${stem}_${count}`
   return name
 }
 

@@ -3,7 +3,7 @@
 import type { IndexSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { IndexHints, TableName } from "../language/ast-dml.ts"
-import { chooseIndex, coversAll, indexesFor } from "./select-index.ts"
+import { chooseIndex, columnOf, coversAll, indexesFor } from "./select-index.ts"
 import { NEEDS_FILTERING, type WhereClause } from "./select-where.ts"
 
 const MAX_HINTS = 128
@@ -38,7 +38,13 @@ export function hintedWhere(
       throw new InvalidRequestError("ANN ordering by vector requires the column to be indexed")
   }
   const restrictions = where.usesIndex ? [...(where.keys ?? []), ...where.clustering, ...filters] : []
-  const serving = new Set([vector, ...restrictions.flatMap((each) => indexesFor(allowed, each))])
+  // In named partitions, no index serves the partition key, or clustering columns that select a slice.
+  const filtersClustering = filters.some((each) => columnOf(each).kind === "clustering")
+  const indexable =
+    where.keys === null || !where.usesIndex
+      ? restrictions
+      : [...(filtersClustering ? where.clustering : []), ...filters]
+  const serving = new Set([vector, ...indexable.flatMap((each) => indexesFor(allowed, each))])
   // Only storage-attached indexes can be combined.
   const canCombine = included.every((index) => index.isStorageAttached) || (included.length === 1 && vector === null)
   if (!canCombine || !included.every((index) => serving.has(index)))

@@ -32,7 +32,7 @@ export interface IndexUse {
   bind(values: BoundValues): IndexSearch | undefined
 }
 
-function columnOf(restriction: Searchable): ColumnSchema {
+export function columnOf(restriction: Searchable): ColumnSchema {
   return "columns" in restriction ? (restriction.columns[0] as ColumnSchema) : restriction.column
 }
 

@@ -1,3 +1,4 @@
+import { dialectOf } from "../../data/dialect.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { DeleteStatement } from "../language/ast-dml.ts"
@@ -25,7 +26,9 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
   const target = compileWriteWhere(table, statement, context)
   const conditions =
     early ?? compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
-  if (operations.length > 0) checkClustering(table, target, operations, conditions)
+  // `checkConditionalDelete` rejects a range too, in other words.
+  const isLeftToConditions = conditions !== null && dialectOf(context.functions).hasUniformRestrictions
+  if (operations.length > 0 && !isLeftToConditions) checkClustering(table, target, operations, conditions)
   const deletes = operations.length === 0
   const definition = {
     table,

@@ -4,6 +4,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { TransactionStatement } from "../language/ast-transactions.ts"
 import { statementLocation } from "../language/syntax-error.ts"
 import { compileSelect } from "../select/select.ts"
+import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { compileModification } from "./batch.ts"
 import { compileUpdate } from "./update.ts"
@@ -22,7 +23,9 @@ export function refuseTransaction(transaction: TransactionStatement, context: Co
     if (statement.orderBy.length > 0) throw rejection("No ORDER BY clause allowed within a transaction")
     if (statement.groupBy.length > 0) throw rejection("No GROUP BY clause allowed within a transaction")
     compileSelect(statement, context)
-  } else if (statement.kind === "update") compileUpdate(statement, context, true)
-  else compileModification(statement, context)
+  } else if (findTable(statement.table, context).view === null) {
+    if (statement.kind === "update") compileUpdate(statement, context, true)
+    else compileModification(statement, context)
+  }
   throw rejection("Accord transactions are disabled on table (See transactional_mode in table options)")
 }
