@@ -42,7 +42,7 @@ import { type WherePredicate, compilePredicate } from "./where-predicates.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { UniformCollector } from "./uniform-collector.ts"
-import { compileContainsRelation, compileValueRelation } from "./uniform-relation.ts"
+import { checkIndexedEntries, compileContainsRelation, compileValueRelation } from "./uniform-relation.ts"
 
 const CLUSTERING_NEEDS_FILTERING =
   "Clustering column restrictions require the use of secondary indices or filtering for map-element restrictions " +
@@ -109,6 +109,7 @@ export function compileWhere(
     if (collector instanceof UniformCollector) collector.add(relation)
     else collect(table, relation, context, options.forWrite === true, collector)
   }
+  if (isUniform && options.forWrite !== true) checkIndexedEntries(table, collector.conditions, filtering)
   const planned = planWhere(table, collector, { ...options, allowFiltering: filtering })
   const where =
     collector instanceof Collector ? withExclusions(planned, collector.exclusions, options, filtering) : planned

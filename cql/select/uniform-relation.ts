@@ -8,9 +8,9 @@ import type { Relation } from "../language/ast-relations.ts"
 import type { Term } from "../language/ast-terms.ts"
 import type { BoundValues } from "../request.ts"
 import { compileTerm } from "../terms/compile-term.ts"
+import { cqlLiteral } from "../terms/cql-literal.ts"
 import { operatorText, relationText } from "../terms/relation-text.ts"
 import type { TermContext } from "../terms/term.ts"
-import { termText } from "../terms/term-text.ts"
 import { referencesDuration } from "../values/types.ts"
 import {
   type RelationOperand,
@@ -126,7 +126,7 @@ export function compileElementRelation(
     type.kind === "map" ? { name: `key(${name})`, type: type.key } : { name: `idx(${name})`, type: nativeType("int") }
   const key = compileTerm(relation.key, { ...receiver, ...subscript }, context)
   if (type.kind === "map" && column.kind === "clustering") throw frozenMapEntry(column)
-  const text = `${quoteIdentifier(name)}[${key.constant === undefined ? "?" : termText(relation.key)}]`
+  const text = `${quoteIdentifier(name)}[${key.constant === undefined ? "?" : cqlLiteral(subscript.type, key.constant)}]`
   if (relation.operator !== "=" && relation.operator !== "!=")
     throw new InvalidRequestError(`${relation.operator} cannot be used with ${text} relations`)
   if (type.kind === "list")
@@ -137,6 +137,20 @@ export function compileElementRelation(
     key: requiredTerm(key, description, "map key"),
     value: compileValue(namedOperand(table, [column], text, type.value), relation.value, context),
     isNegated: relation.operator === "!=",
+  }
+}
+
+/** Rejects a relation on an entry of a frozen map that has an index other than a storage-attached one. */
+export function checkIndexedEntries(
+  table: TableSchema,
+  conditions: readonly CollectionCondition[],
+  allowsFiltering: boolean,
+): void {
+  for (const { kind, column, isNegated } of conditions) {
+    if (kind !== "element" || column.type.kind !== "map" || !column.type.frozen) continue
+    // The error about ALLOW FILTERING comes first.
+    if (isNegated === true && !allowsFiltering) continue
+    if (table.indexes.some((index) => index.column === column && !index.isStorageAttached)) throw frozenMapEntry(column)
   }
 }
 
