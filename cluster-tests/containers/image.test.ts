@@ -156,16 +156,20 @@ test("a node that waits for its seeds can be stopped", async () => {
   expect((await engine("inspect", "--format", "{{.State.ExitCode}}")).stdout).toBe("143\n")
 })
 
-test("several nodes in one container", async () => {
+test("several nodes in one container, in another dialect", async () => {
   const container = await new GenericContainer(IMAGE)
-    .withEnvironment({ BELVEDERE_NODES: "2", CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1" })
+    .withEnvironment({
+      BELVEDERE_NODES: "2",
+      BELVEDERE_DIALECT: "scylla",
+      CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1",
+    })
     .withCommand(["--broadcast-native-port", "19042"])
     .withExposedPorts(9042, 9043, ...OTHER_PORTS)
     .withWaitStrategy(READY)
     .start()
   started.push(container)
   const client = await connect(`${container.getHost()}:${container.getMappedPort(9043)}`, "datacenter1")
-  const { rows } = await client.execute("SELECT native_address, native_port FROM system.peers_v2")
+  const { rows } = await client.execute("SELECT native_address, native_port FROM system.peers_v2 BYPASS CACHE")
   expect(rows.map((row) => row.values().join(":"))).toEqual(["127.0.0.1:19042"])
   expect((await run(container, "node", "/opt/belvedere/docker/ready.mjs")).exitCode).toBe(0)
 })

@@ -1,6 +1,6 @@
 // Checks that data written by earlier releases still opens. Each archive in testdata/ holds the directories of two
-// nodes. The commit in its name, or the first release of that feature level, wrote them through write-stored-data.ts,
-// which describes their contents. Never regenerate an archive to make this test pass.
+// nodes. The commit in its name, or the first release of that feature level or format, wrote them through
+// write-stored-data.ts, which describes their contents. Never regenerate an archive to make this test pass.
 //
 // The nodes run in the simulator, where the clock can be set to the time of the archive, so that hints and TTLs do not
 // expire.
@@ -16,6 +16,7 @@ import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
+import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
 import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { SQL_LATER_WRITES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
@@ -31,7 +32,7 @@ async function open(commit: string, afterMs: number): Promise<SimulatedCluster> 
   return cluster
 }
 
-function install(commit: string, afterMs: number): SimulatedCluster {
+function install(commit: string, afterMs: number, config: object = {}): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
   const cluster = new SimulatedCluster({
     seed: 1,
@@ -43,6 +44,7 @@ function install(commit: string, afterMs: number): SimulatedCluster {
       rack: "rack1",
       broadcastAddress: `127.0.0.${node}`,
       seeds: ["127.0.0.1:7000"],
+      ...config,
     }),
     ports: (ports, { clock }) => {
       clock.skewMicros = (writtenAtMs + afterMs) * 1000 - SIMULATION_START_MICROS
@@ -189,6 +191,15 @@ test("the views of feature level 4 open, agree with their tables and follow new 
   for (const statement of SQL_LATER_WRITES) await session.run(statement)
   for (const { name } of SQL_VIEWS) await session.run(`WAIT FOR VIEW ks.${name}`)
   await expectViews("later")
+})
+
+test.each(Object.entries(DIALECT_SCHEMAS))("a schema of %s opens in that dialect", async (dialect, { described }) => {
+  const cluster = install(`format5-${dialect}`, 60_000, { dialect })
+  await startBoth(cluster)
+  const { rows } = await cluster.wait(cluster.client(2).query("DESCRIBE KEYSPACE ks"))
+  for (const text of described) expect(rows.map((row) => String(row.at(-1))).join("\n")).toContain(text)
+  await run(cluster, 2, "INSERT INTO ks.t (k, c, v) VALUES (1, 3, 'abc')")
+  expect(await run(cluster, 1, "SELECT c FROM ks.t WHERE k = 1 AND v = 'abc'")).toEqual(["2", "3"])
 })
 
 test("a row that 9a3a0e9 stored under an unsorted set in a vector is read, changed and deleted by key", async () => {

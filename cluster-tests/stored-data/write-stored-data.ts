@@ -1,7 +1,7 @@
 // Creates an archive for stored-data.test.ts by running another release, which must be checked out with its
 // dependencies installed:
 //
-//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views | --vectors | --sql]
+//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [OPTION]
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
 // node 1 ends up with hints and view updates for it, and with writes that are only in the commit log.
@@ -11,6 +11,7 @@
 //   --views    instead writes the views of outdated-views.ts and a backup of them
 //   --vectors  instead writes a row whose key has an unsorted set inside a vector
 //   --sql      instead writes the views of sql-views.ts
+//   --dialect  NAME instead writes that dialect's schema of dialect-schemas.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -18,6 +19,7 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { Client, errors, types } from "cassandra-driver"
+import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
@@ -27,9 +29,11 @@ const MANY_TABLES = 130
 /** Long enough for failure detection, the periodic commit log sync and the flush of hints. */
 const SETTLE_MS = 12_000
 
-const [checkout = "", archive = "", flag] = process.argv.slice(2)
+const [checkout = "", archive = "", flag, dialect] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
-  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql]")
+  throw new Error(
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --dialect NAME]",
+  )
 }
 const isBasic = flag === "--basic" || flag === "--vectors"
 const launcher = resolve(checkout, "node/launch.mjs")
@@ -41,6 +45,7 @@ try {
   if (flag === "--views") await writeViews()
   else if (flag === "--vectors") await writeVectors()
   else if (flag === "--sql") await writeSqlViews()
+  else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[dialect].statements) await run("all", each)
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
@@ -55,6 +60,7 @@ async function startNode(node: number): Promise<void> {
   const address = `127.0.0.${node}`
   const args = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
+  if (flag === "--dialect") more.push(flag, dialect)
   const child = spawn(process.execPath, [launcher, "node", ...args, "--no-auto-snapshot", ...more], {
     cwd: directory,
     stdio: ["ignore", "ignore", "inherit"],
