@@ -17,6 +17,7 @@ import {
   schemaText,
 } from "./difference.ts"
 import { CASSANDRA_6_RULES } from "./named-differences-6.ts"
+import { QUERY_6_RULES } from "./named-queries-6.ts"
 import { type RecordedResponse, rejectionOf } from "./requests.ts"
 
 type Rule = (difference: Difference) => boolean
@@ -155,12 +156,13 @@ const RULES: Readonly<Record<string, Rule>> = {
   "static-indexes": isPartOfPartitionByStaticIndex,
   "second-vectors": (difference) =>
     rejectionOf(difference.ours).endsWith("only support ANN queries") &&
-    columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement))
-      .length > 1,
+    columnsWith(difference, "vector<").filter((name) =>
+      new RegExp(` ${name} ([=<>]|NOT IN)`).test(difference.statement),
+    ).length > 1,
   "types-in-vectors": isOfAlteredTypeInVector,
 }
 
-export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CASSANDRA_6_RULES, ...CELL_RULES })
+export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CASSANDRA_6_RULES, ...QUERY_6_RULES, ...CELL_RULES })
 
 /**
  * Returns the difference's name in COMPAT.md, or null if it is not intentional. It never is if Belvedere returned an
@@ -168,8 +170,10 @@ export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CASSANDRA_6_R
  */
 export function nameOfDifference(difference: Difference): string | null {
   if (/^error (?!invalid|syntax|functionFailure)/.test(rejectionOf(difference.ours))) return null
-  const rules = DIALECTS[difference.dialect].reportsCassandra6 ? { ...RULES, ...CASSANDRA_6_RULES } : RULES
-  return Object.entries(rules).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
+  const rules = DIALECTS[difference.dialect].reportsCassandra6 ? [RULES, CASSANDRA_6_RULES, QUERY_6_RULES] : [RULES]
+  return (
+    rules.flatMap((set) => Object.entries(set)).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
+  )
 }
 
 /** If every differing cell matches a cell rule, returns the last cell's rule name, and otherwise null. */
@@ -270,9 +274,9 @@ function isFilterBesideIndex(difference: Difference): boolean {
     (!rejectionOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(rejectionOf(difference.theirs))))
   return (
     isOfRows &&
-    difference.statement.endsWith(" ALLOW FILTERING") &&
+    / ALLOW FILTERING($| WITH )/.test(difference.statement) &&
     searchedColumns(difference).length > 0 &&
-    (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
+    (has("vector<", "[=<>]|BETWEEN") || has("frozen<", "[<>]|BETWEEN|CONTAINS"))
   )
 }
 
