@@ -1,5 +1,5 @@
 // Matches the columns of a snapshot with those of the table that imports it. Rows refer to columns by id. A table that
-// is created anew numbers them differently from one that was altered, so its columns are matched by name.
+// is recreated numbers them differently from one that was altered, so its columns are matched by name.
 import { ByteReader } from "../data/bytes.ts"
 import { compareCellPositions } from "../data/reconcile.ts"
 import { resolveTable } from "../data/resolve-schema.ts"

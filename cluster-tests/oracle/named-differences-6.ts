@@ -6,7 +6,7 @@ const VIOLATION =
   /^error invalid: (?:Column value does not satisfy|Value for column|Value does (?:not )?match|Column '.*' has to be)/
 /** Errors that arise while values are evaluated. */
 const WRONG_VALUE =
-  /The floor |For time values, the floor|The padding argument|Invalid null (?:value|element)|the operation '.*' failed/
+  /The floor |For time values, the floor|The padding argument|LIKE value can't be empty|Invalid null (?:value|element)|the operation '.*' failed/
 const ANNOTATION = /\s+(?:COMMENT|SECURITY LABEL) ON .*? IS .*?';/g
 
 export const CASSANDRA_6_RULES: Readonly<Record<string, (difference: Difference) => boolean>> = {
