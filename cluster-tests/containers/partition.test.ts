@@ -35,7 +35,11 @@ interface Compose {
 
 beforeAll(async () => {
   network = await new Network().start()
-  const { services } = parse(readFileSync(join(ROOT, "docker/compose.yaml"), "utf8"), { merge: true }) as Compose
+  // As Compose does, replace each unset variable with its default.
+  const withDefaults = (_key: unknown, value: unknown): unknown =>
+    typeof value === "string" ? value.replaceAll(/\$\{\w+:-([^}]*)\}/g, "$1") : value
+  const text = readFileSync(join(ROOT, "docker/compose.yaml"), "utf8")
+  const { services } = parse(text, withDefaults, { merge: true }) as Compose
   containers = await Promise.all(
     Object.entries(services).map(([name, { environment }]) =>
       new GenericContainer(IMAGE)
