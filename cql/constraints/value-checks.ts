@@ -6,21 +6,13 @@ import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isNullOrEmpty } from "../functions/user-functions.ts"
+import { SATISFIES } from "../select/sql-logic.ts"
 import { parseJson } from "../values/json-values.ts"
 import { constraintText } from "./constraint-text.ts"
 import { wholeMatcher } from "./java-pattern.ts"
 
 /** Returns the error message for a value, or null if the value is allowed. */
 type Check = (value: Buffer) => string | null
-
-const HOLDS: Readonly<Record<Comparison["operator"], (order: number) => boolean>> = {
-  "=": (order) => order === 0,
-  "!=": (order) => order !== 0,
-  "<": (order) => order < 0,
-  "<=": (order) => order <= 0,
-  ">": (order) => order > 0,
-  ">=": (order) => order >= 0,
-}
 
 const compiledChecks = new WeakMap<ColumnDescriptor, readonly Check[]>()
 
@@ -42,7 +34,7 @@ export function checkValue(column: ColumnDescriptor, value: Buffer | null): void
 
 /** Returns a test of a value against the comparison's operand, which has the given type. */
 export function comparisonTest(comparison: Comparison, type: CqlType): (value: Buffer) => boolean {
-  const [compare, holds, operand] = [compareValues(type), HOLDS[comparison.operator], operandOf(comparison)]
+  const [compare, holds, operand] = [compareValues(type), SATISFIES[comparison.operator], operandOf(comparison)]
   return (value) => holds(compare(value, 0, value.length, operand, 0, operand.length))
 }
 
@@ -77,7 +69,7 @@ function lengthCheck(constraint: Comparison, column: ColumnDescriptor): Check {
   const shouldBe = kind === "OCTET_LENGTH" ? "should be should be" : "should be"
   return (value) => {
     const { length } = countsBytes ? value : value.toString()
-    if (HOLDS[operator](length - limit)) return null
+    if (SATISFIES[operator](length - limit)) return null
     return `${violation(column)}. It has a length of ${length} and it ${shouldBe} ${operator} ${literal}`
   }
 }

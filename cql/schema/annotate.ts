@@ -21,6 +21,7 @@ export function annotate(statement: AnnotateStatement, sessionKeyspace: string |
   if (text === "") throw new InvalidRequestError(`Cannot set ${annotation} to empty string`)
   if (text !== null && text.length > maxLength)
     throw new InvalidRequestError(`${annotation} length (${text.length}) exceeds maximum allowed length (${maxLength})`)
+  // Cassandra ignores the provider too, with this warning.
   const warnings =
     provider === null
       ? []

@@ -90,7 +90,7 @@ function findSource(schema: Schema, descriptor: SchemaDescriptor, keyspace: stri
   return { ...source, columns: source.columns.toSorted(byCreationOrder) }
 }
 
-/** The order in which CREATE TABLE numbers columns. A snapshot can be imported only into a table with the same ids. */
+/** The order in which CREATE TABLE numbers columns. */
 function byCreationOrder(a: ColumnDescriptor, b: ColumnDescriptor): number {
   const kinds = ["partition_key", "clustering", "static", "regular"]
   return kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.position - b.position || (a.name < b.name ? -1 : 1)

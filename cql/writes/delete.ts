@@ -26,7 +26,7 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
   const target = compileWriteWhere(table, statement, context)
   const conditions =
     early ?? compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
-  // `checkConditionalDelete` rejects a range too, in other words.
+  // `checkConditionalDelete` rejects a range too, with Cassandra 6's message.
   const isLeftToConditions = conditions !== null && dialectOf(context.functions).hasUniformRestrictions
   if (operations.length > 0 && !isLeftToConditions) checkClustering(table, target, operations, conditions)
   const deletes = operations.length === 0
