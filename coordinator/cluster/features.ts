@@ -14,10 +14,12 @@ export const FEATURE_LEVEL = {
   readShortcuts: 3,
   /** Views whose definitions use SQL beyond CQL (`ViewDescriptor.needsSqlViews`). */
   sqlViews: 4,
+  /** Tombstones are purged only after a repair that included every replica, and absence has no limit. */
+  purgeProof: 5,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.sqlViews
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.purgeProof
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
