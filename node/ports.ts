@@ -45,11 +45,6 @@ export interface NodePorts {
    * On nodes started with --testing, wraps the request handler so that it can inject errors and delays into replies.
    */
   faultyHandler?(parts: Omit<ReplyFaultsParts, "claim">): RequestHandler
-  /**
-   * Stops the node and starts it again on the same data directory. If absent, a node that must replace itself because
-   * its data is stale serves neither clients nor peers until it is restarted from outside.
-   */
-  restart?(): void
   /** Ends the process at once. */
   exit(code: number): void
 }

@@ -2,10 +2,9 @@
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
-import { writeStateFile } from "../../node/support/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, createTables, firstRows, operate, rowsOf, run, startMembers } from "./members.ts"
+import { JOBS, createTables, operate, rowsOf, run, startMembers } from "./members.ts"
 
 const SEGMENT_BYTES = 16 << 10
 
@@ -156,42 +155,6 @@ test("an incremental repair restores the rows that a replica lost with an unread
   expect(await cluster.contents(2, table)).toHaveLength(0)
   await repair(cluster)
   expect(await cluster.contents(2, table)).toEqual(await cluster.contents(1, table))
-})
-
-test.each(["is an old copy", "has been down"])(
-  "a node replaces itself when it %s, and has all rows before it serves",
-  async (why) => {
-    const cluster = await startSmall(3)
-    const { hostId } = cluster.node(3).parts.identity
-    const disk = cluster.simulation.disk(3)
-    await cluster.wait(cluster.node(3).store.truncate(cluster.table("ks", "t").id))
-    cluster.kill(3)
-    if (why === "is an old copy") await cluster.wait(writeStateFile(disk, "node3", "age", 0))
-    else {
-      for (const { parts } of cluster.running) parts.absences.tick(864_000, [3])
-      await cluster.sleep(1000)
-      cluster.kill(2)
-      await cluster.restart(2)
-    }
-    await expect(cluster.restart(3)).rejects.toThrow(why)
-    cluster.simulation.powerLoss(3)
-    await cluster.restart(3)
-    for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 3, table, CONSISTENCY.one)).toEqual(firstRows(6))
-    expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
-    expect(disk.list(`node3/superseded-${hostId}`)).toEqual(
-      expect.arrayContaining(["data", "age", "dirty", "identity"]),
-    )
-  },
-)
-
-test("a node on an old copy of its disk refuses every start if it is the only replica of a range", async () => {
-  const cluster = await startSmall(1)
-  cluster.kill(3)
-  await cluster.wait(writeStateFile(cluster.simulation.disk(3), "node3", "age", 0))
-  for (let times = 2; times > 0; times--) {
-    await expect(cluster.restart(3)).rejects.toThrow("it is the only replica of a part of keyspace ks")
-    cluster.simulation.kill(3)
-  }
 })
 
 test("a replica that is slower than the speculative retry soon stops being queried first", async () => {

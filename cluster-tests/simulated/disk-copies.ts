@@ -1,5 +1,5 @@
-// Helpers for tests of restored disks and stale nodes: copies of simulated disks, and a cluster whose nodes may replace
-// themselves.
+// Helpers for tests of restored disks and stale nodes: copies of simulated disks, and a cluster whose nodes can be
+// restarted with options.
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -32,8 +32,6 @@ export interface OperatedCluster {
   readonly cluster: SimulatedCluster
   /** The warnings and errors that nodes have logged, as "node: line". */
   readonly log: string[]
-  /** The nodes that requested a restart while they were serving. */
-  readonly restarts: number[]
   /** Starts a node. If it finds that it has been superseded and must replace itself, starts it a second time. */
   start(node: number, config?: Partial<NodeConfig>): Promise<void>
   /** Advances the clock one day at a time, and lets background work run after each step. */
@@ -43,7 +41,6 @@ export interface OperatedCluster {
 /** Starts a cluster with the table ks.t (k, v, pad) at replication factor 3. */
 export async function startOperated(options: Partial<ClusterOptions> = {}): Promise<OperatedCluster> {
   const log: string[] = []
-  const restarts: number[] = []
   const configs = new Map<number, Partial<NodeConfig>>()
   const cluster = await SimulatedCluster.start({
     seed: 1,
@@ -52,7 +49,6 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
     ...options,
     warned: (node, line) => void log.push(`${node}: ${line}`),
     configure: (node) => ({ tokensPerNode: 2, ...options.configure?.(node), ...configs.get(node) }),
-    ports: (ports, { node }) => ({ ...ports, restart: () => void restarts.push(node) }),
   })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int, pad text)")
@@ -76,5 +72,5 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
       await cluster.sleep(10_000)
     }
   }
-  return { cluster, log, restarts, start, passDays }
+  return { cluster, log, start, passDays }
 }

@@ -7,6 +7,8 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type OperatedCluster, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, rowsOf, run, untilMembers } from "./members.ts"
 
+const KEEP = { onStaleData: "keep" } as const
+
 function tablesOf(cluster: SimulatedCluster, node: number): string[] {
   return [...cluster.node(node).metadata.current().schema.keyspaces.get("ks")!.tables.keys()].sort()
 }
@@ -70,13 +72,36 @@ describe("disk copies taken at different times", () => {
     "when started together, all nodes continue with the newest schema (seed %i)",
     async (seed) => {
       const { cluster, start } = await restored(seed)
-      await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
+      await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node, KEEP))))
       await cluster.sleep(5000)
       await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
       for (const node of [1, 2, 3]) expect(tablesOf(cluster, node)).toEqual(["orders", "payments", "t"])
       expect(await rowsOf(cluster, 3, "orders", CONSISTENCY.all)).toEqual(["1 111"])
     },
   )
+
+  test("when started one at a time, the second node is told to keep its disk, and the view repairs itself", async () => {
+    const { cluster, start } = await startOperated()
+    await run(cluster, 1, "CREATE KEYSPACE one WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    await run(cluster, 1, "CREATE TABLE one.t (k int PRIMARY KEY, v int)")
+    const view = "SELECT * FROM one.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)"
+    await run(cluster, 1, `CREATE MATERIALIZED VIEW one.by_v AS ${view}`)
+    await cluster.sleep(60_000)
+    const older = [2, 3].map((node) => copyDisk(cluster, node))
+    for (let k = 0; k < 40; k++) await run(cluster, 1, `INSERT INTO one.t (k, v) VALUES (${k}, ${k + 100})`)
+    await cluster.sleep(20_000)
+    for (const [index, copy] of [copyDisk(cluster, 1), ...older].entries()) restoreDisk(cluster, index + 1, copy)
+    await cluster.wait(start(1, KEEP))
+    await expect(cluster.wait(start(2))).rejects.toThrow(/If all disks were restored.*?--on-stale-data keep/)
+    for (const node of [2, 3]) await cluster.wait(start(node, KEEP))
+    const rowsIn = (table: string): Promise<string[]> => run(cluster, 1, `SELECT k, v FROM one.${table}`)
+    const rows = await rowsIn("t")
+    expect(await rowsIn("by_v")).not.toEqual(rows)
+    await run(cluster, 1, "WAIT FOR VIEW one.by_v USING TIMEOUT 1m")
+    expect(await rowsIn("by_v")).toEqual(rows)
+    for (const node of [1, 2, 3]) await cluster.wait(start(node))
+    expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3])
+  })
 })
 
 describe("an old copy from when the node was the only voter elects itself, and", () => {
@@ -145,7 +170,7 @@ describe("a forced recovery", () => {
   })
 
   test("wins over the old majority, which was only cut off and has changed the schema", async () => {
-    const { cluster, restarts } = await startOperated({ nodes: 5 })
+    const { cluster } = await startOperated({ nodes: 5 })
     await cluster.sleep(5000)
     cluster.partition([1, 2, 3], [4, 5])
     await cluster.sleep(10_000)
@@ -162,7 +187,10 @@ describe("a forced recovery", () => {
       undefined,
       undefined,
     ])
-    expect([tablesOf(cluster, 4), tablesOf(cluster, 5), restarts]).toEqual([["ours", "t"], ["ours", "t"], []])
+    expect([tablesOf(cluster, 4), tablesOf(cluster, 5)]).toEqual([
+      ["ours", "t"],
+      ["ours", "t"],
+    ])
   })
 
   test("works on a survivor that is not a voter, while the former leader is also alive", async () => {

@@ -74,6 +74,8 @@ export class Heartbeats implements Liveness {
   readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
   readonly #linked = new Set<number>()
   readonly #alive = new Set<number>()
+  /** When each peer that is down was first found to be so. */
+  readonly #downSinceMs = new Map<number, number>()
   readonly #notStoring = new Set<number>()
   readonly #levels = new Map<number, number>()
   /** Each peer's last reported load, in KiB. */
@@ -209,6 +211,12 @@ export class Heartbeats implements Liveness {
     return node === this.#router.self || this.#alive.has(node)
   }
 
+  /** How long the peer has been down, counted from this node's start at most. 0 if it is up. */
+  downSeconds(peer: number): number {
+    const nowMs = this.#clock.monotonicMs()
+    return (nowMs - (this.#downSinceMs.get(peer) ?? nowMs)) / 1000
+  }
+
   /** Returns the bytes of SSTables on the node's disk, or null if the node has not reported them. */
   loadOf(node: number): number | null {
     if (node === this.#router.self) return this.ownLoad
@@ -234,6 +242,8 @@ export class Heartbeats implements Liveness {
   updateLiveness(peer: number): void {
     const isLinked = this.#linked.has(peer) && this.#events.isAdmitted(peer)
     const alive = isLinked && this.#detector.isAlive(peer, this.#clock.monotonicMs())
+    if (alive) this.#downSinceMs.delete(peer)
+    else if (!this.#downSinceMs.has(peer)) this.#downSinceMs.set(peer, this.#clock.monotonicMs())
     if (alive === this.#alive.has(peer)) return
     if (alive) {
       this.#alive.add(peer)

@@ -20,12 +20,9 @@ export interface Hello {
   readonly hasLeader: boolean
   /** The number of voters of the sender's metadata log. */
   readonly voters: number
-  /** How long the sender has been in service without interruption (attendance.ts). */
+  /** Always 0. Earlier releases require it, and deduct it from the absence that they count. */
   readonly servedSeconds: number
-  /**
-   * The sender was started with --on-stale-data keep in the last ten minutes, so it serves from its disk even if that
-   * is stale.
-   */
+  /** The sender was started with --on-stale-data keep, so it serves from its disk even if that is stale. */
   readonly isKept: boolean
   /**
    * Once the sender has checked the receiver, it sets either `verdict` (a rejection) or `admittedRun` (the id of the
@@ -41,7 +38,7 @@ export interface Hello {
  * - "left": the node was removed from the cluster.
  * - "diverged": its metadata log has diverged from the peer's.
  * - "old": its disk is an earlier copy.
- * - "away": it was absent for so long that tombstones which it missed may have been purged.
+ * - "away": an earlier release may have purged tombstones that it missed (stale-at-upgrade.ts).
  */
 export type Staleness = "left" | "diverged" | "old" | "away"
 
@@ -49,11 +46,8 @@ export interface Verdict {
   readonly why: Staleness
   /** The id of the receiver's run that was judged. */
   readonly run: number
-  /**
-   * True if the cluster has a leader and all other token owners are up and can store writes, so that a replacement can
-   * join and stream every range.
-   */
-  readonly areOthersUp: boolean
+  /** Always false, because a node of an earlier release replaces itself unasked if it is true. */
+  readonly areOthersUp: false
 }
 
 /** Returns null if the text is not a valid hello. */
@@ -65,12 +59,10 @@ export function parseHello(text: unknown): Hello | null {
       endpoint,
       runs,
       history: { epoch, term, timelines = [] },
-      servedSeconds,
     } = hello
     const numbers = [
       epoch,
       term,
-      servedSeconds,
       ...runs.flatMap(({ id, startAge }) => [id, startAge]),
       ...timelines.map(({ id }) => id),
     ]

@@ -4,7 +4,7 @@
 //
 //   request   [ "member?", host id, hello ]
 //   response  [ "member", metadata epoch, whether the requester is a member, the highest known age of its disk,
-//               whether it was absent for too long, whether all other token owners are up, hello ]
+//               whether it is "away", false (see `Verdict.areOthersUp`), hello ]
 //
 // Older releases send no hello and rely on the other fields.
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
@@ -15,7 +15,6 @@ import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { DiskAge } from "./disk-age.ts"
-import type { Heartbeats } from "./heartbeats.ts"
 import { type Hello, type Staleness, helloWithVerdict, parseHello } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
@@ -23,7 +22,6 @@ import type { PeerJudge } from "./peer-judge.ts"
 /** The parts that a member needs for both sending and answering a membership check. */
 export interface MemberCheckParts {
   readonly metadata: MetadataService
-  readonly heartbeats: Pick<Heartbeats, "isAlive">
   readonly peerAges: PeerAges
   readonly peerJudge: PeerJudge
   ownHello(): Hello
@@ -50,8 +48,7 @@ export async function askWhetherMember(requester: MemberCheckRequester, target: 
   if (hello?.hostId === own.hostId) return
   if (hello !== null) return admission.onHello(hello, hello.verdict === undefined ? null : peerJudge.judge(hello))
   const why = verdictOfOlderRelease(answer, own, diskAge)
-  if (why === null) return
-  admission.addReport({ why, by: target, run: diskAge.run.id, areOthersUp: answer[5] === true })
+  if (why !== null) admission.addReport(target, why)
 }
 
 /** Derives a verdict from the response of an older release, which contains no hello. */
@@ -63,14 +60,13 @@ function verdictOfOlderRelease(
   if (isMember === false) return Number(epoch) > own.history.epoch ? "left" : null
   if (own.isKept) return null
   if (Number(age) > diskAge.own) return "old"
-  // An older release also counts the time in which it was itself cut off, so ignore it if this node has been in
-  // service.
-  return isLate === true && own.servedSeconds === 0 ? "away" : null
+  // An older release also counts the time in which it was itself cut off, so ignore it if this node has a leader.
+  return isLate === true && !own.hasLeader ? "away" : null
 }
 
 /** Builds the response to a membership check from the node with the given host id. */
 export function memberResponse(parts: MemberCheckParts, hostId: unknown, helloText?: unknown): ControlMessage {
-  const { metadata, heartbeats, peerAges, peerJudge } = parts
+  const { metadata, peerAges, peerJudge } = parts
   const peerHello = parseHello(helloText)
   const hello =
     peerHello === null
@@ -79,16 +75,6 @@ export function memberResponse(parts: MemberCheckParts, hostId: unknown, helloTe
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
-  const areOthersUp = nodes.every(
-    (node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node),
-  )
-  return [
-    "member",
-    epoch,
-    true,
-    peerAges.heardOf(member.node)?.age ?? 0,
-    peerJudge.isAway(member.node),
-    areOthersUp,
-    hello,
-  ]
+  const age = peerAges.heardOf(member.node)?.age ?? 0
+  return ["member", epoch, true, age, peerJudge.isAway(member.node), false, hello]
 }

@@ -34,9 +34,9 @@ export class PeerAges {
   heardOf(node: number): DiskMoment | null {
     return this.#heard.get(node) ?? null
   }
-  /** Returns the moment that an earlier process saved, or null if this process has since received one. */
-  savedOf(node: number): DiskMoment | null {
-    return this.#saved.get(node) ?? null
+  /** Like `heardOf`, but falls back to the moment that an earlier process saved. */
+  latestOf(node: number): DiskMoment | null {
+    return this.#heard.get(node) ?? this.#saved.get(node) ?? null
   }
 
   /** The peer's last known FEATURE_LEVEL, or null if it has never sent one. */
@@ -56,11 +56,6 @@ export class PeerAges {
   /** Called when an operator lets the peer continue from an older disk. */
   forget(node: number): void {
     if ([this.#heard.delete(node), this.#saved.delete(node)].includes(true)) this.#isChanged = true
-  }
-  /** Called when the whole cluster appears to have been restored from copies. */
-  forgetSaved(): void {
-    this.#saved.clear()
-    this.#isChanged = true
   }
 
   async save(isMember: (node: number) => boolean): Promise<void> {

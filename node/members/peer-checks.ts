@@ -3,7 +3,7 @@
 //
 //   state       its messages           next state
 //   unchecked   buffered, up to a cap  its hello arrives: admitted or refused. An older release sends none: admitted
-//   admitted    handled                the link drops or the peer restarts: unchecked. Absent for too long: refused
+//   admitted    handled                the link drops or the peer restarts: unchecked
 //   refused     dropped                the link drops: unchecked. The verdict is withdrawn: admitted
 //
 // A refused peer is sent the verdict once a second. A peer whose release is too old for the schema stays unchecked,
@@ -16,7 +16,6 @@ import { type Message, type MessageRouter, VERB } from "../../coordinator/reques
 import { LANE } from "../../runtime/network.ts"
 import { contradicts } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
-import type { Absences } from "./absences.ts"
 import type { PeerStamp } from "./heartbeats.ts"
 import { type Hello, type Verdict, helloWithVerdict, parseHello, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
@@ -31,7 +30,6 @@ export interface PeerChecksOptions {
   readonly metadata: MetadataService
   readonly judge: PeerJudge
   readonly ages: PeerAges
-  readonly absences: Absences
   ownHello(): Hello
   /** Called for each peer's hello, with or without a verdict on this node. `own` is this node's verdict on the peer. */
   onHello(hello: Hello, own: Verdict | null): void
@@ -59,7 +57,6 @@ export class PeerChecks {
   readonly #options: PeerChecksOptions
   readonly #admitted = new Set<number>()
   readonly #checked = new Map<number, Checked>()
-  readonly #keptRuns = new Map<number, number>()
   readonly #held = new Map<number, Held>()
   readonly #tooOld = new Set<number>()
 
@@ -108,16 +105,12 @@ export class PeerChecks {
     return false
   }
 
-  /**
-   * Called about once a second. Expires buffered messages, rechecks refused and long-absent peers, and resends their
-   * verdicts.
-   */
+  /** Called about once a second. Expires buffered messages, rechecks refused peers, and resends their verdicts. */
   tick(): void {
-    const { judge } = this.#options
     for (const [node, held] of this.#held) if (++held.ticks > MAX_HELD_TICKS) this.#held.delete(node)
     for (const [node, checked] of this.#checked) {
-      if (checked.verdict === null && !judge.isAway(node)) continue
-      if (checked.verdict?.why !== "diverged") this.#judge(node, checked.hello)
+      if (checked.verdict === null) continue
+      if (checked.verdict.why !== "diverged") this.#judge(node, checked.hello)
       this.#sendHello(node, 0)
     }
   }
@@ -136,27 +129,19 @@ export class PeerChecks {
   }
 
   #receive({ from, flags, bytes, at }: Message): void {
-    const { ages, absences, onHello } = this.#options
     const hello = parseHello(bytes.toString("utf8", at))
     if (hello === null) return
     const before = this.#checked.get(from)
     if (isPastRun(before, runOf(hello).id)) return
-    const isNewRun = before === undefined || runOf(before.hello).id !== runOf(hello).id
-    if (isNewRun) absences.excuse(from, hello.servedSeconds)
-    // --on-stale-data keep excuses only what happened before the peer's start, so it is applied once per run.
-    if (hello.isKept && this.#keptRuns.get(from) !== runOf(hello).id) {
-      this.#keptRuns.set(from, runOf(hello).id)
-      ages.forget(from)
-      absences.forget(from)
-    }
-    const verdict = this.#judge(from, { ...hello, isKept: false })
+    const verdict = this.#judge(from, hello)
     if ((flags & WANTS_REPLY) !== 0 || verdict?.why !== before?.verdict?.why) this.#sendHello(from, 0)
-    onHello(hello, verdict)
+    this.#options.onHello(hello, verdict)
   }
 
   #judge(node: number, hello: Hello): Verdict | null {
     const verdict = this.#options.judge.judge(hello)
     this.#checked.set(node, { hello, verdict })
+    if (verdict === null && hello.isKept) this.#options.judge.keep(node, hello)
     if (verdict === null) this.#admit(node, runOf(hello).id)
     else this.#close(node)
     return verdict

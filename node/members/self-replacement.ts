@@ -1,12 +1,11 @@
-// Self-replacement: a node with stale data replaces itself under a new host id, as a node with an empty disk would.
-// Repair is not enough, because a stale disk has forgotten votes, Paxos promises and writes, or holds rows whose
-// tombstones have been purged.
+// Self-replacement (--on-stale-data replace): a node with stale data replaces itself under a new host id, as a node with
+// an empty disk would. Repair is not enough, because a stale disk has forgotten votes, Paxos promises and writes.
 //
 // 1. `supersede` writes a note that names the old host id, and the current start is aborted.
 // 2. The next start moves the node's files to `superseded-HOST-ID`, the identity file last, and joins with `replace`.
+// 3. Once it has joined, the note is removed, so that the command takes effect only once.
 //
-// After a crash at any point, the next start resumes step 2. Nothing is deleted.
-import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+// After a crash at any point, the next start resumes. No data is deleted.
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
@@ -40,23 +39,12 @@ export class SupersededError extends Error {
   override readonly name = "SupersededError"
 }
 
-/** Returns why the other nodes cannot rebuild this node, or null if they can. */
-export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], self: number): string | null {
-  if (voters.includes(self) && voters.length < 3) return "the others have no majority without it"
-  const isAlone = (name: string): boolean =>
-    snapshot.ranges(name).some(({ placement: { read } }) => read.length === 1 && read[0] === self)
-  const unreplicated = snapshot.schemaDescriptor.keyspaces.find(
-    ({ name, tables }) => tables.length > 0 && isAlone(name),
-  )
-  return unreplicated === undefined ? null : `it is the only replica of a part of keyspace ${unreplicated.name}`
-}
-
 /** Step 1: writes the note, and rejects with SupersededError once it is durable. */
-export async function supersede(disk: Disk, directory: string, note: Note, reason: string): Promise<never> {
+export async function supersede(disk: Disk, directory: string, note: Note): Promise<never> {
   await writeStateFile(disk, directory, NOTE, note)
   const aside = asideOf(directory, note)
   throw new SupersededError(
-    `${reason}. The node streams its data from the others. Its old files are kept in ${aside}, which may be removed afterwards`,
+    `The data directory is stale, and the node streams its data from the others. Its old files are kept in ${aside}`,
   )
 }
 
@@ -82,6 +70,13 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig, log: Lo
   if (disk.exists(`${directory}/metadata`)) return config
   const placed = withRecordedPlacement(config, formerMembership(disk, asideOf(directory, note)), log)
   return { ...placed, begin: false, replace: note.hostId, seeds: note.seeds, isSuperseded: true }
+}
+
+/** Step 3. REQUIRES: the node's membership is durable. */
+export async function endReplacement(disk: Disk, directory: string): Promise<void> {
+  if (!disk.exists(`${directory}/${NOTE}`)) return
+  disk.remove(`${directory}/${NOTE}`)
+  await syncDirectory(disk, directory)
 }
 
 /** Returns null if the files have been removed or are damaged, which must not prevent the replacement. */

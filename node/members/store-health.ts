@@ -1,6 +1,5 @@
 // Tracks whether this node can store writes. A replica that cannot, because its disk is full or its commit log has
-// failed, still serves reads and sends heartbeats, but its peers count it as absent, because it is missing writes
-// (absences.ts).
+// failed, still serves reads and sends heartbeats, but tells its peers that it is missing writes.
 //
 // The store reports only the first of a series of rejected writes. The series is over when the commit log has grown
 // again. An idle node detects that by attempting a write that changes nothing.

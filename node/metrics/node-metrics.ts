@@ -178,7 +178,7 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
     {
       name: "belvedere_endpoint_absent_seconds",
       type: "gauge",
-      help: "How long the peer has been down or unable to store writes since it was last repaired.",
+      help: "How long this node has seen the peer as down, or 0 if it is up.",
       samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
     },
     {

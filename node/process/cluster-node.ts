@@ -31,7 +31,7 @@ import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
 /**
- * The parts of the node from one start to the next stop. A node that replaces itself because its data is stale
+ * The parts of the node from one start to the next stop. A node that is told to replace its stale data
  * (members/self-replacement.ts) starts twice in one process.
  */
 interface Running {
@@ -41,7 +41,7 @@ interface Running {
 }
 
 export class ClusterNode {
-  #config: NodeConfig
+  readonly #config: NodeConfig
   readonly #log: Log
   readonly #faults: FaultSwitch | null
   #running: Running | null = null
@@ -73,7 +73,6 @@ export class ClusterNode {
     const ports: NodePorts = {
       ...realPorts(this.#config, this.#faults, this.#log),
       ...(await recordingPorts(this.#config, this.#faults, this.#log)),
-      restart: () => this.#restartLater(),
     }
     const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
     const delay = new EventLoopDelay(ports.clock)
@@ -88,19 +87,10 @@ export class ClusterNode {
   }
 
   async #restart(): Promise<void> {
-    // --on-stale-data was a decision about the directory that has just been set aside, not about the new one.
-    this.#config = { ...this.#config, onStaleData: undefined }
     const admin = this.#running?.admin
     await this.#end()
     admin?.closeAllConnections()
     if (this.#stopping === null) await this.#run()
-  }
-
-  #restartLater(): void {
-    this.#restart().catch((error: unknown) => {
-      this.#log.error(`Exception encountered during startup: ${(error as Error).message}`)
-      process.exit(1)
-    })
   }
 
   async #end(): Promise<void> {
@@ -238,7 +228,7 @@ function startAdmin(
           pendingHintBytes: pendingHintBytes(parts),
           phi: (node) => parts.heartbeats.phi(node),
           skewMs: (node) => parts.clockSkew.skewMs(node),
-          absentSeconds: (node) => parts.absences.secondsOf(node),
+          absentSeconds: (node) => parts.heartbeats.downSeconds(node),
         }),
     },
     log,

@@ -43,8 +43,7 @@ export interface NodeConfig {
   readonly replace?: string
   /**
    * The operator's choice for when the cluster rejects the data directory as stale. "replace" moves it aside and
-   * streams the data again. "keep" serves from it, even if it is an old copy or the node was down for too long. If
-   * unset, the node replaces itself only when that is safe.
+   * streams the data again. "keep" serves from it, even if it is an old copy. If unset, the node stops.
    */
   readonly onStaleData?: "replace" | "keep" | undefined
   /**

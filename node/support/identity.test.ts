@@ -23,7 +23,7 @@ test("a directory of an earlier format keeps its host id, and earlier releases c
   const after = await openIdentity(disk, directory, before.clusterName, random)
   expect(before.formatVersion).toBe(1)
   // The format version rises because earlier releases would ignore the metadata log and use an outdated schema.
-  expect(after).toEqual({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
+  expect(after).toMatchObject({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
   expect(saved()).toEqual(after)
 })
 

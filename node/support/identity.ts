@@ -35,6 +35,10 @@ export interface Identity {
   readonly hostId: string
   /** The number of starts of this node, including the current one. */
   readonly incarnation: number
+  /** Whether the latest start lacked --on-stale-data replace. Earlier releases do not record it. */
+  readonly isWithoutReplace?: boolean
+  /** Whether the start before it is known to have lacked the option. Only then does the option apply. */
+  readonly followsStartWithoutReplace?: boolean
 }
 
 /** The directory holds data of another cluster or of a newer release. */
@@ -42,16 +46,13 @@ export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError"
 }
 
-/**
- * Reads or creates the identity, and durably counts this start. `mayBeCopy` is true under --on-stale-data keep (see
- * FORGOTTEN_STARTS). REQUIRES: the directory is locked.
- */
+/** Reads or creates the identity, and durably counts this start. REQUIRES: the directory is locked. */
 export async function openIdentity(
   disk: Disk,
   directory: string,
   clusterName: string,
   random: Random,
-  mayBeCopy = false,
+  onStaleData?: "replace" | "keep",
 ): Promise<Identity> {
   const saved = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
   if (saved !== null) {
@@ -70,7 +71,9 @@ export async function openIdentity(
     formatVersion: Math.max(saved?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
     clusterName,
     hostId: saved?.hostId ?? random.uuid(),
-    incarnation: (saved?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
+    incarnation: (saved?.incarnation ?? 0) + (onStaleData === "keep" ? FORGOTTEN_STARTS : 1),
+    isWithoutReplace: onStaleData !== "replace",
+    followsStartWithoutReplace: saved?.isWithoutReplace === true,
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity

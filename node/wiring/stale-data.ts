@@ -1,13 +1,16 @@
 // Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
-// later time. A refused node is fenced: it serves neither clients nor peers. If that is safe, it then replaces itself:
-// it moves its files aside and streams its data again under a new host id (members/self-replacement.ts).
+// later time. A refused node is fenced: it serves neither clients nor peers.
+//
+// INVARIANT: only --on-stale-data replace moves files aside (members/self-replacement.ts), only before the node has
+// served, and only if the previous start lacked the option. An option that was left in a service file, or a verdict
+// that arrives later, therefore discards nothing.
 import { confirmDialect, reviewDialect } from "./review-dialect.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { BOOTSTRAP_ABORTED, LEFT, type Rejection } from "../members/admission.ts"
 import { askWhetherMember } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
-import { SupersededError, supersede } from "../members/self-replacement.ts"
+import { supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
@@ -17,9 +20,9 @@ const TICK_MS = 1000
  * down. They may have dropped their links to this node on purpose.
  */
 const ASK_EVERY_MS = 3000
-/** How long a start waits for the other nodes that a replacement needs. */
-const OTHERS_WAIT_MS = 30_000
-const POLL_MS = 100
+const REPLACE_IGNORED =
+  "--on-stale-data replace was ignored, because it applies only during startup and after a start without it. Start " +
+  "the node once without the option first"
 
 /** Opens and closes the client port. */
 export interface Clients {
@@ -75,23 +78,16 @@ export class StaleDataWatch {
   }
 
   /** Called during startup. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
-  async untilAdmitted(): Promise<void> {
-    const {
-      admission,
-      ports: { clock },
-      log,
-    } = this.#parts
-    const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
+  async checkAdmitted(): Promise<void> {
+    const { admission, config, identity, ports } = this.#parts
     this.#checkOwnMetadata()
-    if (admission.rejection?.remedy === "wait")
-      log.info("The data directory is stale: waiting for all other nodes to be up")
-    while (admission.rejection?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS)
     const { rejection } = admission
     if (rejection === null) return
     // An aborted bootstrap must not restart by itself, regardless of --on-stale-data.
-    const isAborted = rejection.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
-    if (rejection.remedy === "replace" && !isAborted) await this.#supersede(rejection)
-    throw new JoinRefusedError(rejection.why === "left" ? this.leftReason : rejection.reason)
+    if (rejection.why === "left" && this.leftReason === BOOTSTRAP_ABORTED) throw new JoinRefusedError(this.leftReason)
+    if (rejection.why !== "dialect" && config.onStaleData === "replace" && identity.followsStartWithoutReplace)
+      await supersede(ports.disk, config.dataDirectory, { hostId: identity.hostId, seeds: [...othersOf(this.#parts)] })
+    throw new JoinRefusedError(this.#explain(rejection))
   }
 
   /** Called when startup is complete. From then on this class reacts to verdicts by itself. */
@@ -102,9 +98,8 @@ export class StaleDataWatch {
 
   /** A running node that is declared lost may learn that from the metadata log before its peers drop their links. */
   #checkOwnMetadata(): void {
-    const { admission, metadata, self, diskAge } = this.#parts
-    if (metadata.current().nodes.get(self)?.lost === undefined) return
-    admission.addReport({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
+    const { admission, metadata, self } = this.#parts
+    if (metadata.current().nodes.get(self)?.lost !== undefined) admission.addReport("this node", "left")
   }
 
   /** Whether the node was decommissioned during this run. It has then closed its ports already, and does not rejoin. */
@@ -127,15 +122,10 @@ export class StaleDataWatch {
       if (rejection === null) await this.#resume()
       else await this.#refuse(rejection)
     } catch (error) {
-      if (error instanceof SupersededError) {
-        parts.log.warn(error.message)
-        return parts.ports.restart?.()
-      }
-      // The disk may still be full, so the next tick tries again. Only a bug that may have corrupted shared state must
-      // end the process.
+      // The next tick tries again. Only a bug that may have corrupted shared state must end the process.
       if (kindOfError(error) === "sharedState") throw error
-      const what = rejection === null ? "resume service yet" : "replace itself yet. Free some space if its disk is full"
-      if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)
+      if (!this.#hasFailed)
+        parts.log.warn(`The node cannot ${rejection === null ? "resume" : "stop"} service yet: ${String(error)}`)
       this.#hasFailed = true
     }
     this.#isActing = false
@@ -145,12 +135,11 @@ export class StaleDataWatch {
   async #refuse(rejection: Rejection): Promise<void> {
     const parts = this.#parts
     if (rejection.reason !== this.#reason)
-      parts.log.error(`Stopping service to clients and to other nodes. ${rejection.reason}`)
+      parts.log.error(`Stopping service to clients and to other nodes. ${this.#explain(rejection)}`)
     this.#reason = rejection.reason
     parts.isReady = false
     this.#mustReopen ||= parts.isBinaryOpen
     await this.#clients.close()
-    if (rejection.remedy === "replace") await this.#supersede(rejection)
   }
 
   async #resume(): Promise<void> {
@@ -163,13 +152,8 @@ export class StaleDataWatch {
     parts.isReady = true
   }
 
-  #supersede({ reason }: Rejection): Promise<never> {
-    const {
-      ports: { disk },
-      config,
-      identity: { hostId },
-    } = this.#parts
-    return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
+  #explain({ why, reason }: Rejection): string {
+    return why !== "dialect" && this.#parts.config.onStaleData === "replace" ? `${reason}. ${REPLACE_IGNORED}` : reason
   }
 
   async #ask(target: string): Promise<void> {

@@ -7,6 +7,9 @@ import { confirmDialect } from "./review-dialect.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
 import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
+import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
+import { allViews } from "../../coordinator/views/state/view-state.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import { schemaEvents, topologyEvents } from "../members/events.ts"
 import { serveJoinRequests, askToJoin } from "../members/join.ts"
 import { JoinRefusedError, describeSelf } from "../members/membership.ts"
@@ -30,6 +33,8 @@ export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 /** Resolves once clients are served. */
 export async function startNode(parts: NodeParts): Promise<void> {
   const { ports, log, metadata, router, heartbeats, views, hints, coordinator, mover, scrubber } = parts
+  // The disk may have been rolled back, and may hold view rows whose base rows are in no copy.
+  if (parts.config.onStaleData === "keep") await suspectViews(parts)
   metadata.subscribe((snapshot, before) => snapshotChanged(parts, snapshot, before))
   setPeers(parts, metadata.current())
   const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
@@ -40,7 +45,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   // up respond immediately. A node with a new dialect waits longer, so that several such nodes do not elect a leader.
   const waitMs = parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
   await Promise.race([asking, ports.clock.sleep(waitMs)])
-  if (parts.admission.rejection?.remedy !== "wait") await watch.untilAdmitted()
+  await watch.checkAdmitted()
   router.start()
   metadata.start()
   serveJoinRequests(parts)
@@ -62,7 +67,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   )
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
   await asked
-  await watch.untilAdmitted()
+  await watch.checkAdmitted()
   await confirmDialect(parts)
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts, watch)
@@ -73,7 +78,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
       log.error(`The key for paging states was not created: ${String(error)}`),
     )
   }
-  await watch.untilAdmitted()
+  await watch.checkAdmitted()
   await openBinary(parts)
   parts.isReady = true
   watch.serving()
@@ -132,6 +137,12 @@ export async function closeBinary(parts: NodeParts): Promise<void> {
   await parts.ports.listener.stop()
 }
 
+/** Has every view compared with its table, as soon as all replicas are up. */
+async function suspectViews({ metadata, views }: NodeParts): Promise<void> {
+  const maintained = allViews(metadata.current()).filter(isImmediate)
+  await Promise.all(maintained.map(({ id }) => views.dirty.suspect(id, ALL_BUCKETS)))
+}
+
 export function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1" || address === "localhost"
 }
@@ -141,7 +152,7 @@ async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, 
   const isJoining = (): boolean =>
     metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for this node's ranges to be streamed")
-  while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
+  while (isJoining()) await clock.sleep(20).then(() => watch.checkAdmitted())
   if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
 }
 

@@ -1,11 +1,9 @@
 // Wires a node's message router, membership, and metadata service, which holds the schema and topology and replicates
 // them with Raft.
 import { dialectNamed } from "../../data/dialect.ts"
-import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import { truncateThenPersist } from "../../coordinator/cluster/schema-follower.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
-import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
 import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
 import { MessageRouter } from "../../coordinator/requests/messages.ts"
 import { WaitingRequests } from "../../coordinator/requests/waiting-requests.ts"
@@ -83,10 +81,7 @@ export function wireCluster(
     peerChanged,
     storesAgain: (node) => wired().purgeGuard?.nodeUp(node),
     hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
-    isRepairedSince: (seconds) =>
-      scheduledTables(metadata.current()).every(
-        ({ id }) => wired().repairRecords.repairedBefore(id) + CLOCK_ERROR_SECONDS >= seconds,
-      ),
+    rolledBack: (node) => wired().purgeGuard?.nodeUp(node),
   })
   return { ...members, self, router, metadata, truncationBarrier, waiting }
 }

@@ -8,9 +8,7 @@ import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts
 import type { MessageRouter } from "../../coordinator/requests/messages.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
 import type { Log } from "../support/log.ts"
-import { Absences } from "../members/absences.ts"
 import { Admission } from "../members/admission.ts"
-import { Attendance } from "../members/attendance.ts"
 import { ClockSkew } from "../members/clock-skew.ts"
 import { DiskAge } from "../members/disk-age.ts"
 import { Heartbeats } from "../members/heartbeats.ts"
@@ -20,6 +18,7 @@ import { askWhetherMember } from "../members/member-request.ts"
 import { PeerAges } from "../members/peer-ages.ts"
 import { PeerChecks } from "../members/peer-checks.ts"
 import { PeerJudge, endpointOf } from "../members/peer-judge.ts"
+import { StaleAtUpgrade } from "../members/stale-at-upgrade.ts"
 import { StoreHealth } from "../members/store-health.ts"
 import { endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
@@ -32,8 +31,6 @@ import { formatEndpoint } from "../../runtime/endpoint.ts"
  * After startup, a node purges no tombstones until it has compared its clock with a peer's, or this time has passed.
  */
 const UNCHECKED_CLOCK_MS = 3_600_000
-/** --on-stale-data applies to the disk as it was at startup, so it expires after this time. */
-const ON_STALE_DATA_EXPIRY_MS = 600_000
 
 export interface MemberDeps {
   readonly self: number
@@ -49,15 +46,14 @@ export interface MemberDeps {
   /** Called when a peer that was rejecting writes can store them again. */
   storesAgain(node: number): void
   hasWork(): boolean
-  isRepairedSince(seconds: number): boolean
+  /** Called when a peer is admitted although its disk is an old copy (--on-stale-data keep). */
+  rolledBack(node: number): void
 }
 
 export interface MemberParts {
   readonly heartbeats: Heartbeats
   readonly diskAge: DiskAge
   readonly peerAges: PeerAges
-  readonly absences: Absences
-  readonly attendance: Attendance
   readonly storeHealth: StoreHealth
   readonly peerJudge: PeerJudge
   readonly peerChecks: PeerChecks
@@ -78,19 +74,19 @@ export interface MemberParts {
   purgeLagSeconds(): number
 }
 
-type PresenceParts = Pick<MemberParts, "diskAge" | "peerAges" | "absences" | "storeHealth" | "attendance" | "isPresent">
-type AdmissionParts = Pick<MemberParts, "ownHello" | "peerJudge" | "admission" | "peerChecks">
+type AdmissionParts = Pick<MemberParts, "diskAge" | "peerAges" | "ownHello" | "peerJudge" | "admission" | "peerChecks">
 
 export function wireMembers(deps: MemberDeps): MemberParts {
   const { self, log, router, metadata } = deps
   const { clock } = deps.ports
   const peers = (): number[] => [...metadata.current().nodes.keys()].filter((node) => node !== self)
   const wired = (): MemberParts => parts
-  const presence = wirePresence(deps, wired)
-  const { diskAge, peerAges, storeHealth } = presence
+  const storeHealth = new StoreHealth()
+  const isPresent = (node: number): boolean =>
+    node === self ? storeHealth.canStore : heartbeats.isAlive(node) && heartbeats.canStore(node)
   const startedMs = clock.monotonicMs()
-  const admitting = wireAdmission(deps, presence, startedMs, wired)
-  const { peerChecks } = admitting
+  const admitting = wireAdmission(deps, wired)
+  const { diskAge, peerAges, peerChecks } = admitting
   const clockSkew = new ClockSkew({ router, clock, log, endpointOf: (node) => endpointOfNode(metadata, node) })
   const changed = (node: number, isUp: boolean): void => {
     metadata.peerChanged(node, isUp)
@@ -119,68 +115,45 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     const seconds = -minOf(skews, 0) / 1000
     return seconds > CLOCK_ERROR_SECONDS ? Math.ceil(seconds) : 0
   }
-  const parts: MemberParts = { ...presence, ...admitting, heartbeats, clockSkew, featureLevelOf, purgeLagSeconds }
+  const parts: MemberParts = {
+    ...admitting,
+    storeHealth,
+    isPresent,
+    heartbeats,
+    clockSkew,
+    featureLevelOf,
+    purgeLagSeconds,
+  }
   guardAgainstDowngrade(deps)
   return parts
-}
-
-/** Wires the records of how long this node and its peers have been up and able to store writes. */
-function wirePresence(deps: MemberDeps, wired: () => MemberParts): PresenceParts {
-  const { self, config, router, metadata } = deps
-  const { clock, disk, random } = deps.ports
-  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
-  const snapshot = (): Snapshot => metadata.current()
-  const isAlive = (node: number): boolean => wired().heartbeats.isAlive(node)
-  const isPresent = (node: number): boolean =>
-    node === self ? storeHealth.canStore : isAlive(node) && wired().heartbeats.canStore(node)
-  const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
-  const peerAges = new PeerAges(file("peer-ages"))
-  const absences = new Absences(file("absences"))
-  const storeHealth = new StoreHealth()
-  const attendance = new Attendance({
-    clock,
-    absences,
-    snapshot,
-    isPresent,
-    isRepairedSince: deps.isRepairedSince,
-    isInService: () => metadata.leader !== 0 && !router.isFenced && storeHealth.canStore,
-  })
-  return { diskAge, peerAges, absences, storeHealth, attendance, isPresent }
 }
 
 /**
  * Wires the handshake (an exchange of hellos, members/hello.ts) in which this node and a peer decide whether to accept
  * each other's data.
  */
-function wireAdmission(
-  deps: MemberDeps,
-  presence: PresenceParts,
-  startedMs: number,
-  wired: () => MemberParts,
-): AdmissionParts {
-  const { self, config, log, router, metadata } = deps
-  const { clock } = deps.ports
-  const { diskAge, peerAges, absences, attendance, isPresent } = presence
-  const onStaleData = (): NodeConfig["onStaleData"] =>
-    clock.monotonicMs() - startedMs < ON_STALE_DATA_EXPIRY_MS ? config.onStaleData : undefined
+function wireAdmission(deps: MemberDeps, wired: () => MemberParts): AdmissionParts {
+  const { config, log, router, metadata, rolledBack } = deps
+  const { clock, disk, random } = deps.ports
+  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
+  const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
+  const peerAges = new PeerAges(file("peer-ages"))
+  const staleAtUpgrade = new StaleAtUpgrade(file("absences"))
   const ownHello = (): Hello => ({
     hostId: deps.identity.hostId,
     endpoint: formatEndpoint(config.broadcastAddress, config.listenPort),
     runs: diskAge.runs,
     history: metadata.history(),
     hasLeader: metadata.leader !== 0,
-    servedSeconds: attendance.servedSeconds,
+    servedSeconds: 0,
     voters: metadata.voters.length,
-    isKept: onStaleData() === "keep",
+    isKept: config.onStaleData === "keep",
   })
-  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
+  const peerJudge = new PeerJudge({ metadata, ages: peerAges, staleAtUpgrade, log, rolledBack })
   const admission = new Admission({
-    self,
     hostId: deps.identity.hostId,
     run: diskAge.run.id,
     metadata,
-    clock,
-    onStaleData,
     isAlive: (node) => wired().heartbeats.isAlive(node),
   })
   // Create this before the heartbeats, so that the hello is the first message on a new link.
@@ -189,7 +162,6 @@ function wireAdmission(
     metadata,
     judge: peerJudge,
     ages: peerAges,
-    absences,
     ownHello,
     onHello: (hello, own) => admission.onHello(hello, own),
     refused: (node) => wired().heartbeats.updateLiveness(node),
@@ -199,7 +171,7 @@ function wireAdmission(
       if (peer !== null) void askWhetherMember({ ...deps, ...wired() }, formatEndpoint(peer.address, peer.port))
     },
   })
-  return { ownHello, peerJudge, admission, peerChecks }
+  return { diskAge, peerAges, ownHello, peerJudge, admission, peerChecks }
 }
 
 function endpointOfNode(metadata: MetadataService, node: number): string | null {

@@ -23,7 +23,7 @@ import { EXIT_CODE, FailurePolicy } from "./failure-policy.ts"
 import { findMembership } from "../members/find-cluster.ts"
 import { clusterNameFor, openIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
-import { putSupersededAside } from "../members/self-replacement.ts"
+import { endReplacement, putSupersededAside } from "../members/self-replacement.ts"
 import { type Membership, openMembership } from "../members/membership.ts"
 import { withRecordedPlacement } from "../members/recorded-placement.ts"
 import type { NodePorts } from "../ports.ts"
@@ -71,13 +71,7 @@ export async function wireNode(
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
-  const identity = await openIdentity(
-    disk,
-    given.dataDirectory,
-    given.clusterName,
-    random,
-    given.onStaleData === "keep",
-  )
+  const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, random, given.onStaleData)
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)
   const dialect = dialectNamed(config.dialect)
@@ -88,6 +82,7 @@ export async function wireNode(
   const network = await ports.openNetwork(identity, member, dialectAgreement)
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
   if (saved === null) await dialectAgreement.confirm()
+  await endReplacement(disk, config.dataDirectory)
   const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }
   return wireParts({ ...base, dialectAgreement, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
 }
@@ -117,7 +112,6 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
-    cluster.attendance.tick(seconds)
     cluster.clockSkew.report()
     void cluster.peerAges.save((node) => nodes.has(node))
     void cluster.storeHealth.tick(storage.store)

@@ -4,7 +4,6 @@
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import type { Rejection } from "../../node/members/admission.ts"
-import { SupersededError } from "../../node/members/self-replacement.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import type { NodePorts } from "../../node/ports.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -254,13 +253,8 @@ export class Fleet {
     clock.skewMicros = machine.clockErrorMs * 1000
     // Kill the process in a separate event, so that the caller does not continue inside a dead process.
     const end = (): void => void clock.after(0, () => this.kill(machine))
-    const restart = (): void => {
-      machine.startError = new SupersededError("the node replaces itself")
-      end()
-    }
     return {
       ...ports,
-      restart,
       exit: end,
       openNetwork: (identity, member, dialect) => {
         machine.hostId = identity.hostId

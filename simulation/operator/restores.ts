@@ -68,6 +68,7 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
   for (const [machine, copy] of copies) {
     restoreDisk(operator, machine, copy)
     supervisor.restored.add(machine.hostId)
+    machine.options = { ...machine.options, onStaleData: "keep" }
   }
   const order = oneIn(random, 2) ? [...copies.keys()] : shuffled(random, [...copies.keys()])
   const first = order.splice(0, pick(random, [order.length, (order.length >> 1) + 1]))

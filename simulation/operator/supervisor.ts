@@ -4,7 +4,7 @@
 //
 //   situation                                   action
 //   a machine that is on has no process         start it
-//   a node is rejected for stale data           start it with on_stale_data: keep after a full restore, else replace
+//   a node is rejected for stale data           start it with --on-stale-data: keep after a full restore, else replace
 //   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
 //   a member has no machine                     removenode
 //   half of the Raft voters are lost            forcerecovery
@@ -12,7 +12,6 @@ import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { JoinRefusedError } from "../../node/members/membership.ts"
-import { SupersededError } from "../../node/members/self-replacement.ts"
 import { forceRecovery } from "../../node/admin/force-recovery.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pick } from "./draws.ts"
@@ -126,11 +125,6 @@ export class Supervisor {
   /** Records that the operator has destroyed or given up the machine's data. */
   loseData({ hostId }: Machine): void {
     this.#noteQuorum()
-    // A node may have started to replace itself (SupersededError: it discards its stale data and streams it again)
-    // since the last `reconcile`. Count that earlier loss first.
-    for (const machine of this.#world.fleet.machines) {
-      if (machine.startError instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
-    }
     this.#countLoss(hostId, this.#minQuorum)
   }
 
@@ -153,10 +147,7 @@ export class Supervisor {
     this.#minQuorum = Infinity
   }
 
-  /**
-   * Records a lost disk in the model. A row may lose writes once `quorumSize` of its replicas are lost, so Infinity
-   * records the loss without excusing any lost write.
-   */
+  /** Records a lost disk in the model. A row may lose writes once `quorumSize` of its replicas are lost. */
   #countLoss(hostId: string, quorumSize: number): void {
     const {
       fleet: { snapshot },
@@ -194,26 +185,23 @@ export class Supervisor {
     const { fleet } = this.#world
     const error = machine.startError
     machine.startError = null
-    // A node's own decision to replace itself does not excuse lost writes: it may discard its data only if the other
-    // replicas have that data.
-    if (error instanceof SupersededError) {
-      this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#minQuorum : Infinity)
-    }
-    const refusal = fleet.rejectionOf(machine)
-    const reason =
-      error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
-    const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
-    if (typeof reason === "string" && !isWaiting) this.#handleRejection(machine)
+    const reason = error instanceof JoinRefusedError ? error.message : fleet.rejectionOf(machine)?.reason
+    if (reason !== undefined) this.#handleRejection(machine, reason)
     if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
   }
 
-  #handleRejection(machine: Machine): void {
+  #handleRejection(machine: Machine, reason: string): void {
     const world = this.#world
     const { fleet } = world
     const members = [...fleet.snapshot.nodes.values()]
     fleet.kill(machine)
     if (members.some(({ hostId, lost }) => hostId === machine.hostId && lost === undefined)) {
-      const onStaleData = this.restored.delete(machine.hostId) ? "keep" : "replace"
+      if (reason.includes("replace was ignored")) {
+        world.note(`  ${machine.name} is rejected: start it once without --on-stale-data`)
+        machine.options = { ...machine.options, onStaleData: undefined }
+        return
+      }
+      const onStaleData = this.restored.has(machine.hostId) && reason.includes("old copy") ? "keep" : "replace"
       world.note(`  ${machine.name} is rejected: start it with --on-stale-data ${onStaleData}`)
       if (onStaleData === "replace") this.loseData(machine)
       machine.options = { ...machine.options, onStaleData }

@@ -96,14 +96,14 @@ class ViewWorkload implements Extension {
     await injectFaults(this.#operator, this.#environment, this.#random)
   }
 
-  /** Follows docs/operations/recovery.md: a newer copy can have view rows whose base rows no copy has. */
+  /** A newer copy can have view rows whose base rows no copy has. Waits until the views have repaired themselves. */
   async afterRestore(): Promise<void> {
     // A view scrub reads at ALL, which needs as many nodes as the replication factor.
     await addMissingNodes(this.#operator)
     const rows = await this.#session.rows("SELECT view_name FROM system_schema.views WHERE keyspace_name = 'ks'")
     for (const { name } of [...this.#early, ...this.#late]) {
       if (!rows.some((row) => row["view_name"] === name)) continue
-      await this.#session.run([`WAIT FOR VIEW ${name} USING TIMEOUT 10m`, `REPAIR MATERIALIZED VIEW ${name}`])
+      await this.#session.run([`WAIT FOR VIEW ${name} USING TIMEOUT 10m`])
     }
   }
 
