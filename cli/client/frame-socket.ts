@@ -1,17 +1,23 @@
 // Exchanges native protocol frames over one socket. It assigns stream ids, so many requests can be in flight, and it
 // adds and removes the segments of protocol v5.
+//
+// A server that cannot read a request's stream id sends its error on stream 0, as Cassandra 3 and ScyllaDB do when they
+// reject a protocol version. Only the first request, STARTUP, uses that stream, so such an error is either its response
+// or an error of the whole connection.
 import type { Socket } from "node:net"
 import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import { FRAME_HEADER_SIZE, RESPONSE_BIT } from "../../cql/protocol/frame.ts"
+import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { SegmentDecoder, encodeSegments } from "../../cql/protocol/segment.ts"
 import { MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
+import { openResponse } from "./response.ts"
 
 /** The connection could not be opened or was lost. A request that was in flight may have been executed. */
 export class ConnectionError extends Error {}
 /** No response arrived in time. The request may still be executed. */
 export class ClientTimeoutError extends Error {}
 
-const MAX_STREAMS = 32_768
+const MAX_STREAM = 32_767
 
 interface Request extends Pick<PromiseWithResolvers<ResponseFrame>, "resolve" | "reject"> {
   readonly timer: NodeJS.Timeout
@@ -24,7 +30,7 @@ export class FrameSocket {
   readonly #frames = new MessageBuffer(responseSize, (frame) => this.#deliver(frame))
   #segments: MessageBuffer | null = null
   #output: Buffer[] = []
-  #nextStream = 0
+  #lastStream = -1
   #failure: ConnectionError | null = null
 
   constructor(socket: Socket) {
@@ -58,14 +64,14 @@ export class FrameSocket {
 
   /** Sends `frame` after writing a stream id into it. Rejects with ConnectionError or ClientTimeoutError. */
   request(frame: Buffer, timeoutMs: number): Promise<ResponseFrame> {
-    if (this.#requests.size === MAX_STREAMS) this.close("too many requests are waiting for a response")
+    if (this.#requests.size === MAX_STREAM) this.close("too many requests are waiting for a response")
     if (this.#failure !== null) return Promise.reject(this.#failure)
-    do this.#nextStream = (this.#nextStream + 1) % MAX_STREAMS
-    while (this.#requests.has(this.#nextStream))
-    frame.writeInt16BE(this.#nextStream, 2)
+    do this.#lastStream = (this.#lastStream % MAX_STREAM) + 1
+    while (this.#requests.has(this.#lastStream))
+    frame.writeInt16BE(this.#lastStream, 2)
     const { promise, resolve, reject } = Promise.withResolvers<ResponseFrame>()
     const expire = (): void => reject(new ClientTimeoutError(`no response within ${timeoutMs / 1000} s`))
-    this.#requests.set(this.#nextStream, {
+    this.#requests.set(this.#lastStream, {
       resolve,
       reject,
       timer: setTimeout(expire, Math.min(timeoutMs, 2 ** 31 - 1)),
@@ -95,17 +101,22 @@ export class FrameSocket {
 
   #deliver(frame: Buffer): void {
     const stream = frame.readInt16BE(2)
-    const request = this.#requests.get(stream)
-    if (request === undefined) return
-    this.#requests.delete(stream)
-    clearTimeout(request.timer)
-    request.resolve({
+    const response = {
       version: frame.readUInt8(0) & ~RESPONSE_BIT,
       flags: frame.readUInt8(1),
       stream,
       opcode: frame.readUInt8(4),
       body: frame.subarray(FRAME_HEADER_SIZE),
-    })
+    }
+    const request = this.#requests.get(stream)
+    if (request === undefined) {
+      // This throws the server's error, which closes the connection with its message.
+      if (stream === 0 && response.opcode === OPCODE.error) openResponse(response)
+      return
+    }
+    this.#requests.delete(stream)
+    clearTimeout(request.timer)
+    request.resolve(response)
   }
 }
 

@@ -1,9 +1,12 @@
 // The connection that the shell and `belvedere import` use, against a real node.
+import { once } from "node:events"
+import { type AddressInfo, createServer } from "node:net"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { BATCH_TYPE, Connection } from "../../cli/client/connection.ts"
 import { ConnectionError } from "../../cli/client/frame-socket.ts"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
+import { startOldServer, streamZeroError } from "../processes/old-server.ts"
 
 let cluster: TestCluster
 const open = (protocolVersion?: number, port = cluster.local.node(1).nativePort) =>
@@ -43,6 +46,30 @@ test.each([3, 4, 5])("protocol v%i carries types, large values, batches and erro
   await expect(connection.query("SELEC")).rejects.toMatchObject({ code: ERROR_CODE.syntax })
   connection.close()
   await expect(connection.query("USE ks")).rejects.toThrow(ConnectionError)
+})
+
+test.each([false, true])("v4 is used if v5 is rejected on stream 0 (the server closes: %s)", async (closes) => {
+  const { address, nativePort } = cluster.local.node(1)
+  const server = await startOldServer(address, nativePort, closes)
+  const connection = await open(undefined, server.port)
+  expect(connection.protocolVersion).toBe(4)
+  expect((await connection.query("SELECT key FROM system.local")).rows).toEqual([[Buffer.from("local")]])
+  await expect(open(5, server.port)).rejects.toThrow("Protocol version 5 is not supported")
+  connection.close()
+  server.close()
+})
+
+test("an error that belongs to no request ends the connection with its message", async () => {
+  const server = createServer((client) =>
+    client.once("data", (startup: Buffer) => {
+      const ready = Buffer.from([0x84, 0, startup[2]!, startup[3]!, 2, 0, 0, 0, 0])
+      client.once("data", () => client.write(streamZeroError("The frame is unreadable"))).write(ready)
+    }),
+  )
+  await once(server.listen(0, cluster.local.node(1).address), "listening")
+  const connection = await open(4, (server.address() as AddressInfo).port)
+  await expect(connection.query("USE ks")).rejects.toStrictEqual(new ConnectionError("The frame is unreadable"))
+  server.close()
 })
 
 test("a closed port is reported", async () => {

@@ -17,6 +17,7 @@ import { assertEqualData, load } from "../oracle/import-data.ts"
 import { killImport } from "../oracle/import-kill.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"
+import { startOldServer } from "./old-server.ts"
 
 const [FROM, TO] = [FIRST_ADDRESS, FIRST_ADDRESS.replace(/1$/, "2")]
 const LOGIN = { username: "cassandra", password: "cassandra" }
@@ -66,14 +67,15 @@ async function json(client: Client, select: string): Promise<unknown[]> {
 interface Setup extends Partial<ImportOptions> {
   readonly SourceClass?: typeof Reader
   readonly credentials?: typeof LOGIN
+  readonly sourcePort?: number
   readonly proxyPort?: number
   readonly maxRows?: number
 }
 
 /** Imports inside this process, which is cheaper than starting the command. */
 async function importHere(ks: string, setup: Setup = {}): Promise<{ code: number; out: string }> {
-  const { SourceClass = Reader, credentials = LOGIN, proxyPort = 9042, maxRows = Infinity } = setup
-  const from = new SourceClass("source", { host: FROM, port: 9042, credentials, ...TIMEOUTS }, CONSISTENCY.one)
+  const { SourceClass = Reader, credentials = LOGIN, sourcePort = 9042, proxyPort = 9042, maxRows = Infinity } = setup
+  const from = new SourceClass("source", { host: FROM, port: sourcePort, credentials, ...TIMEOUTS }, CONSISTENCY.one)
   const to = new Writer("target", { host: TO, port: proxyPort, ...TIMEOUTS }, CONSISTENCY.quorum)
   let out = ""
   const print = (line: string): void => void (out += `${line}\n`)
@@ -205,7 +207,9 @@ test("from Cassandra 3.11, options are translated, and a collection gets its row
     "UPDATE old.t USING TIMESTAMP 5 AND TTL 9000 SET v = 1, s = {1} WHERE k = 1",
     "UPDATE old.t USING TIMESTAMP 7 AND TTL 5000 SET w = 1 WHERE k = 1",
   )
-  const { code, out } = await importHere("old", { SourceClass: Cassandra3, verify: true })
+  const server = await startOldServer(FROM, 9042, false)
+  const { code, out } = await importHere("old", { SourceClass: Cassandra3, sourcePort: server.port, verify: true })
+  server.close()
   expect(out).toContain("table old.t: dropped dclocal_read_repair_chance = 0.1")
   const speculation = "SELECT speculative_retry FROM system_schema.tables WHERE keyspace_name = 'old'"
   expect(await json(target, speculation)).toEqual([["95p"]])
