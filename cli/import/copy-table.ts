@@ -21,11 +21,18 @@ export interface Transfer {
 }
 
 const SAVE_INTERVAL_MS = 1000
+/** Earlier releases read a table with one query, and took the table for complete when Cassandra ended that query. */
+const MAX_QUERY_ROWS = 2 ** 31 - 1
 
-export async function copyTable(transfer: Transfer, pair: TablePair, file: StateFile): Promise<void> {
+export async function copyTable(
+  transfer: Transfer,
+  pair: TablePair,
+  file: StateFile,
+  mayMerge: boolean,
+): Promise<void> {
   const { source, target, report, limiter, maxRows } = transfer
   const { name, statics, regulars, hasCounters } = pair.source
-  let state = await startingState(target, pair, file)
+  let state = await startingState(target, pair, file, mayMerge)
   if (state.isComplete || state.rows >= maxRows) return report.result(`${name}: already copied ${rowsText(state.rows)}`)
   if (state.rows > 0) report.result(`${name}: resuming after ${rowsText(state.rows)}`)
   const untimed = [...statics, ...regulars].filter(({ timesAt }) => timesAt < 0 && !hasCounters)
@@ -40,18 +47,19 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
   let untimedRows = 0
   let borrowedTtlRows = 0
   const pages = scan(source, pair.source, {
-    pagingState: state.position === null ? null : Buffer.from(state.position, "base64"),
+    afterKey: state.lastKey?.map((value) => Buffer.from(value, "base64")),
+    pagingState: state.position === null ? undefined : Buffer.from(state.position, "base64"),
     maxRows: maxRows - state.rows,
     rowsPerSecond: limiter.rowsPerSecond,
   })
   try {
-    for await (const { rows, count, pagingState, fraction } of pages) {
+    for await (const { rows, count, lastKey, fraction } of pages) {
       await limiter.take(count)
       await forEachConcurrently(rows, (row) => writer.write(row))
       for (const { cells } of rows) if (cells.every(({ timestamp }) => timestamp === null)) untimedRows++
       if (untimed.length > 0) borrowedTtlRows += rows.filter(borrowsTtl).length
-      const position = pagingState?.toString("base64") ?? null
-      state = { ...state, position, rows: state.rows + count, isComplete: position === null }
+      const key = lastKey.map((value) => value.toString("base64"))
+      state = { ...state, lastKey: key, position: null, rows: state.rows + count }
       const nowMs = performance.now()
       if (nowMs - savedMs >= SAVE_INTERVAL_MS) {
         file.save(name, state)
@@ -60,6 +68,7 @@ export async function copyTable(transfer: Transfer, pair: TablePair, file: State
       const rate = Math.round((1000 * (state.rows - startRows)) / (nowMs - startMs))
       report.progress(`${name}: ${rowsText(state.rows)}, ${rowsText(rate)}/s`, fraction)
     }
+    if (state.rows < maxRows) state = { ...state, position: null, isComplete: true }
   } finally {
     file.save(name, state)
     if (untimedRows > 0 && !hasCounters) report.note(untimedRowsNote(pair.source, untimedRows))
@@ -87,9 +96,14 @@ function borrowedTtlNote(table: string, count: number): string {
   )
 }
 
-async function startingState(target: Reader, pair: TablePair, file: StateFile): Promise<TableState> {
+async function startingState(target: Reader, pair: TablePair, file: StateFile, mayMerge: boolean): Promise<TableState> {
   const saved = file.table(pair.source.name)
+  const start = { identity: pair.identity, position: null, rows: 0, isComplete: false }
   // An empty table has lost the rows that the state counts, for example to TRUNCATE.
-  if (saved?.identity === pair.identity && (await hasRows(target, pair.target))) return saved
-  return { identity: pair.identity, position: null, rows: 0, isComplete: false }
+  if (saved?.identity !== pair.identity || !(await hasRows(target, pair.target))) return start
+  if (!saved.isComplete || saved.rows !== MAX_QUERY_ROWS || saved.lastKey !== undefined) return saved
+  if (mayMerge) return start
+  throw new Error(
+    `an earlier release stopped after ${rowsText(saved.rows)} and recorded no position. Use --merge to copy the table again`,
+  )
 }

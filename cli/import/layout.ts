@@ -13,6 +13,7 @@ export interface LayoutColumn {
   readonly type: CqlType
   /** True for a collection or UDT that is not frozen. Each of its elements has a write time and a TTL. */
   readonly isMultiCell: boolean
+  readonly isDescending: boolean
   /** The index of the value in a result row. */
   readonly at: number
   /** The index of the write time, which the TTL follows, or -1 if the server does not expose them. */
@@ -44,7 +45,7 @@ export async function readLayout(reader: Reader, table: Table): Promise<Layout> 
   const token = `token(${selectors.slice(0, partitionKeyLength).join(", ")})`
   const types = (await reader.prepare(selectOf([...selectors, token]))).columns.map(({ type }) => type)
   const columns: LayoutColumn[] = []
-  for (const [at, { column_name: name, kind, type: typeText }] of table.columns.entries()) {
+  for (const [at, { column_name: name, kind, type: typeText, clustering_order: order }] of table.columns.entries()) {
     const type = types[at] as CqlType
     const hasParts = ["list", "set", "map", "udt"].includes(type.kind)
     const isMultiCell = hasParts && !typeText.startsWith("frozen<")
@@ -55,7 +56,8 @@ export async function readLayout(reader: Reader, table: Table): Promise<Layout> 
       const probe = await reader.prepare(selectOf(times)).catch(nullIfRejected)
       hasTimes = probe !== null && (probe.columns[0]?.type.kind === "list") === isMultiCell
     }
-    columns.push({ name, kind, type, isMultiCell, at, timesAt: hasTimes ? selectors.length : -1 })
+    const isDescending = /desc/i.test(order)
+    columns.push({ name, kind, type, isMultiCell, isDescending, at, timesAt: hasTimes ? selectors.length : -1 })
     if (hasTimes) for (const selector of times) selectors.push(selector)
   }
   const tokenType = types.at(-1)

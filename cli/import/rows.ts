@@ -29,6 +29,11 @@ export interface CellRow {
   readonly readAtSeconds: number
 }
 
+/** Returns the primary key of a result row, without the clustering columns that the row lacks. */
+export function keyOf(layout: Layout, row: Row): Buffer[] {
+  return row.slice(0, layout.keys.length).filter((value) => value !== null)
+}
+
 /** Returns null if no static column has a value. */
 export function staticRow(layout: Layout, row: Row, readAtSeconds: number): CellRow | null {
   const cells = layout.statics.flatMap((column) => cellsOf(column, row))
@@ -38,7 +43,7 @@ export function staticRow(layout: Layout, row: Row, readAtSeconds: number): Cell
 
 /** Returns null if the result row stands for a partition that has only static values. */
 export function regularRow(layout: Layout, row: Row, readAtSeconds: number): CellRow | null {
-  const key = row.slice(0, layout.keys.length).filter((value) => value !== null)
+  const key = keyOf(layout, row)
   if (layout.statics.length > 0 && key.length === layout.partitionKeyLength) return null
   return { isStatic: false, key, cells: layout.regulars.flatMap((column) => cellsOf(column, row)), readAtSeconds }
 }

@@ -98,7 +98,7 @@ class Import {
       await this.#create(creation)
     await this.#forEachPair(keyspace, async (pair, existing) => {
       if (pair.source.hasCounters) await checkUnmasked(target, existing)
-      await copyTable(this.#transfer, pair, file)
+      await copyTable(this.#transfer, pair, file, this.#options.merge === true)
     })
     const dialect = await readDialect(target)
     await this.#addDialectFeatures(keyspace, dialect)

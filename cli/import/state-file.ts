@@ -10,7 +10,9 @@ import { takeLockFile } from "../../runtime/real/lock-file.ts"
 export interface TableState {
   /** Identifies the two tables and the scan. A position is valid only while this stays the same. */
   readonly identity: string
-  /** The source's paging state in Base64, or null at the start and at the end. */
+  /** The primary key of the last row that was copied, with each column in Base64. */
+  readonly lastKey?: readonly string[]
+  /** The source's paging state in Base64, which earlier releases saved in place of `lastKey`. Otherwise it is null. */
   readonly position: string | null
   readonly rows: number
   readonly isComplete: boolean
@@ -88,8 +90,10 @@ export class StateFile {
 function readState(path: string): State {
   try {
     const state = JSON.parse(readFileSync(path, "utf8")) as State
-    const isTable = ({ rows, position }: TableState): boolean =>
-      Number.isInteger(rows) && (position === null || typeof position === "string")
+    const isTable = ({ rows, position, lastKey = [] }: TableState): boolean =>
+      Number.isInteger(rows) &&
+      (position === null || typeof position === "string") &&
+      lastKey.every((value) => typeof value === "string")
     const hasClusters = Array.isArray(state.source) && Array.isArray(state.target)
     const hasHeader = state.version === VERSION && Number.isInteger(state.startedAtSeconds) && hasClusters
     if (hasHeader && Object.values(state.tables).every(isTable)) return state

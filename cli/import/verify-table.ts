@@ -55,7 +55,7 @@ class Verification {
   /** Resolves with the number of rows. */
   async #forEachRow(side: Side, action: (row: CellRow) => Promise<void>): Promise<number> {
     const { limiter, maxRows, report } = this.#transfer
-    const options = { pagingState: null, maxRows, rowsPerSecond: limiter.rowsPerSecond }
+    const options = { maxRows, rowsPerSecond: limiter.rowsPerSecond }
     let total = 0
     for await (const { rows, count, fraction } of scan(this.#transfer[side], this.#pair[side], options)) {
       await limiter.take(count)

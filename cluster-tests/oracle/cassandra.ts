@@ -3,15 +3,18 @@
 // The jars come from the directory named by CASSANDRA_JARS, or else `mvn` downloads org.apache.cassandra:cassandra-all
 // and its dependencies from Maven Central into node_modules/.cache. Data goes to a temporary directory. The node
 // listens on its own address, so it can run alongside a Belvedere cluster. Requires Java 17 (or 11), and Maven for the
-// first run.
+// first run. CASSANDRA_JAVA names another `java` program: Cassandra 3.11 needs Java 8, and 4.1 needs Java 11.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { once } from "node:events"
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { Connection, LoginRequiredError } from "../../cli/client/connection.ts"
 import type { DialectName } from "../../data/dialect.ts"
-import { connect } from "../../simulation/client/socket-client.ts"
 
 export const CASSANDRA_VERSION = process.env["CASSANDRA_VERSION"] ?? "5.0.6"
+export const CASSANDRA_MAJOR = Number.parseInt(CASSANDRA_VERSION)
+const JAVA = process.env["CASSANDRA_JAVA"] ?? "java"
 /** The dialect in which Belvedere is compared with that version. */
 export const ORACLE_DIALECT: DialectName = CASSANDRA_VERSION.startsWith("6.") ? "cassandra-6" : "cassandra-5"
 const CACHE = join(import.meta.dirname, "../../node_modules/.cache", `cassandra-${CASSANDRA_VERSION}`)
@@ -52,10 +55,12 @@ interface Tuning {
   readonly java: readonly string[]
   /** The main class or Java source file. Defaults to Cassandra's own daemon. */
   readonly main?: string
+  /** Defaults to Murmur3Partitioner. */
+  readonly partitioner?: string
 }
 
 const QUICK_TO_START: Tuning = {
-  settings: ["commitlog_segment_size: 8MiB"],
+  settings: [CASSANDRA_MAJOR < 5 ? "commitlog_segment_size_in_mb: 8" : "commitlog_segment_size: 8MiB"],
   java: ["-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dcassandra.unsafesystem=true"],
 }
 
@@ -99,6 +104,11 @@ export class Cassandra {
     return Cassandra.#start(address, logins, QUICK_TO_START)
   }
 
+  /** Starts a node as `start` does, with the partitioner of this class name. */
+  static startWithPartitioner(address: string, partitioner: string): Promise<Cassandra> {
+    return Cassandra.#start(address, false, { ...QUICK_TO_START, partitioner })
+  }
+
   /** Starts a node tuned for a long sequence of statements from one client. */
   static startForOneClient(address: string): Promise<Cassandra> {
     return Cassandra.#start(address, false, ONE_CLIENT)
@@ -137,7 +147,7 @@ export class Cassandra {
     writeFileSync(join(directory, "conf/logback.xml"), logging(directory))
     const output = openSync(join(directory, "out.txt"), "a")
     const process = spawn(
-      "java",
+      JAVA,
       [
         ...tuning.java,
         ...javaArguments(directory, jars),
@@ -145,6 +155,7 @@ export class Cassandra {
       ],
       { stdio: ["ignore", output, output], cwd: directory },
     )
+    await once(process, "spawn")
     const cassandra = new Cassandra(address, directory, process)
     try {
       await cassandra.#untilReady()
@@ -175,10 +186,12 @@ export class Cassandra {
   async #untilReady(): Promise<void> {
     for (const deadlineMs = performance.now() + START_TIMEOUT_MS; ;) {
       try {
-        const connection = await connect(this.address)
-        connection.end()
+        const timeouts = { connectTimeoutMs: 30_000, requestTimeoutMs: 30_000 }
+        const connection = await Connection.open({ host: this.address, port: 9042, protocolVersion: 4, ...timeouts })
+        connection.close()
         return
       } catch (error) {
+        if (error instanceof LoginRequiredError) return
         if (this.#process.exitCode !== null) throw new Error(`Cassandra exited: ${this.#log()}`, { cause: error })
         if (performance.now() > deadlineMs)
           throw new Error(`Cassandra is not responding on ${this.address}`, { cause: error })
@@ -195,10 +208,20 @@ function findJars(): string {
   const complete = join(CACHE, "complete")
   if (existsSync(complete)) return lib
   mkdirSync(CACHE, { recursive: true })
+  const dependencies = [dependency("org.apache.cassandra", "cassandra-all", CASSANDRA_VERSION)]
+  // Cassandra 3 needs Thrift to start and the Java driver for functions, but Maven does not fetch them with it.
+  if (CASSANDRA_MAJOR < 4) {
+    // The driver's own dependencies would replace Cassandra's version of Netty.
+    const alone = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
+    dependencies.push(
+      dependency("org.apache.cassandra", "cassandra-thrift", CASSANDRA_VERSION),
+      dependency("com.datastax.cassandra", "cassandra-driver-core", "3.0.1", `<classifier>shaded</classifier>${alone}`),
+    )
+  }
   writeFileSync(
     join(CACHE, "pom.xml"),
     `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion><groupId>oracle</groupId><artifactId>oracle</artifactId><version>1</version>` +
-      `<dependencies><dependency><groupId>org.apache.cassandra</groupId><artifactId>cassandra-all</artifactId><version>${CASSANDRA_VERSION}</version></dependency></dependencies></project>\n`,
+      `<dependencies>${dependencies.join("")}</dependencies></project>\n`,
   )
   console.log(`fetching Cassandra ${CASSANDRA_VERSION} with Maven`)
   execFileSync("mvn", ["-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib", "-DincludeScope=runtime"], {
@@ -207,6 +230,10 @@ function findJars(): string {
   })
   writeFileSync(complete, "")
   return lib
+}
+
+function dependency(group: string, artifact: string, version: string, more = ""): string {
+  return `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>${more}</dependency>`
 }
 
 /** Settings that enable authentication and authorisation. Caching is off, so that grants take effect immediately. */
@@ -221,42 +248,52 @@ const LOGINS = [
   "credentials_validity: 0ms",
 ]
 
+const SETTINGS_BEFORE_5 = [
+  "commitlog_sync_period_in_ms: 10000",
+  "enable_materialized_views: true",
+  "enable_user_defined_functions: true",
+  "enable_sasi_indexes: true",
+]
+const SETTINGS_SINCE_5 = [
+  "allocate_tokens_for_local_replication_factor: 3",
+  "commitlog_sync_period: 10000ms",
+  "materialized_views_enabled: true",
+  "user_defined_functions_enabled: true",
+  "sasi_indexes_enabled: true",
+  "drop_compact_storage_enabled: true",
+  "dynamic_data_masking_enabled: true",
+  "memtable: { configurations: { skiplist: { class_name: SkipListMemtable }, trie: { class_name: TrieMemtable }, default: { inherits: trie } } }",
+  "sstable: { selected_format: bti }",
+  "storage_compatibility_mode: NONE",
+]
+
 /** Returns cassandra.yaml. It enables every CQL feature, and disables whatever only slows down startup. */
 function settings(directory: string, address: string, logins: boolean, tuning: Tuning): string {
   const data = join(directory, "data")
   return `${[
     "cluster_name: oracle",
     "num_tokens: 16",
-    "allocate_tokens_for_local_replication_factor: 3",
     ...(logins ? LOGINS : ["authenticator: AllowAllAuthenticator", "authorizer: AllowAllAuthorizer"]),
     "role_manager: CassandraRoleManager",
-    "partitioner: org.apache.cassandra.dht.Murmur3Partitioner",
+    `partitioner: org.apache.cassandra.dht.${tuning.partitioner ?? "Murmur3Partitioner"}`,
     "disk_failure_policy: stop",
     "commit_failure_policy: stop",
     "commitlog_sync: periodic",
-    "commitlog_sync_period: 10000ms",
     ...tuning.settings,
     `data_file_directories: [ ${data}/data ]`,
     `commitlog_directory: ${data}/commitlog`,
     `hints_directory: ${data}/hints`,
     `saved_caches_directory: ${data}/saved_caches`,
     `cdc_raw_directory: ${data}/cdc_raw`,
-    `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${address}:7000" } ] } ]`,
+    `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${address}" } ] } ]`,
     `listen_address: ${address}`,
     `rpc_address: ${address}`,
     "storage_port: 7000",
     "native_transport_port: 9042",
     "start_native_transport: true",
     "endpoint_snitch: SimpleSnitch",
-    "materialized_views_enabled: true",
-    "user_defined_functions_enabled: true",
-    "sasi_indexes_enabled: true",
-    "drop_compact_storage_enabled: true",
-    "dynamic_data_masking_enabled: true",
     "auto_snapshot: false",
-    "memtable: { configurations: { skiplist: { class_name: SkipListMemtable }, trie: { class_name: TrieMemtable }, default: { inherits: trie } } }",
-    "sstable: { selected_format: bti }",
-    "storage_compatibility_mode: NONE",
+    ...(CASSANDRA_MAJOR < 5 ? SETTINGS_BEFORE_5 : SETTINGS_SINCE_5),
   ].join("\n")}\n`
 }
 
@@ -267,13 +304,17 @@ function logging(directory: string): string {
 function javaArguments(directory: string, jars: string): string[] {
   const agent = readdirSync(jars).find((name) => /^jamm-.*\.jar$/.test(name))
   if (agent === undefined) throw new Error(`no jamm jar in ${jars}`)
-  return [
-    "-Xss256k",
-    "-Djdk.attach.allowAttachSelf=true",
+  const modules = [
     ...EXPORTS.flatMap((name) => ["--add-exports", `${name}=ALL-UNNAMED`]),
     ...OPENS.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
     "--add-opens",
     "jdk.management/com.sun.management.internal=ALL-UNNAMED",
+  ]
+  return [
+    "-Xss256k",
+    "-Djdk.attach.allowAttachSelf=true",
+    // Java 8 has no modules.
+    ...(CASSANDRA_MAJOR < 4 ? [] : modules),
     `-Dcassandra.config=file://${directory}/conf/cassandra.yaml`,
     `-Dlogback.configurationFile=file://${directory}/conf/logback.xml`,
     `-Dcassandra.logdir=${directory}`,

@@ -52,14 +52,20 @@ const COLUMNS: readonly (readonly [name: string, type: string, ordinary: string,
   ["ve", "vector<float, 2>", "[1.5, 2.5]", "[0.0, -1.0]"],
 ]
 
-export function schemaStatements(ks: string): string[] {
+/** `major` is the source's major release of Cassandra. Vectors and storage-attached indexes are new in 5. */
+function columnsOf(major: number): typeof COLUMNS {
+  return COLUMNS.filter(([, type]) => major >= 5 || !type.startsWith("vector"))
+}
+
+function schemaStatements(ks: string, major: number): string[] {
+  const definitions = columnsOf(major).map(([name, type]) => `${name} ${type}`)
   return [
-    `CREATE KEYSPACE ${ks} WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1}`,
+    `CREATE KEYSPACE ${ks} WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}`,
     `CREATE TYPE ${ks}.zpoint (x int, y int)`,
     `CREATE TYPE ${ks}.address (street text, zip int, at frozen<zpoint>)`,
     `CREATE FUNCTION ${ks}.plus(a int, b int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a + b + "''".length() - 1;'`,
     `CREATE AGGREGATE ${ks}.total(int) SFUNC plus STYPE int INITCOND 0`,
-    `CREATE TABLE ${ks}.every (k int, c int, st text static, sl list<int> static, ${COLUMNS.map(([name, type]) => `${name} ${type}`).join(", ")},
+    `CREATE TABLE ${ks}.every (k int, c int, st text static, sl list<int> static, ${definitions.join(", ")},
       PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC) AND comment = 'it''s all' AND gc_grace_seconds = 3600`,
     `CREATE TABLE ${ks}.counts (k int, c int, n counter, o counter, s counter static, PRIMARY KEY (k, c))`,
     `CREATE TABLE ${ks}."Expiring" (a int, b text, v int, w int, PRIMARY KEY ((a, b))) WITH default_time_to_live = 50000`,
@@ -67,14 +73,18 @@ export function schemaStatements(ks: string): string[] {
     `CREATE TABLE ${ks}.sparse (k int PRIMARY KEY, v text, w int) WITH COMPACT STORAGE`,
     `CREATE TABLE ${ks}.bare (k int, c int, PRIMARY KEY (k, c)) WITH COMPACT STORAGE`,
     `CREATE INDEX by_element ON ${ks}.every (s)`,
-    `CREATE CUSTOM INDEX by_text ON ${ks}.every (a) USING 'StorageAttachedIndex' WITH OPTIONS = {'case_sensitive': 'false'}`,
+    `CREATE INDEX by_whole ON ${ks}.every (full(fz))`,
+    major < 5
+      ? `CREATE INDEX by_text ON ${ks}.every (a)`
+      : `CREATE CUSTOM INDEX by_text ON ${ks}.every (a) USING 'StorageAttachedIndex' WITH OPTIONS = {'case_sensitive': 'false'}`,
     `CREATE MATERIALIZED VIEW ${ks}.by_v AS SELECT a, b, v FROM ${ks}."Expiring"
       WHERE a IS NOT NULL AND b IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, a, b)`,
   ]
 }
 
 /** Returns writes for about `count` rows in each of `every` and `counts`. Half of them are in one partition. */
-export function rowStatements(ks: string, count: number): string[] {
+function rowStatements(ks: string, count: number, major: number): string[] {
+  const columns = columnsOf(major)
   const statements: string[] = []
   let step = 0
   const using = (): string => {
@@ -85,10 +95,10 @@ export function rowStatements(ks: string, count: number): string[] {
     const k = c % 2 === 0 ? 0 : c
     const update = (set: string): number =>
       statements.push(`UPDATE ${ks}.every ${using()} SET ${set} WHERE k = ${k} AND c = ${c}`)
-    const values = COLUMNS.map(([, , ordinary, unusual], at) => [ordinary, unusual, "null"][(c + at * (c % 4)) % 3])
-    const names = COLUMNS.map(([name]) => name).join(", ")
+    const values = columns.map(([, , ordinary, unusual], at) => [ordinary, unusual, "null"][(c + at * (c % 4)) % 3])
+    const names = columns.map(([name]) => name).join(", ")
     statements.push(`INSERT INTO ${ks}.every (k, c, ${names}) VALUES (${k}, ${c}, ${values.join(", ")}) ${using()}`)
-    const [name, , literal] = COLUMNS[c % COLUMNS.length]!
+    const [name, , literal] = columns[c % columns.length]!
     update(`${name} = ${literal}, ${name === "s" ? "i = 1" : `s = s + {${c}}`}`)
     update(`l = l + ['b', 'z'], m = m + {${c}: 0x00}, ad.zip = ${c}`)
     if (c % 3 === 0) update("l = ['first'] + l, ad.street = 'New'")
@@ -113,37 +123,51 @@ export function rowStatements(ks: string, count: number): string[] {
   ]
 }
 
-export async function load(client: Client, ks: string, count: number): Promise<void> {
-  for (const text of [...schemaStatements(ks), ...rowStatements(ks, count)]) await client.execute(text)
+export async function load(client: Client, ks: string, count: number, major = 5): Promise<void> {
+  for (const text of [...schemaStatements(ks, major), ...rowStatements(ks, count, major)]) await client.execute(text)
 }
 
-/** The columns of each table whose write times and TTLs are compared. */
-const TIMED: Readonly<Record<string, readonly string[]>> = {
-  every: ["st", "sl", ...COLUMNS.map(([name]) => name)],
-  counts: [],
-  '"Expiring"': ["v", "w"],
-  dense: ["v"],
-  sparse: ["v", "w"],
-  bare: [],
-  by_v: [],
+/** The primary key of each table, and the columns whose write times and TTLs are compared. */
+function timedColumns(major: number): Readonly<Record<string, readonly [key: string, columns: readonly string[]]>> {
+  const every = [["st", "text"], ["sl", "list<int>"], ...columnsOf(major)]
+  const timed = every.filter(([, type]) => major >= 5 || !/^(address|(frozen<)?(list|set|map))/.test(type!))
+  return {
+    every: ["k, intAsBlob(c)", timed.map(([name]) => name!)],
+    counts: ["k, c", []],
+    '"Expiring"': ["a, b", ["v", "w"]],
+    dense: ["k, a, b", ["v"]],
+    sparse: ["k", ["v", "w"]],
+    bare: ["k, c", []],
+    by_v: ["v, a, b", []],
+  }
 }
+
 /** Native values are compared as bytes, which is exact, and works for the empty values that Cassandra's JSON fails on. */
-const EVERY_VALUE = [["k", "int"], ["c", "int"], ["st", "text"], ["sl", "list<int>"], ...COLUMNS].map(
-  ([name, type], at) => `${/<|blob|address/.test(type!) ? name : `${type}AsBlob(${name})`} AS v${at}`,
-)
+function everyValue(major: number): string {
+  return [["k", "int"], ["c", "int"], ["st", "text"], ["sl", "list<int>"], ...columnsOf(major)]
+    .map(([name, type], at) => `${/<|blob|address/.test(type!) ? name : `${type}AsBlob(${name})`} AS v${at}`)
+    .join(", ")
+}
+
 const OTHER_QUERIES = [
   "SELECT JSON k, c FROM KS.every WHERE k = 0 AND s CONTAINS 3",
-  "SELECT JSON k, c FROM KS.every WHERE k = 0 AND a = 'ABC'",
+  "SELECT JSON k, c FROM KS.every WHERE k = 0 AND fz = {'a': [1, 1]}",
   "SELECT JSON KS.total(c) AS total FROM KS.every WHERE k = 0",
   "SELECT JSON table_name, column_name, kind, position, clustering_order, type FROM system_schema.columns WHERE keyspace_name = 'KS'",
   "SELECT JSON table_name, flags, comment, gc_grace_seconds, default_time_to_live, compaction, compression FROM system_schema.tables WHERE keyspace_name = 'KS'",
 ]
 
 /** Throws unless both clusters have the same data. Resolves with the number of rows and of expiring cells. */
-export async function assertEqualData(source: Client, target: Client, ks: string): Promise<[number, number]> {
+export async function assertEqualData(
+  source: Client,
+  target: Client,
+  ks: string,
+  major = 5,
+): Promise<[number, number]> {
   const read = async (client: Client, text: string): Promise<string[]> => {
     const options = { fetchSize: 1_000_000, consistency: types.consistencies.one }
-    return (await client.execute(text, [], options)).rows.map((row) => JSON.stringify(row.values()))
+    // The partitioners may order partitions differently. Every row starts with its key.
+    return (await client.execute(text, [], options)).rows.map((row) => JSON.stringify(row.values())).sort()
   }
   const compare = async (text: string): Promise<number> => {
     const [expected, found] = await Promise.all([read(source, text), read(target, text)])
@@ -153,15 +177,15 @@ export async function assertEqualData(source: Client, target: Client, ks: string
     return expected.length
   }
   let [rows, expiring] = [0, 0]
-  for (const [table, columns] of Object.entries(TIMED)) {
-    rows += await compare(`SELECT JSON ${table === "every" ? EVERY_VALUE.join(", ") : "*"} FROM ${ks}.${table}`)
+  for (const [table, [key, columns]] of Object.entries(timedColumns(major))) {
+    rows += await compare(`SELECT JSON ${table === "every" ? everyValue(major) : "*"} FROM ${ks}.${table}`)
     if (columns.length === 0) continue
     const select = (call: string): string =>
-      `SELECT ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`
+      `SELECT ${key}, ${columns.map((name, at) => `${call}(${name}) AS t${at}`).join(", ")} FROM ${ks}.${table}`
     await compare(select("writetime"))
     const startMs = performance.now()
     const [expected, found] = (await Promise.all([read(source, select("ttl")), read(target, select("ttl"))])).map(
-      (texts) => texts.flatMap((text) => (JSON.parse(text) as unknown[]).flat()),
+      (texts) => texts.flatMap((text) => (JSON.parse(text) as unknown[]).slice(-columns.length).flat()),
     ) as [(number | null)[], (number | null)[]]
     const toleranceSeconds = 2 + (performance.now() - startMs) / 1000
     deepStrictEqual(found.length, expected.length)
@@ -172,5 +196,6 @@ export async function assertEqualData(source: Client, target: Client, ks: string
     }
   }
   for (const text of OTHER_QUERIES) await compare(text.replaceAll("KS", ks))
+  await compare(`SELECT JSON k, c FROM ${ks}.every WHERE k = 0 AND a = '${major < 5 ? "abc" : "ABC"}'`)
   return [rows, expiring]
 }

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs"
 import { type AddressInfo, connect, createServer } from "node:net"
 import { join } from "node:path"
 import { Client } from "cassandra-driver"
-import { afterAll, beforeAll, expect, test, vi } from "vitest"
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest"
 import { type Prepared, ServerError } from "../../cli/client/response.ts"
 import { type ImportOptions, runImport } from "../../cli/import/run-import.ts"
 import { Reader, Writer } from "../../cli/import/session.ts"
@@ -15,6 +15,7 @@ import { takeLockFile } from "../../runtime/real/lock-file.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { assertEqualData, load } from "../oracle/import-data.ts"
 import { killImport } from "../oracle/import-kill.ts"
+import { assertCompleteScans, assertPagingStateResumes, loadScanTables } from "../oracle/import-scans.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"
 import { startOldServer } from "./old-server.ts"
@@ -160,6 +161,14 @@ test("a sample is continued, existing rows need --merge, and differences are sho
   ])
   await target.execute("ALTER TABLE d.t DROP v")
   await expect(importHere("d", { merge: true })).rejects.toThrow("differs in the column v")
+})
+
+test("a scan continues after any key, and after a paging state that runs out", { timeout: 120_000 }, async () => {
+  await loadScanTables(source)
+  const reader = new Reader("source", { host: FROM, port: 9042, credentials: LOGIN, ...TIMEOUTS }, CONSISTENCY.one)
+  onTestFinished(() => reader.close())
+  await assertPagingStateResumes(reader, ENDPOINTS, statePath("scans"))
+  await assertCompleteScans(reader)
 })
 
 test("the progress of a dropped table does not stand in for --merge", async () => {
