@@ -372,6 +372,8 @@ export interface LocalStore {
   obligationsTaken(derive: Derive): void
   /** Returns the number of deferred deletions: large deletions whose view updates are not all derived yet. */
   deferredDeletionCount?(): number
+  /** Whether the partition has a deferred deletion. */
+  isDeletionDeferred?(table: TableId, key: Uint8Array): boolean
   /**
    * Calls `visit` for each obligation in a log segment, in order, so that the caller can reload obligations that it did
    * not keep in memory. `bytes` is a copy, which `visit` may keep. Rejects if the segment cannot be read. REQUIRES: the

@@ -298,6 +298,10 @@ export class Store implements LocalStore {
     this.#files.recycle()
   }
 
+  isDeletionDeferred(table: TableId, key: Uint8Array): boolean {
+    return this.#state.tables.get(table)?.deferred.all.some((deletion) => deletion.key.equals(key)) ?? false
+  }
+
   deferredDeletionCount(): number {
     return this.#writes.largeDeletions.size
   }

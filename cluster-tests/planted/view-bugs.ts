@@ -83,7 +83,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   {
     name: "dropped-under-overload",
     file: "coordinator/views/outbox/outbox.ts",
-    right: "this.#overflow.spill(position.segment)",
+    right: "this.overflow.spill(position.segment, record)",
     wrong: "return",
     test: ["coordinator/views/outbox/overflow.test.ts"],
   },

@@ -258,6 +258,9 @@ export class TimedStore implements LocalStore {
   obligationsTaken(derive: Derive): void {
     this.#store.obligationsTaken(derive)
   }
+  isDeletionDeferred(table: TableId, key: Uint8Array): boolean {
+    return this.#store.isDeletionDeferred?.(table, key) ?? false
+  }
   deferredDeletionCount(): number {
     return this.#store.deferredDeletionCount?.() ?? 0
   }

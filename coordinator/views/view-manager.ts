@@ -34,6 +34,7 @@ import type { JobProgress } from "./state/job-throttle.ts"
 import { KnownGaps } from "./scrub/known-gaps.ts"
 import { BackfillSender } from "./backfill/backfill-sender.ts"
 import { SynchronousViews } from "./outbox/synchronous-views.ts"
+import { ViewQuorums } from "./outbox/view-quorums.ts"
 
 export interface ViewManagerOptions {
   readonly self: number
@@ -109,7 +110,8 @@ export class ViewManager {
     this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
     this.gaps = new KnownGaps(store, this.dirty)
-    const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, rateLimiter: options.rateLimiter }
+    const quorums = new ViewQuorums(new ClusterView(self, metadata, liveness))
+    const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, rateLimiter: options.rateLimiter, quorums }
     this.#outbox = new Outbox({
       self,
       backlog,
@@ -145,8 +147,7 @@ export class ViewManager {
       maxOpenBytes: sizes.viewBuildBytes,
       failedRows: this.failedRows,
     })
-    const hasDeferredDeletions = (): boolean => (store().deferredDeletionCount?.() ?? 0) > 0
-    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, hasDeferredDeletions)
+    this.synchronous = new SynchronousViews({ clock, store, outbox: this.#outbox, dirty: this.dirty, quorums })
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
   }
@@ -214,7 +215,7 @@ export class ViewManager {
   /** The store calls this for each obligation in a commit log record, both on a write and during replay. */
   obligation(bytes: Uint8Array, position: LogPosition): void {
     if (this.#open) {
-      this.synchronous.added(bytes, this.#outbox.add(bytes, position, this.#options.router.tracing.trace))
+      this.#outbox.add(bytes, position, this.#options.router.tracing.trace)
       return
     }
     const hasRoom = loadOf(this.#replayed.length, this.#replayedBytes) < this.#maxOpen

@@ -1,6 +1,6 @@
 // The durable record of where a view may differ from its base table although no obligation (pending view update) covers
 // the difference (docs/internals/views.md, section 5). For each view it stores sets of base token buckets (4,096 equal
-// slices of the ring), which bounds the file at 2 KiB per view. jobs/dirty-range-repair.ts repairs them.
+// slices of the ring), which bounds the file at 10 KiB per view. jobs/dirty-range-repair.ts repairs them.
 //
 // A bucket is in one of three states:
 //
@@ -13,7 +13,11 @@
 // A bucket becomes clean when a view scrub (a comparison of the view with its table, in both directions), begun after
 // the last mark, leaves nothing unresolved. A ghost row is a view row that has no matching base row.
 //
+// Until then, the bucket also records the consistency levels that its dropped obligations had not met. A synchronous
+// view cannot acknowledge writes to the bucket at those levels.
+//
 // INVARIANT: if a bucket is marked while it is being repaired, that repair does not clear the new mark.
+import type { Consistency } from "../../../cql/errors.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import { ALL_BUCKETS, type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 
@@ -41,6 +45,8 @@ export interface DirtyFile {
 interface ViewRecord {
   dirty: Buckets
   untold: Buckets
+  /** For each consistency level, the subset of `dirty` in which a dropped obligation had not met it. */
+  readonly unmet: Map<Consistency, Buckets>
   /** The buckets marked since the last claim. They are not saved, because no claim outlives the process. */
   markedAgain: Buckets
   /** The epoch of the range ownership that the marks account for, or 0 if it is not known yet. */
@@ -60,7 +66,15 @@ export interface ClaimCounts {
 }
 
 /** The content of the file, by view id. Serialized as JSON; property names are part of the format. */
-type Saved = Record<string, { readonly dirty: string; readonly untold: string; readonly ownersSince: Epoch }>
+type Saved = Record<string, SavedView>
+
+interface SavedView {
+  readonly dirty: string
+  readonly untold: string
+  readonly ownersSince: Epoch
+  /** Pairs of a consistency level's protocol code and its buckets. Absent if empty, and in files of older releases. */
+  readonly unmet?: readonly (readonly [Consistency, string])[]
+}
 
 const CLEAN: DirtyState = { dirty: 0n, untold: 0n }
 
@@ -80,8 +94,14 @@ export class DirtyRanges {
     this.#file = file
     const saved = (file.read() ?? {}) as Saved
     this.#savedText = JSON.stringify(saved)
-    for (const [view, { dirty, untold: unsent, ownersSince }] of Object.entries(saved)) {
-      this.#views.set(Number(view), { dirty: BigInt(dirty), untold: BigInt(unsent), markedAgain: 0n, ownersSince })
+    for (const [view, { dirty, untold: unsent, ownersSince, unmet = [] }] of Object.entries(saved)) {
+      this.#views.set(Number(view), {
+        dirty: BigInt(dirty),
+        untold: BigInt(unsent),
+        unmet: new Map(unmet.map(([level, text]) => [level, BigInt(text)])),
+        markedAgain: 0n,
+        ownersSince,
+      })
     }
   }
 
@@ -94,13 +114,24 @@ export class DirtyRanges {
     return [...this.#views].filter(([, { dirty }]) => dirty !== 0n).map(([view]) => view)
   }
 
+  /** Whether a dropped obligation of this view and base token bucket may fall short of `level`. */
+  mayBeUnmet(view: TableId, bucket: number, level: Consistency): boolean {
+    const buckets = this.#views.get(view)?.unmet.get(level) ?? 0n
+    return buckets !== 0n && ((buckets >> BigInt(bucket)) & 1n) === 1n
+  }
+
   claimsOf(view: TableId): ClaimCounts {
     return this.#claims.get(view) ?? { lastClaim: 0, lastScrubbedClaim: 0 }
   }
 
-  /** Marks buckets whose obligations are being dropped. Their rows must be sent again, and then scrubbed. */
-  mark(view: TableId, buckets: Buckets): Promise<void> {
-    this.#record(view).untold |= buckets
+  /**
+   * Marks buckets whose obligations are being dropped. Their rows must be sent again, and then scrubbed. `unmet` gives,
+   * for each consistency level, the buckets among them in which an obligation has not met it.
+   */
+  mark(view: TableId, buckets: Buckets, unmet: ReadonlyMap<Consistency, Buckets> = new Map()): Promise<void> {
+    const record = this.#record(view)
+    record.untold |= buckets
+    for (const [level, more] of unmet) record.unmet.set(level, (record.unmet.get(level) ?? 0n) | more)
     return this.suspect(view, buckets)
   }
 
@@ -140,6 +171,7 @@ export class DirtyRanges {
     this.#claims.set(view, { ...this.claimsOf(view), lastClaim: number })
     const scrubbed = (): Promise<void> => {
       this.#claims.set(view, { ...this.claimsOf(view), lastScrubbedClaim: number })
+      for (const [level, buckets] of record.unmet) record.unmet.set(level, buckets & record.markedAgain)
       return keepNewMarks("untold", "dirty")
     }
     return { dirty, untold: unsent, resent: () => keepNewMarks("untold"), scrubbed }
@@ -147,7 +179,8 @@ export class DirtyRanges {
 
   #record(view: TableId): ViewRecord {
     let record = this.#views.get(view)
-    if (record === undefined) this.#views.set(view, (record = { ...CLEAN, markedAgain: 0n, ownersSince: 0 }))
+    if (record === undefined)
+      this.#views.set(view, (record = { ...CLEAN, unmet: new Map(), markedAgain: 0n, ownersSince: 0 }))
     return record
   }
 
@@ -155,8 +188,16 @@ export class DirtyRanges {
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}
-      for (const [view, { dirty, untold: unsent, ownersSince }] of this.#views) {
-        saved[view] = { dirty: bucketsText(dirty), untold: bucketsText(unsent), ownersSince }
+      for (const [view, { dirty, untold: unsent, ownersSince, unmet }] of this.#views) {
+        const levels = [...unmet]
+          .filter(([, buckets]) => buckets !== 0n)
+          .map(([level, buckets]) => [level, bucketsText(buckets)] as const)
+        saved[view] = {
+          dirty: bucketsText(dirty),
+          untold: bucketsText(unsent),
+          ownersSince,
+          ...(levels.length === 0 ? {} : { unmet: levels }),
+        }
       }
       const text = JSON.stringify(saved)
       if (text === this.#savedText) return

@@ -70,6 +70,10 @@ export class Obligation {
       this.#state === STATE.pending && this.owners.includes(target) && !this.missing.includes(target)
     return isAcknowledged || this.#state === STATE.completed ? this.version : (this.#earlier?.get(target) ?? 0)
   }
+  /** The replicas that have `version`. Empty unless the state is pending. */
+  get acknowledged(): readonly number[] {
+    return this.#state === STATE.pending ? this.owners.filter((owner) => !this.missing.includes(owner)) : NO_NODES
+  }
   /** The oldest version that some replica may still lack. Every replica has all versions below it. */
   get oldestUnacknowledged(): number {
     if (this.#earlier === null) return this.#firstVersion
@@ -99,8 +103,7 @@ export class Obligation {
   /** Replaces the record with a newer one. All replicas must then receive the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that has ended is replaced, not renewed")
-    if (this.#state === STATE.pending)
-      for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
+    for (const owner of this.acknowledged) this.noteEarlier(owner, this.version)
     this.bytes = bytes
     this.version = version
     this.missing = NO_NODES
@@ -135,6 +138,8 @@ export class Obligation {
       this.#state === STATE.pending && this.hold !== null && this.onDone === null,
       "a parked obligation is pending, is in the commit log, and has no waiting view builder",
     )
+    // A write that waits for a synchronous view may not have counted these acknowledgements yet.
+    for (const owner of this.acknowledged) this.noteEarlier(owner, this.version)
     this.#end(STATE.parked)
   }
 

@@ -55,6 +55,7 @@ import { Obligation } from "./outbox-obligation.ts"
 import { RESEND_AFTER_MS } from "./outbox-batch.ts"
 import { type Delivery, OutboxSender } from "./outbox-sender.ts"
 import { PartialEntries } from "./partial-entries.ts"
+import { RowObligations } from "./row-obligations.ts"
 import { TargetQueue } from "./target-queue.ts"
 import { VersionTimes } from "./version-times.ts"
 
@@ -106,6 +107,8 @@ export function loadOf(count: number, bytes: number): number {
 
 export class Outbox {
   readonly times = new VersionTimes()
+  readonly byRow = new RowObligations()
+  readonly overflow: Overflow
   readonly #options: OutboxOptions
   readonly #sender: OutboxSender
   readonly #byName = new Map<string, Obligation>()
@@ -120,7 +123,6 @@ export class Outbox {
   #firstReady = 0
   #pumpIsSet = false
   readonly #queues = new Map<number, TargetQueue>()
-  readonly #overflow: Overflow
   readonly #maxOpen: number
   #timer: Timer | null = null
   #stopped = false
@@ -128,7 +130,7 @@ export class Outbox {
   constructor(options: OutboxOptions) {
     this.#options = options
     this.#maxOpen = options.maxOpen
-    this.#overflow = new Overflow(options.store, options.backlog)
+    this.overflow = new Overflow(options.store, options.backlog)
     this.#holds = new LogHolds(options.store, options.clock)
     this.#sizes = options.sizes ?? DEFAULT_SIZES
     this.#partials = options.partials ?? new PartialEntries()
@@ -147,7 +149,7 @@ export class Outbox {
    * record.
    */
   get size(): number {
-    return this.#byName.size + this.#overflow.size
+    return this.#byName.size + this.overflow.size
   }
 
   /** The number of obligations in memory. */
@@ -176,7 +178,7 @@ export class Outbox {
     const queued = [...this.#queues.values()]
       .filter(({ target }) => this.#isUp(target))
       .map(({ length, inFlight }) => length + inFlight)
-    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.unsent
+    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.overflow.unsent
   }
 
   /**
@@ -185,7 +187,7 @@ export class Outbox {
    * docs/internals/views.md).
    */
   pendingTokensOf(base: TableId): readonly Token[] | "all" {
-    if (this.#overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
+    if (this.overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
     const tokens: Token[] = []
     for (const { bytes } of this.#byName.values())
       if (baseOf(bytes) === base) tokens.push(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))))
@@ -194,7 +196,7 @@ export class Outbox {
 
   start(): void {
     const { clock } = this.#options
-    const noteTime = (): void => this.times.note(this.#lastVersion, clock.monotonicMs(), this.#overflow.size > 0)
+    const noteTime = (): void => this.times.note(this.#lastVersion, clock.monotonicMs(), this.overflow.size > 0)
     noteTime()
     this.#timer = clock.every(CLOCK_TICK_MS, () => {
       this.#sweep()
@@ -209,24 +211,22 @@ export class Outbox {
   }
 
   /**
-   * Adds an obligation from a commit log record, and keeps `bytes` without copying. Returns null if memory is full and
-   * the obligation stays only in the log. Throws CorruptionError.
+   * Adds an obligation from a commit log record, and keeps `bytes` without copying. If memory is full, the obligation
+   * stays only in the log. Throws CorruptionError.
    */
-  add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): Obligation | null {
+  add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): void {
     const record = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     checkObligation(record)
     const name = nameOf(record)
     const partial = this.#partials.take(record)
     // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
-    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.spill(position.segment)
+    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.overflow.spill(position.segment, record)
     else {
       // If anything has overflowed, an earlier update of this row may be unsent, and the replicas need the whole entry.
-      const obligation = this.#upsert(name, record, this.#overflow.size === 0 ? partial : null)
+      const obligation = this.#upsert(name, record, this.overflow.size === 0 ? partial : null)
       this.#holds.keep(obligation, position)
       if (trace !== null) this.#trace(obligation, trace)
-      return obligation
     }
-    return null
   }
 
   /** Attaches a write's trace to the obligation. The trace of an earlier write that was coalesced into it ends here. */
@@ -241,7 +241,7 @@ export class Outbox {
    * exists.
    */
   addSegment(segment: number): void {
-    this.#overflow.spill(segment)
+    this.overflow.spill(segment, null)
   }
 
   /**
@@ -271,9 +271,9 @@ export class Outbox {
   }
 
   #readBackOverflow(): void {
-    if (this.#overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
+    if (this.overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
     const { liveness } = this.#options
-    this.#overflow.readNext(
+    this.overflow.readNext(
       (node) => liveness.isAlive(node),
       (bytes, position) => this.#addAgain(bytes, position),
       () => this.#readBackOverflow(),
@@ -284,9 +284,9 @@ export class Outbox {
    * Bounds the commit log that is kept for replicas that are down, by converting the oldest segments to dirty ranges.
    */
   #boundLog(): void {
-    if (this.#stopped || this.size === 0 || !this.#overflow.isOverLimit(this.#holds.segments)) return
+    if (this.#stopped || this.size === 0 || !this.overflow.isOverLimit(this.#holds.segments)) return
     this.#park(0)
-    this.#overflow.collapseNext(
+    this.overflow.collapseNext(
       (node) => this.#isUp(node),
       () => this.#boundLog(),
     )
@@ -311,7 +311,7 @@ export class Outbox {
           queue.wait(obligation)
         else {
           // Register with the overflow before releasing the obligation's hold, so that the segment is held throughout.
-          this.#overflow.park(hold.segment, missing)
+          this.overflow.park(hold.segment, obligation)
           obligation.park()
           this.#forget(obligation)
         }
@@ -379,7 +379,7 @@ export class Outbox {
       else if (!obligation.isUnresolved) this.#correctTargets(obligation, view, next)
     }
     for (const target of this.#queues.keys()) if (!next.nodes.has(target)) this.#queues.delete(target)
-    this.#overflow.ownersChanged()
+    this.overflow.ownersChanged()
   }
 
   #correctTargets(obligation: Obligation, view: TableSchema, snapshot: Snapshot): void {
@@ -410,6 +410,7 @@ export class Outbox {
     this.#bytes += bytes.length - (obligation?.bytes.length ?? 0)
     if (obligation === undefined) this.#byName.set(name, (obligation = new Obligation(name, bytes, version)))
     else obligation.renew(bytes, version)
+    this.byRow.add(obligation)
     if (partial === null) this.#partials.forget(obligation)
     else this.#partials.add(obligation, before, partial, this.#options.current().epoch)
     if (isListed) return obligation
@@ -524,6 +525,7 @@ export class Outbox {
   /** Removes the obligation from memory and releases its log segment. REQUIRES: it is completed or parked. */
   #forget(obligation: Obligation): void {
     this.#byName.delete(obligation.name)
+    this.byRow.remove(obligation)
     this.#bytes -= obligation.bytes.length
     this.#partials.forget(obligation)
     for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()

@@ -11,16 +11,22 @@
 // When too many segments are held, one that has only parked obligations is collapsed: the token buckets of its base
 // rows are marked dirty, so that they are repaired later (dirty-ranges.ts), and the segment is released.
 //
+// A write to a table with a synchronous view must not be acknowledged while such an obligation of its rows falls short
+// of its consistency level. Each segment therefore records the unmet levels, by view and base token bucket.
+//
 // INVARIANT: a segment is registered and held here if it has an obligation that is not in memory, not complete, and not
 // covered by a durable dirty range.
+import type { Consistency } from "../../../cql/errors.ts"
 import type { LocalStore, LogPosition, SegmentHold } from "../../../data/local-store.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { bucketIndex, bucketsAt } from "../../cluster/ring-buckets.ts"
+import { BUCKET_COUNT, type Buckets, bucketIndex, bucketsAt } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { DirtyRanges } from "./dirty-ranges.ts"
 import { checkObligation, keyEndOf, keyStart, viewOf } from "../entries/obligation.ts"
+import type { Obligation } from "./outbox-obligation.ts"
+import { type Levels, type ViewQuorums, WAITING_LEVELS, hasLevel } from "./view-quorums.ts"
 
 const READ_BACK_CHUNK = 250
 
@@ -30,6 +36,7 @@ export interface BacklogPolicy {
   readonly maxSegments: number
   readonly dirty: Pick<DirtyRanges, "mark">
   readonly rateLimiter: RateLimiter
+  readonly quorums: Pick<ViewQuorums, "unmetLevels">
 }
 
 /** A held commit log segment that contains obligations which are not in memory. */
@@ -41,6 +48,10 @@ interface SpilledSegment {
   hasUnsent: boolean
   /** The replicas that the segment's parked obligations are waiting for. */
   readonly targets: Set<number>
+  /** For each view, the levels that some obligation has not met, by base token bucket. */
+  readonly unmet: Map<TableId, Uint16Array>
+  /** Whether the segment has obligations from before a restart that `unmet` does not cover. */
+  isUnexamined: boolean
 }
 
 export class Overflow {
@@ -52,7 +63,8 @@ export class Overflow {
    */
   readonly #segments = new Map<number, SpilledSegment>()
   #count = 0
-  #isReading = false
+  /** The segment that is being read. It is not in `#segments` meanwhile. */
+  #reading: SpilledSegment | null = null
 
   constructor(store: () => LocalStore, backlog: BacklogPolicy) {
     this.#backlog = backlog
@@ -74,17 +86,33 @@ export class Overflow {
     return count
   }
 
-  /** Records that the outbox had no room for an obligation in this segment. */
-  spill(segment: number): void {
+  /** Whether an obligation that is only in the log may fall short of `level`, for this view and base token bucket. */
+  mayBeUnmet(view: TableId, bucket: number, level: Consistency): boolean {
+    if (this.#count === 0) return false
+    return [this.#reading, ...this.#segments.values()].some(
+      (spilled) =>
+        spilled !== null && (spilled.isUnexamined || hasLevel(spilled.unmet.get(view)?.[bucket] ?? 0, level)),
+    )
+  }
+
+  /** Records that the outbox had no room for an obligation in this segment. Null stands for all that it has. */
+  spill(segment: number, record: Buffer | null): void {
     const spilled = this.#at(segment)
     spilled.hasUnsent = true
     spilled.unsentCount++
+    if (record === null) spilled.isUnexamined = true
+    else this.#noteUnmet(spilled, record, [])
   }
 
-  /** Records an obligation in this segment that is pending only for `targets`, all of which are down. */
-  park(segment: number, targets: readonly number[]): void {
+  /** Records an obligation in this segment that is pending only for replicas that are down. */
+  park(segment: number, { bytes, missing, acknowledged }: Obligation): void {
     const spilled = this.#at(segment)
-    for (const target of targets) spilled.targets.add(target)
+    for (const target of missing) spilled.targets.add(target)
+    this.#noteUnmet(spilled, bytes, acknowledged)
+  }
+
+  #noteUnmet({ unmet }: SpilledSegment, record: Buffer, acknowledged: readonly number[]): void {
+    addLevels(unmet, viewOf(record), baseBucketOf(record), this.#backlog.quorums.unmetLevels(record, acknowledged))
   }
 
   /**
@@ -105,7 +133,7 @@ export class Overflow {
     take: (bytes: Uint8Array, position: LogPosition) => void,
     onDone: () => void,
   ): void {
-    if (this.#isReading) return
+    if (this.#reading !== null) return
     for (const [segment, spilled] of this.#segments) {
       if (!spilled.hasUnsent && !someAlive(spilled.targets, isAlive)) continue
       this.#read(segment, spilled, () => this.#readBack(segment, spilled, take), onDone)
@@ -123,24 +151,27 @@ export class Overflow {
    * `collapsed`. Does nothing while another segment is being read.
    */
   collapseNext(isAlive: (node: number) => boolean, collapsed: () => void): void {
-    if (this.#isReading) return
+    if (this.#reading !== null) return
     const active = this.#store().lastPosition().segment
     for (const [segment, spilled] of this.#segments) {
       if (segment >= active || spilled.hasUnsent || someAlive(spilled.targets, isAlive)) continue
-      this.#read(segment, spilled, () => this.#markDirty(segment), collapsed)
+      this.#read(segment, spilled, () => this.#markDirty(segment, spilled), collapsed)
       return
     }
   }
 
-  async #markDirty(segment: number): Promise<void> {
+  async #markDirty(segment: number, { unmet }: SpilledSegment): Promise<void> {
     const byView = new Map<TableId, Set<number>>()
     await this.#store().obligationsIn(segment, (found) => {
       const bytes = found as Buffer
       checkObligation(bytes)
-      const index = bucketIndex(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))).high)
-      byView.set(viewOf(bytes), (byView.get(viewOf(bytes)) ?? new Set<number>()).add(index))
+      byView.set(viewOf(bytes), (byView.get(viewOf(bytes)) ?? new Set<number>()).add(baseBucketOf(bytes)))
     })
-    await Promise.all([...byView].map(([view, indexes]) => this.#backlog.dirty.mark(view, bucketsAt(indexes))))
+    await Promise.all(
+      [...byView].map(([view, indexes]) =>
+        this.#backlog.dirty.mark(view, bucketsAt(indexes), bucketsByLevel(unmet.get(view))),
+      ),
+    )
   }
 
   async #readBack(
@@ -162,19 +193,19 @@ export class Overflow {
 
   /** Runs `work` on the segment, and releases the segment only if that succeeds. */
   #read(segment: number, spilled: SpilledSegment, work: () => Promise<void>, onDone: () => void): void {
-    this.#isReading = true
+    this.#reading = spilled
     // Obligations that overflow into this segment from here on get a new record and hold, because the read may miss
     // them.
     this.#segments.delete(segment)
     work().then(
       () => {
-        this.#isReading = false
+        this.#reading = null
         this.#count -= spilled.count
         spilled.hold.release()
         onDone()
       },
       () => {
-        this.#isReading = false
+        this.#reading = null
         this.#putBack(segment, spilled)
       },
     )
@@ -189,6 +220,8 @@ export class Overflow {
         unsentCount: 0,
         hasUnsent: false,
         targets: new Set(),
+        unmet: new Map(),
+        isUnexamined: false,
       }
       this.#segments.set(segment, spilled)
     }
@@ -207,8 +240,27 @@ export class Overflow {
     again.unsentCount += spilled.unsentCount
     again.hasUnsent = again.hasUnsent || spilled.hasUnsent
     for (const target of spilled.targets) again.targets.add(target)
+    again.isUnexamined ||= spilled.isUnexamined
+    for (const [view, byBucket] of spilled.unmet)
+      byBucket.forEach((levels, bucket) => addLevels(again.unmet, view, bucket, levels))
     spilled.hold.release()
   }
+}
+
+function baseBucketOf(record: Buffer): number {
+  return bucketIndex(tokenOf(record.subarray(keyStart, keyEndOf(record))).high)
+}
+
+function addLevels(unmet: SpilledSegment["unmet"], view: TableId, bucket: number, levels: Levels): void {
+  const byBucket = unmet.get(view) ?? new Uint16Array(BUCKET_COUNT)
+  byBucket[bucket] = (byBucket[bucket] as Levels) | levels
+  unmet.set(view, byBucket)
+}
+
+function bucketsByLevel(byBucket: Uint16Array = new Uint16Array()): Map<Consistency, Buckets> {
+  const unmetAt = (level: Consistency): Buckets =>
+    bucketsAt([...byBucket.keys()].filter((bucket) => hasLevel(byBucket[bucket] as Levels, level)))
+  return new Map(WAITING_LEVELS.map((level) => [level, unmetAt(level)]))
 }
 
 function someAlive(targets: ReadonlySet<number>, isAlive: (node: number) => boolean): boolean {

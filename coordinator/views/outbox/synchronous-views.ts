@@ -1,78 +1,82 @@
 // Implements views with synchronous_updates (docs/internals/views.md, 4.7). A base replica acknowledges a client's
-// write only when, for each affected view key, enough view replicas have the entry (the updated view row) to satisfy
-// the write's consistency level.
+// write only when every obligation (pending view update) of the rows that it touches meets the write's consistency
+// level. That includes the obligations of earlier writes: a repeated write no longer finds the row's old view key.
 //
-// 1. Before the write is applied, a waiter is registered under its partition key. The waiter collects the obligations
-//    (pending view updates) that are created for that key.
+// 1. The write is applied. A waiter then collects the rows' obligations with their current versions, as soon as all
+//    that matter are in memory. Until then, some may be underived, only in the commit log, or replaced by a dirty
+//    range.
 // 2. The waiters are checked after each ack from a view replica. An ack counts if it is for the collected version or a
 //    newer one.
 // 3. A waiter that reaches its deadline fails the write with a timeout. The obligations remain, so the view still gets
 //    the row later.
 import type { Consistency } from "../../../cql/errors.ts"
-import { mutationKey } from "../../../data/mutation.ts"
+import type { LocalStore } from "../../../data/local-store.ts"
+import { mutationTokenHigh } from "../../../data/mutation.ts"
 import { tablesOf } from "../../../data/mutation-updates.ts"
-import type { TableId } from "../../../data/schema.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isSynchronous } from "../../../data/view-maintenance.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { Buffer, type MaybePromise } from "../../../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import type { ClusterView } from "../../cluster/cluster-view.ts"
+import { bucketIndex } from "../../cluster/ring-buckets.ts"
 import type { ViewWaits } from "../../requests/coordinator-deps.ts"
 import { ViewTimeoutError } from "../../requests/failure.ts"
-import { isReached, ownersQuorum, quorumsOfMove } from "../../writes/moving-ranges.ts"
-import { baseOf, isSelfWritten, keyEndOf, keyStart, tokenHighOf, tokenLowOf, viewOf } from "../entries/obligation.ts"
+import { allViews, baseTableOf } from "../state/view-state.ts"
+import type { DirtyRanges } from "./dirty-ranges.ts"
+import type { Outbox } from "./outbox.ts"
 import type { Obligation } from "./outbox-obligation.ts"
-import { allViews } from "../state/view-state.ts"
+import { type TouchedRows, deletesManyRows, touchedRows } from "./row-obligations.ts"
+import type { Shortfall, ViewQuorums } from "./view-quorums.ts"
 
 const POLL_MS = 50
+/** The counts that are reported for obligations that are not in memory. */
+const UNKNOWN_SHORTFALL: Shortfall = { received: 0, required: 1 }
+
+export interface SynchronousViewsOptions {
+  readonly clock: Clock
+  readonly store: () => LocalStore
+  readonly outbox: Outbox
+  readonly dirty: DirtyRanges
+  readonly quorums: ViewQuorums
+}
 
 interface Awaited {
-  readonly bytes: Buffer
-  /**
-   * Null if the outbox, which delivers obligations, was full. The delivery then cannot be tracked, and only this node's
-   * own entry counts.
-   */
-  readonly obligation: Obligation | null
+  readonly obligation: Obligation
   readonly version: number
 }
 
 interface Waiter {
-  readonly key: string
-  readonly tables: readonly TableId[]
+  readonly touched: readonly TouchedRows[]
+  /** The token bucket of the base partition. */
+  readonly bucket: number
   readonly level: Consistency
   readonly deadlineMs: number
-  readonly awaited: Awaited[]
-  /** Whether the write may still create more obligations. */
-  isCollecting: boolean
-  /** Completes or fails the wait. It is null until the write has been applied. */
-  end: ((error: ViewTimeoutError | null) => void) | null
+  /** Null until the obligations have been collected. */
+  awaited: Awaited[] | null
 }
 
 export class SynchronousViews implements ViewWaits {
   isUsed = false
-  readonly #cluster: ClusterView
-  readonly #clock: Clock
-  readonly #isDeleting: () => boolean
-  #views: ReadonlySet<TableId> = new Set()
-  #bases: ReadonlySet<TableId | undefined> = new Set()
-  readonly #byKey = new Map<string, Set<Waiter>>()
+  readonly #options: SynchronousViewsOptions
+  #bases: ReadonlyMap<TableId, TableSchema> = new Map()
+  /** The writes that are applied, each with the function that completes or fails it. */
+  readonly #waiters = new Map<Waiter, (error: ViewTimeoutError | null) => void>()
   #isTicking = false
 
-  /**
-   * `isDeleting` returns true while a deferred deletion is in progress. That is a deletion of many rows which creates
-   * its obligations gradually, after the write has returned.
-   */
-  constructor(cluster: ClusterView, clock: Clock, isDeleting: () => boolean) {
-    this.#cluster = cluster
-    this.#clock = clock
-    this.#isDeleting = isDeleting
+  constructor(options: SynchronousViewsOptions) {
+    this.#options = options
   }
 
   follow(snapshot: Snapshot): void {
-    const views = allViews(snapshot).filter(isSynchronous)
-    this.#views = new Set(views.map(({ id }) => id))
-    this.#bases = new Set(views.map(({ view }) => view?.baseTable))
-    this.isUsed = views.length > 0
+    const { outbox } = this.#options
+    const views = new Map<TableId, TableSchema>()
+    for (const view of allViews(snapshot).filter(isSynchronous)) {
+      const base = baseTableOf(snapshot, view)
+      if (base !== null) views.set(view.id, base)
+    }
+    outbox.byRow.follow(views, outbox.obligations)
+    this.#bases = new Map([...views.values()].map((base) => [base.id, base]))
+    this.isUsed = views.size > 0
   }
 
   around(
@@ -81,95 +85,82 @@ export class SynchronousViews implements ViewWaits {
     timeoutMs: number,
     apply: () => MaybePromise<boolean>,
   ): MaybePromise<boolean> {
-    const tables = tablesOf(mutation)
-    if (!tables.some((table) => this.#bases.has(table))) return apply()
-    const key = Buffer.from(mutationKey(mutation)).toString("latin1")
-    const deadlineMs = this.#clock.monotonicMs() + timeoutMs
-    return this.#applyAndWait({ key, tables, level, deadlineMs, awaited: [], isCollecting: true, end: null }, apply)
+    if (!tablesOf(mutation).some((table) => this.#bases.has(table))) return apply()
+    const touched = touchedRows(mutation, this.#bases)
+    const bucket = bucketIndex(mutationTokenHigh(mutation))
+    const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
+    return this.#applyAndWait({ touched, bucket, level, deadlineMs, awaited: null }, apply)
   }
 
   async #applyAndWait(waiter: Waiter, apply: () => MaybePromise<boolean>): Promise<boolean> {
-    const others = this.#byKey.get(waiter.key) ?? new Set()
-    this.#byKey.set(waiter.key, others.add(waiter))
-    try {
-      const applied = apply()
-      // A write that was applied synchronously cannot be a deferred deletion, so it has created all of its obligations.
-      if (typeof applied === "boolean") waiter.isCollecting = false
-      if (!(await applied)) return false
-      await new Promise<void>((resolve, reject) => {
-        waiter.end = (error) => (error === null ? resolve() : reject(error))
-        this.#checkWaiter(waiter, this.#clock.monotonicMs())
-        this.#tick()
-      })
-      return true
-    } finally {
-      others.delete(waiter)
-      if (others.size === 0) this.#byKey.delete(waiter.key)
-    }
-  }
-
-  /** Called for each obligation that a write has added to the outbox. */
-  added(record: Uint8Array, obligation: Obligation | null): void {
-    if (this.#byKey.size === 0) return
-    const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength)
-    if (!this.#views.has(viewOf(bytes))) return
-    for (const { isCollecting, tables, awaited } of this.#byKey.get(
-      bytes.toString("latin1", keyStart, keyEndOf(bytes)),
-    ) ?? []) {
-      if (isCollecting && tables.includes(baseOf(bytes)))
-        awaited.push({ bytes, obligation, version: obligation?.version ?? 0 })
-    }
+    if (!(await apply())) return false
+    await new Promise<void>((resolve, reject) => {
+      this.#waiters.set(waiter, (error) => (error === null ? resolve() : reject(error)))
+      this.#check(waiter, this.#options.clock.monotonicMs())
+      this.#tick()
+    })
+    return true
   }
 
   /** Ends the waits that are satisfied or have timed out. Called after each ack and periodically. */
   checkWaiters(): void {
-    if (this.#byKey.size === 0) return
-    const nowMs = this.#clock.monotonicMs()
-    for (const waiters of this.#byKey.values()) for (const waiter of waiters) this.#checkWaiter(waiter, nowMs)
+    if (this.#waiters.size === 0) return
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const waiter of this.#waiters.keys()) this.#check(waiter, nowMs)
   }
 
   #tick(): void {
-    if (this.#isTicking || this.#byKey.size === 0) return
+    if (this.#isTicking || this.#waiters.size === 0) return
     this.#isTicking = true
-    this.#clock.after(POLL_MS, () => {
+    this.#options.clock.after(POLL_MS, () => {
       this.#isTicking = false
       this.checkWaiters()
       this.#tick()
     })
   }
 
-  #checkWaiter(waiter: Waiter, nowMs: number): void {
-    const { awaited, level, end } = waiter
-    if (end === null) return
-    waiter.isCollecting &&= this.#isDeleting()
-    for (let last = awaited.at(-1); last !== undefined; last = awaited.at(-1)) {
-      const short = this.#shortfall(last, level)
-      if (short !== null)
-        return nowMs < waiter.deadlineMs ? undefined : end(new ViewTimeoutError(level, short.received, short.required))
-      awaited.pop()
-    }
-    if (!waiter.isCollecting) end(null)
-    else if (nowMs >= waiter.deadlineMs) end(new ViewTimeoutError(level, 0, 1))
+  #check(waiter: Waiter, nowMs: number): void {
+    const short = this.#firstShortfall(waiter)
+    if (short !== null && nowMs < waiter.deadlineMs) return
+    this.#waiters.get(waiter)?.(
+      short === null ? null : new ViewTimeoutError(waiter.level, short.received, short.required),
+    )
+    this.#waiters.delete(waiter)
   }
 
-  /** Returns null if enough view replicas have the entry, and otherwise the counts for the timeout error. */
-  #shortfall(
-    { bytes, obligation, version }: Awaited,
-    level: Consistency,
-  ): { readonly received: number; readonly required: number } | null {
-    const cluster = this.#cluster
-    const snapshot = cluster.snapshot()
-    const keyspace = snapshot.schema.tableById(viewOf(bytes))?.keyspace
-    if (keyspace === undefined) return null
-    const placement = snapshot.placement(keyspace, tokenHighOf(bytes), tokenLowOf(bytes))
-    const has = (node: number): boolean =>
-      (node === cluster.self && isSelfWritten(bytes)) || (obligation?.versionAt(node) ?? -1) >= version
-    const quorums = quorumsOfMove(cluster, keyspace, placement, level) ?? [
-      ownersQuorum(cluster, placement.read, snapshot.replication(keyspace), level),
-    ]
-    const missed = quorums.find((owners) => !isReached(cluster, owners, level, has))
-    return missed === undefined
-      ? null
-      : { received: Math.min(missed.nodes.filter(has).length, missed.required - 1), required: missed.required }
+  /** Returns null once the write may be acknowledged. */
+  #firstShortfall(waiter: Waiter): Shortfall | null {
+    const awaited = (waiter.awaited ??= this.#collect(waiter))
+    if (awaited === null) return UNKNOWN_SHORTFALL
+    for (let last = awaited.at(-1); last !== undefined; awaited.pop(), last = awaited.at(-1)) {
+      const short = this.#shortfall(last.obligation, last.version, waiter.level)
+      if (short === null) continue
+      // The obligation was evicted to the commit log, and will return as another object.
+      if (!last.obligation.isOpen) waiter.awaited = null
+      return short
+    }
+    return null
+  }
+
+  /** Returns the obligations that the write must wait for, or null if some of them may not be in memory. */
+  #collect({ touched, bucket, level }: Waiter): Awaited[] | null {
+    const { outbox, dirty, store } = this.#options
+    const isMet = (obligation: Obligation): boolean => this.#shortfall(obligation, obligation.version, level) === null
+    const isUnmetElsewhere = (view: TableSchema): boolean =>
+      isSynchronous(view) &&
+      (outbox.overflow.mayBeUnmet(view.id, bucket, level) || dirty.mayBeUnmet(view.id, bucket, level))
+    const awaited: Awaited[] = []
+    for (const rows of touched) {
+      if (rows.table.immediateViews.some(isUnmetElsewhere)) return null
+      // A write to a single row derives that row's updates itself, even if a deferred deletion covers it.
+      if (deletesManyRows(rows) && store().isDeletionDeferred?.(rows.table.id, rows.key) === true) return null
+      for (const obligation of outbox.byRow.unmet(rows, level, isMet))
+        awaited.push({ obligation, version: obligation.version })
+    }
+    return awaited
+  }
+
+  #shortfall(obligation: Obligation, version: number, level: Consistency): Shortfall | null {
+    return this.#options.quorums.shortfall(obligation.bytes, level, (node) => obligation.versionAt(node) >= version)
   }
 }

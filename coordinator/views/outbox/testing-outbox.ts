@@ -46,7 +46,12 @@ export class OutboxFixture implements Delivery {
       current: () => this.metadata.snapshot,
       clock: this.clock,
       delivery: this,
-      backlog: { maxSegments: Infinity, dirty: { mark: () => Promise.resolve() }, rateLimiter: NO_RATE_LIMIT },
+      backlog: {
+        maxSegments: Infinity,
+        dirty: { mark: () => Promise.resolve() },
+        rateLimiter: NO_RATE_LIMIT,
+        quorums: { unmetLevels: () => 0 },
+      },
       liveness: { isAlive: (node) => this.alive.has(node) },
     })
     this.outbox.start()
