@@ -1,11 +1,9 @@
 // Chooses the replicas (owners) from which a range is streamed, for a move (a range movement) or `nodetool rebuild`.
 //
-// - For a table: enough owners to intersect every quorum of the configured replication factor, overall and in each data
+// - For a move: enough owners to intersect every quorum of the configured replication factor, overall and in each data
 //   centre, however few owners are left. Every live owner that is losing the range is included, so that data that only
 //   it has is not lost.
-// - For a view: one owner. Any update that this owner lacks is still pending in a base replica's outbox (its durable
-//   queue of view updates), and will be sent to the new owner too (docs/internals/views.md, section 8).
-// - For a rebuild: all other live owners, and at least as many as for a table.
+// - For a rebuild: all other live owners, and at least as many as for a move.
 //
 // A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an
 // operator can declare it lost.
@@ -34,13 +32,11 @@ export function sourcesOfMove(
   liveness: Liveness,
   keyspace: string,
   { read, next }: Placement,
-  isView: boolean,
 ): Sources {
   const remaining = read.filter((node) => !isLost(snapshot, node))
   const losingRange = remaining.filter((node) => liveness.isAlive(node) && !next.includes(node))
   const preferred = [...losingRange, ...remaining.filter((node) => next.includes(node))]
   const ordered = [...preferred, ...remaining.filter((node) => !preferred.includes(node))]
-  if (isView) return choose(liveness, [{ owners: ordered, factor: 1 }], [])
   return choose(liveness, quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered), losingRange)
 }
 

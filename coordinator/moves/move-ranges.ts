@@ -1,6 +1,5 @@
 // Computes which token ranges a node streams or keeps during a move (a range movement), and which nodes each step of
 // the move waits for. The steps (copy, switch, clean) are described in cluster/moves.ts.
-import type { TableSchema } from "../../data/schema.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -35,18 +34,10 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
  *   write.
  * - Ranges for which ALTER KEYSPACE lowers the factor without dropping a replica, because there were too few nodes for
  *   the former factor. Older releases do not stream these, so `isLegacy` omits them.
- *
- * For views only the first case applies, since every view update is delivered to every owner.
  */
-export function missingRanges(
-  snapshot: Snapshot,
-  keyspace: string,
-  node: NodeId,
-  kind: TableSchema["kind"] = "table",
-  isLegacy = false,
-): TokenRange[] {
+export function missingRanges(snapshot: Snapshot, keyspace: string, node: NodeId, isLegacy = false): TokenRange[] {
   const replication = snapshot.replication(keyspace)
-  const former = kind === "view" ? null : replication.readers
+  const former = replication.readers
   const dataCenterOf = (owner: NodeId): string => snapshot.nodes.get(owner)?.dataCenter ?? ""
   return rangesWhere(snapshot, keyspace, ({ placement: { pending, read, next } }) => {
     if (pending.includes(node)) return true
@@ -74,7 +65,7 @@ export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly Nod
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
   const keyspaces = [...schema.keyspaces.keys()]
   const copying = members.filter((node) =>
-    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0),
+    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, isLegacy).length > 0),
   )
   // A leaving node is awaited too, because it must deliver its hints, logged batches and pending view updates.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying

@@ -181,9 +181,8 @@ export class Mover {
       snapshot,
       shouldContinue,
       checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch),
-      rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
-      sourcesOf: (keyspace, placement, isView) =>
-        sourcesOfMove(metadata.current(), liveness, keyspace, placement, isView),
+      rangesOf: (keyspace) => missingRanges(snapshot, keyspace, self),
+      sourcesOf: (keyspace, placement) => sourcesOfMove(metadata.current(), liveness, keyspace, placement),
     })
     this.#copied = copying.catch(() => undefined)
     await copying

@@ -24,8 +24,8 @@ export interface OwnershipCopyPlan {
   readonly title: string
   readonly snapshot: Snapshot
   readonly checkpoint: Checkpoint
-  rangesOf(keyspace: string, kind: TableSchema["kind"]): readonly TokenRange[]
-  sourcesOf(keyspace: string, placement: Placement, isView: boolean): Sources
+  rangesOf(keyspace: string): readonly TokenRange[]
+  sourcesOf(keyspace: string, placement: Placement): Sources
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
 }
@@ -53,7 +53,7 @@ export class OwnershipCopy {
     const { title, snapshot, rangesOf, shouldContinue } = this.#plan
     const startedMs = clock.monotonicMs()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
-      const { length } = rangesOf(name, "table")
+      const { length } = rangesOf(name)
       if (length === 0) continue
       log(`${title}: copying ${length} ranges of ${name}`)
       // Base tables go first, because applying their rows generates view updates.
@@ -62,7 +62,7 @@ export class OwnershipCopy {
         .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
       if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name))
         await this.#copyProposals(name)
-      for (const table of stored) if (shouldContinue()) await this.#copyTable(table, rangesOf(name, table.kind))
+      for (const table of stored) if (shouldContinue()) await this.#copyTable(table, rangesOf(name))
     }
     this.awaited.clear()
     const [rows, bytes] = [
@@ -76,7 +76,7 @@ export class OwnershipCopy {
 
   async #copyProposals(keyspace: string): Promise<void> {
     const { rangesOf, shouldContinue } = this.#plan
-    const ranges = rangesOf(keyspace, "table").flatMap(unwrap)
+    const ranges = rangesOf(keyspace).flatMap(unwrap)
     let failure: unknown = null
     const isWanted = (): boolean => failure === null && shouldContinue()
     // Wait for all workers before throwing, so that none of them overlaps with the next attempt.
@@ -99,7 +99,7 @@ export class OwnershipCopy {
     const { schema, nodes } = this.#plan.snapshot
     const retries = new PageRetries(paxosTable(schema), range)
     for (; isWanted(); await this.#deps.clock.sleep(RETRY_MS)) {
-      const sources = (await this.#sources(keyspace, range, false)) ?? []
+      const sources = (await this.#sources(keyspace, range)) ?? []
       let queriedNodes = sources
       try {
         for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
@@ -117,10 +117,10 @@ export class OwnershipCopy {
   }
 
   /** Waits until enough sources of the range are up, and returns them. Returns null if the copy is no longer needed. */
-  async #sources(keyspace: string, { end }: TokenRange, isView: boolean): Promise<readonly NodeId[] | null> {
+  async #sources(keyspace: string, { end }: TokenRange): Promise<readonly NodeId[] | null> {
     const { title, snapshot, sourcesOf, shouldContinue } = this.#plan
     for (let waitedMs = 0; shouldContinue(); waitedMs += WAIT_MS) {
-      const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low), isView)
+      const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low))
       if (awaited.length === 0) return nodes
       for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
         this.awaited.add(node)
@@ -144,7 +144,7 @@ export class OwnershipCopy {
       table,
       ranges,
       currentSchema,
-      sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
+      sources: (range) => this.#sources(table.keyspace, range),
       // Stop if the table is dropped.
       shouldContinue: () => shouldContinue() && currentSchema() !== null,
       saveProgress: () => checkpoint.save(table.id, since, ranges),

@@ -13,7 +13,8 @@
 // sources are up, the copy fails (page-retries.ts).
 //
 // If the sources (copy-sources.ts) disagree, they are read-repaired first. Every copied row has therefore been applied,
-// and has generated its view updates, on some existing replica.
+// and has generated its view updates, on some existing replica. Views have no read repair: their sources' entries are
+// only merged, exactly as this node's store would merge them (docs/internals/views.md, section 8).
 import { ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -58,6 +59,8 @@ export interface CopierDeps {
   readonly sizes: InternalSizes
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
+  /** See NodeCoordinator.reconcile. */
+  reconcile(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<unknown>
   /**
    * Captures the current metadata epoch. Call it before reading rows, so that the session can discard them if the table
    * is truncated or dropped before they are applied.
@@ -310,7 +313,9 @@ export class TableCopy {
     const nowSeconds = Math.floor(this.#deps.clock.nowMicros() / 1e6)
     const { rows: limit, maxBytes: pageBytes } = this.#pageSize
     const page = new ScanPage({ table, nowSeconds, range, limit, pageBytes, isBulk: true }, from, sink)
-    await this.#deps.readFrom(page.command, sources, page)
+    // A view's digest covers only visible rows, so equal digests would hide a retraction that only one source has.
+    if (table.kind === "view" && sources.length > 1) await this.#deps.reconcile(page.command, sources, page)
+    else await this.#deps.readFrom(page.command, sources, page)
     return page.end
   }
 

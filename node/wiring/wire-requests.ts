@@ -186,6 +186,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     maxMutationBytes: maxMutationBytes(config.storage),
     log: (line) => base.log.info(line),
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
+    reconcile: (command, nodes, sink) => coordinator.reconcile(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
