@@ -14,7 +14,6 @@ import type { NodeId } from "../runtime/network.ts"
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { Completion, Coordinator } from "./requests/coordinator.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
-import { firstTable } from "../data/mutation-updates.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { reportUnexpected } from "./requests/failure.ts"
 import type { ClusterMetadata } from "./cluster/cluster-metadata.ts"
@@ -45,6 +44,7 @@ import type { CurrentTrace } from "./requests/trace.ts"
 import { TraceParts } from "./requests/trace-parts.ts"
 import { WriteTimestamps } from "./requests/write-timestamps.ts"
 import { Watches } from "./subscriptions/watches.ts"
+import { ImportWrites } from "./writes/import-writes.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 import { isIncompleteHere } from "./reads/incomplete-views.ts"
@@ -290,20 +290,10 @@ export class NodeCoordinator implements Coordinator {
     return this.#paxos.update(request, serial, commit, nowSeconds, deadlineMs)
   }
 
-  /**
-   * Begins importing the rows of a snapshot (a backup). The returned function applies one mutation to this node's
-   * store, and returns false if a TRUNCATE or DROP since this call has invalidated it.
-   */
+  /** Begins importing the rows of a snapshot (a backup). The returned function is ImportWrites.write. */
   beginImport(): (mutation: Buffer) => MaybePromise<boolean> {
-    const createdEpoch = Math.max(this.#metadata.current().epoch, this.#truncationBarrier.epoch)
-    const batches = this.#metadata.current().schema.table("system", "batches")?.id
-    return (mutation) =>
-      this.#local.applyAt(
-        CONSISTENCY.any,
-        mutation,
-        createdEpoch,
-        firstTable(mutation) === batches ? "batch" : "stream",
-      )
+    const writes = new ImportWrites(this.#groupReads.deps, this.#view, this.#writes, this.#local)
+    return (mutation) => writes.write(mutation)
   }
 
   /** Begins a copy into this node's store. Call it before reading the rows from other nodes. */

@@ -35,7 +35,7 @@ import { ReadTimeSlicer } from "./reads/read-time-slicer.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
-import { SOURCES, WRITE_HEAD_SIZE, createdEpochOf, viewLevelOf } from "./writes/write-message.ts"
+import { SOURCES, WRITE_HEAD_SIZE, createdEpochOf, isImported, viewLevelOf } from "./writes/write-message.ts"
 
 /** The sender of a request, and the envelope fields needed to respond to it. */
 interface Requester {
@@ -143,7 +143,8 @@ export class Replica {
     )
   }
 
-  #write(message: Message, source: ApplySource): void {
+  #write(message: Message, verbSource: ApplySource): void {
+    const source = isImported(message) ? "import" : verbSource
     const requester = requesterOf(message)
     const mutation = message.bytes.subarray(message.at + WRITE_HEAD_SIZE)
     const { waiting } = this.#deps

@@ -25,7 +25,16 @@ import type { EntryStore } from "./view-groups.ts"
 export type MutationBytes = Uint8Array
 
 /** The origin of a mutation, for tracing and metrics. Mutations from all sources are applied in the same way. */
-export type ApplySource = "client" | "replica" | "hint" | "read_repair" | "batch" | "view" | "replay" | "stream"
+export type ApplySource =
+  | "client"
+  | "replica"
+  | "hint"
+  | "read_repair"
+  | "batch"
+  | "view"
+  | "replay"
+  | "stream"
+  | "import"
 
 /** A position in the commit log: a segment number, which increases, and a byte offset in that segment. */
 export interface LogPosition {

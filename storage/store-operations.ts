@@ -254,8 +254,8 @@ export class StoreOperations implements FileDigests {
   }
 
   /**
-   * Imports a snapshot of table `from` into `table`, passing each mutation to `apply`, which must be this store's full
-   * write path. The two may be the same table, or a dropped table and its successor with the same columns. Throws
+   * Imports a snapshot of table `from` into `table`, passing each mutation to `apply`, which must be a full write
+   * path. The two may be the same table, or a dropped table and its successor with the same columns. Throws
    * SnapshotError or CorruptFileError.
    */
   async importSnapshot(

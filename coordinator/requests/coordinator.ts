@@ -19,6 +19,8 @@ export interface Completion {
   readonly holdsPart?: boolean
   /** For writes under fault injection: each mutation goes to only this many replicas (writes/partial-writes.ts). */
   readonly replicaLimit?: number | undefined
+  /** For writes: the rows come from a snapshot, so CDC does not log them. REQUIRES: FEATURE_LEVEL.purgeProof. */
+  readonly isImport?: boolean
   /** For writes with USING TIMEOUT: the deadline that replaces the configured timeout (deadline.ts). */
   readonly deadlineMs?: number | undefined
 }

@@ -28,7 +28,7 @@ export const CREATED_NOW: Epoch = 0xffffffff
 const VIEW_TIMEOUT_FRACTION = 0.9
 
 /** Writes that another node has addressed to this one as an owner. */
-const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair"])
+const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair", "import"])
 
 /**
  * Whether the table was truncated or dropped after epoch `createdEpoch`, which invalidates writes created then.
@@ -78,8 +78,9 @@ export class LocalWrites {
         : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, createdEpoch, snapshot))
     if (stillValid === null) return false
     if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
-    // Streamed rows only move to a new owner, so CDC does not record them.
-    const captured = changes?.isOn === true && source !== "stream" ? changes.record(stillValid) : undefined
+    // Streamed and imported rows are not changes, so CDC does not record them.
+    const captured =
+      changes?.isOn === true && source !== "stream" && source !== "import" ? changes.record(stillValid) : undefined
     const applied: MaybePromise<LogPosition> = store.apply(stillValid, source, derive, timeoutMs)
     if (captured !== undefined)
       return Promise.all([captured, applied]).then(

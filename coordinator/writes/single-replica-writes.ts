@@ -41,7 +41,7 @@ export class SingleReplicaWrites {
         consistency,
         mutation,
         readEpoch === 0 ? CREATED_NOW : readEpoch,
-        "client",
+        completion.isImport === true ? "import" : "client",
         timeoutMs,
       )
     } catch (error) {

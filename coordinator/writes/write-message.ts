@@ -11,7 +11,7 @@
 // It differs from the creation epoch for hints, repairs and batches, which may be sent long after they were created.
 //
 // The envelope's flags hold the consistency level at which synchronous views must have the mutation. With 0 (ANY), the
-// replica does not wait for them.
+// replica does not wait for them. From FEATURE_LEVEL.purgeProof, the top bit marks the rows of `nodetool import`.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
@@ -19,6 +19,7 @@ import type { Epoch } from "../../data/schema.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
 export const WRITE_HEAD_SIZE = 8
+export const IMPORT_FLAG = 0x80
 
 /** Maps each write verb to the source that is passed to the store. */
 export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySource>([
@@ -37,9 +38,9 @@ export function beginWrite(
   needed: Epoch,
   createdEpoch: Epoch,
   timeoutMs: number,
-  viewLevel: Consistency = CONSISTENCY.any,
+  flags: number = CONSISTENCY.any,
 ): ByteWriter {
-  const out = router.begin(verb, viewLevel, requestId, timeoutMs)
+  const out = router.begin(verb, flags, requestId, timeoutMs)
   out.uint32(needed)
   out.uint32(createdEpoch)
   return out
@@ -50,5 +51,9 @@ export function createdEpochOf({ bytes, at }: Message): Epoch {
 }
 
 export function viewLevelOf({ flags }: Message): Consistency {
-  return flags as Consistency
+  return (flags & ~IMPORT_FLAG) as Consistency
+}
+
+export function isImported({ flags }: Message): boolean {
+  return (flags & IMPORT_FLAG) !== 0
 }

@@ -55,7 +55,7 @@ import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
-import { SOURCES, beginWrite } from "./write-message.ts"
+import { IMPORT_FLAG, SOURCES, beginWrite } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
 import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
@@ -322,7 +322,7 @@ export class WritePath {
           epoch,
           record.createdEpoch,
           this.#timeoutMs(record),
-          viewLevel(record),
+          viewLevel(record) | (record.isImport ? IMPORT_FLAG : 0),
         ).copy(record.bytes, 0, record.size)
         begun = true
       }
@@ -353,7 +353,11 @@ export class WritePath {
 
   #applyHere(record: WriteRecord): void {
     const id = record.requestId
-    const source: ApplySource = record.isDelivery ? (SOURCES.get(record.verb) as ApplySource) : "client"
+    const source: ApplySource = record.isDelivery
+      ? (SOURCES.get(record.verb) as ApplySource)
+      : record.isImport
+        ? "import"
+        : "client"
     let applied: MaybePromise<boolean>
     try {
       applied = this.#local.applyAt(

@@ -44,6 +44,7 @@ export class WriteRecordPool {
     record.consistency = consistency
     record.writeType = writeType
     record.completion = completion
+    record.isImport = completion.isImport === true
     record.trace = this.#deps.router.tracing.trace
     record.keep(mutation)
     return record

@@ -54,6 +54,8 @@ export class WriteRecord implements InFlight {
    * retries.
    */
   isDelivery = false
+  /** See Completion.isImport. */
+  isImport = false
   /**
    * The metadata epoch (the version of the cluster metadata) at which the mutation was created. A later TRUNCATE
    * invalidates it on every replica and in hints.

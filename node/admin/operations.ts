@@ -6,20 +6,18 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
-import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { type SnapshotInfo, checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import { CLUSTER_REPORTS } from "./cluster-reports.ts"
 import { NODE_REPORTS } from "./node-reports.ts"
 import type { ReportParts } from "./report-parts.ts"
+import { type ImportParts, importSnapshot } from "./snapshot-import.ts"
 import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
 
-export interface OperationParts extends ReportParts, RepairParts, ViewParts {
+export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts {
   readonly members: MemberParts
   nowMicros(): number
-  /** Starts a snapshot import; see NodeCoordinator.beginImport. */
-  beginImport(): (mutation: Buffer) => MaybePromise<boolean>
 }
 
 /** The result of an operation. Serialized as JSON; property names are part of the admin API. */
@@ -94,17 +92,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     if (name === null) throw new OperationError("import needs the name of a snapshot")
     checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
-    const write = parts.beginImport()
-    const result = await parts.storage.importSnapshot(
-      name,
-      sourceTable(parts, name, table),
-      table.id,
-      async (mutation) => {
-        if (!(await write(mutation)))
-          throw new OperationError(`${nameOf(table)} was truncated or dropped while the snapshot was being imported`)
-      },
-    )
-    return { table: nameOf(table), ...result }
+    return { table: nameOf(table), rows: await importSnapshot(parts, name, sourceTable(parts, name, table), table) }
   },
 }
 

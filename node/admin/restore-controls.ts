@@ -27,6 +27,7 @@ import { OperationError } from "./member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
+import { retriedWrite } from "./retried-write.ts"
 
 /**
  * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
@@ -34,8 +35,6 @@ import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
  */
 const LOADING_GRACE_SECONDS = 1_000_000_000
 const APPLY_TIMEOUT_MS = 30_000
-const WRITE_ATTEMPTS = 5
-const RETRY_MS = 500
 
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
@@ -207,14 +206,11 @@ async function proposeAndWait({ metadata, ports: { clock } }: NodeParts, what: C
   await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
 }
 
-async function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    const error = await new Promise<RequestError | null>((done) =>
-      coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done }),
-    )
-    if (error === null) return
-    if (attempt === WRITE_ATTEMPTS)
-      throw new OperationError(`${error.message}. Run the restore again when all nodes are up`)
-    await clock.sleep(RETRY_MS * attempt)
-  }
+function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
+  return retriedWrite(clock, "Run the restore again when all nodes are up", () => {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const done = (error: RequestError | null): void => (error === null ? resolve() : reject(error))
+    coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done })
+    return promise
+  })
 }

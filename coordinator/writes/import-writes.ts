@@ -1,0 +1,81 @@
+// Writes the rows of a snapshot for `nodetool import`. The ring may have changed since the snapshot was taken, so each
+// mutation is an ordinary write at ALL to its present owners, which update their own views and indexes. Counter cells
+// hold shards and not increments, so writing them again changes nothing. Only CDC treats these writes differently: it
+// does not log them.
+import { CONSISTENCY, type Consistency, InvalidRequestError } from "../../cql/errors.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
+import type { Epoch } from "../../data/schema.ts"
+import type { Placement } from "../../data/topology.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { ClusterView } from "../cluster/cluster-view.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { type LocalWrites, isTruncatedOrDropped } from "./local-writes.ts"
+import type { WritePath } from "./write-path.ts"
+
+/** The writes of one import. */
+export class ImportWrites {
+  readonly #metadata: CoordinatorDeps["metadata"]
+  readonly #view: ClusterView
+  readonly #writes: WritePath
+  readonly #local: LocalWrites
+  readonly #createdEpoch: Epoch
+
+  constructor(
+    { metadata, truncationBarrier }: CoordinatorDeps,
+    view: ClusterView,
+    writes: WritePath,
+    local: LocalWrites,
+  ) {
+    this.#metadata = metadata
+    this.#view = view
+    this.#writes = writes
+    this.#local = local
+    this.#createdEpoch = Math.max(metadata.current().epoch, truncationBarrier.epoch)
+  }
+
+  /**
+   * Resolves with true once all owners have the mutation, or with false if its table has been truncated or dropped
+   * since the import began. Rejects with a RequestError.
+   */
+  async write(mutation: Buffer): Promise<boolean> {
+    const id = firstTable(mutation)
+    const isValid = (): boolean => !isTruncatedOrDropped(id, this.#createdEpoch, this.#metadata.current())
+    const snapshot = this.#metadata.current()
+    const table = snapshot.schema.tableById(id)
+    if (table === null || !isValid()) return false
+    const { keyspace } = table
+    const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    if (placement === LOCAL_PLACEMENT) {
+      const source = table === snapshot.schema.table("system", "batches") ? "batch" : "import"
+      return this.#local.applyAt(CONSISTENCY.any, mutation, this.#createdEpoch, source)
+    }
+    // Older releases do not know the mark of an imported row, and would log it as a change.
+    const outdated = this.#metadata.outdatedMember(FEATURE_LEVEL.purgeProof)
+    if (outdated !== null && table.options.cdc === true)
+      throw new InvalidRequestError(outdatedMessage(outdated, "Importing into a table with cdc"))
+    const level = strongestLevel(this.#view, keyspace, placement)
+    await new Promise<void>((resolve, reject) => {
+      const completion: Completion = {
+        isImport: outdated === null,
+        done: (error) => (error === null ? resolve() : reject(error)),
+      }
+      this.#writes.write(keyspace, mutation, 1, level, "SIMPLE", completion, this.#createdEpoch)
+    })
+    // A write that a TRUNCATE has invalidated counts as successful.
+    return isValid()
+  }
+}
+
+/** Returns ALL, unless the cluster has too few nodes for the replication factor, so that ALL can never be reached. */
+function strongestLevel(view: ClusterView, keyspace: string, { read, next }: Placement): Consistency {
+  const { all, quorum, three, two, one } = CONSISTENCY
+  const required = (level: Consistency): number => view.requiredForWrite(keyspace, level)
+  const reachable = [all, quorum, three, two, one].filter(
+    (level) => view.requiredForRead(keyspace, level) <= read.length && required(level) <= next.length,
+  )
+  return reachable.sort((a, b) => required(b) - required(a))[0] ?? all
+}
