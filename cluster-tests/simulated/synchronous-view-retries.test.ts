@@ -6,7 +6,7 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "./members.ts"
+import { JOBS, operate, run } from "./members.ts"
 import { keyWhere, replicasOf, ringOf } from "./key-placement.ts"
 
 const VIEW_TIMEOUT = { writeType: "VIEW" }
@@ -77,6 +77,9 @@ class Scene {
       await this.run(`INSERT INTO ks.filler (k, pad) VALUES ($k, '${"x".repeat(SEGMENT_BYTES / 3)}')`)
     }
     await this.cluster.sleep(5000)
+    // Flush every table, so that the released segments are deleted and a restart cannot replay them.
+    for (const node of this.base)
+      for (const keyspace of ["ks", "system"]) await operate(this.cluster, node, "flush", { keyspace })
   }
 
   /** Expects the write to time out until the links heal, and the old key to be empty once it is acknowledged. */
