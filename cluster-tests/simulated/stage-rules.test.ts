@@ -85,9 +85,9 @@ test("marks that all replicas lose are found after a restart", async () => {
   await expectTotals(session, 10_000, [1, 2, 10])
 })
 
-test("a single live replica continues, and the wait names the others", async () => {
+test("a quorum of the replicas continues, and the wait names the other", async () => {
   const session = await start()
-  for (const node of [2, 3]) session.cluster.kill(node)
+  session.cluster.kill(3)
   await session.cluster.sleep(15_000)
   await session.run(ADD_TEN, ONE)
   await expectTotals(session, 1000, [1, 2, 10])

@@ -74,6 +74,7 @@ export function wireViewWork(
     functions,
     coordinator,
     messages: scrubber.messages,
+    claimsFile: stateFile(disk, config.dataDirectory, "stage-claims"),
     backlog: () => views.liveBacklog,
     warn: (line) => base.log.warn(line),
   })

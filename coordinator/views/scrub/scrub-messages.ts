@@ -22,6 +22,7 @@
 //   hurry       u32: the view that WAIT FOR VIEW awaits     empty
 //   stage       JSON: the id of a result table              JSON (stages/stage-replicas.ts)
 //   stageWait   JSON                                        JSON (stages/stages.ts)
+//   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
 // response.
@@ -48,6 +49,7 @@ export const SCRUB_REQUEST = {
   hurry: 12,
   stage: 13,
   stageWait: 14,
+  stageClaim: 15,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

@@ -11,6 +11,8 @@ export interface Difference {
   readonly position: GroupPosition
   readonly stored: ResultRow | null
   readonly wanted: ResultRow | null
+  /** Set if the row must be written whatever its values, because its claim was abandoned (row-claims.ts). */
+  readonly isAbandoned?: true
 }
 
 export interface Comparison {
@@ -20,22 +22,46 @@ export interface Comparison {
   readonly end: PageEnd | null
 }
 
-/** Compares as far as both pages reach. */
-export function comparePages(table: TableSchema, result: RowPage, source: RowPage): Comparison {
+/** Compares as far as both pages reach. `abandoned` is sorted, and its rows always count as different. */
+export function comparePages(
+  table: TableSchema,
+  result: RowPage,
+  source: RowPage,
+  abandoned: readonly GroupPosition[],
+): Comparison {
   const end = earlierEnd(table, result.end, source.end)
   const differences: Difference[] = []
-  for (let rows = 0, resultAt = 0, sourceAt = 0; ; rows++) {
-    const [a, b] = [result.rows[resultAt] ?? null, source.rows[sourceAt] ?? null]
-    const order = a === null ? 1 : b === null ? -1 : comparePositions(table, a, b)
-    const [stored, wanted] = [order <= 0 ? a : null, order >= 0 ? b : null]
-    const position = wanted ?? stored
-    if (position === null || (end !== null && comparePositions(table, position, end) > 0))
+  const earlier = (a: GroupPosition | undefined, b: GroupPosition | undefined): GroupPosition | undefined =>
+    a === undefined || (b !== undefined && comparePositions(table, b, a) < 0) ? b : a
+  for (let rows = 0, resultAt = 0, sourceAt = 0, abandonedAt = 0; ; rows++) {
+    const position = earlier(earlier(source.rows[sourceAt], result.rows[resultAt]), abandoned[abandonedAt])
+    if (position === undefined || (end !== null && comparePositions(table, position, end) > 0))
       return { differences, rows, end }
-    if (stored !== null) resultAt++
-    if (wanted !== null) sourceAt++
-    if (stored === null || wanted === null || !haveEqualValues(stored, wanted))
+    const isHere = (row: GroupPosition | undefined): boolean =>
+      row === position || (row !== undefined && comparePositions(table, row, position) === 0)
+    const stored = isHere(result.rows[resultAt]) ? (result.rows[resultAt++] as ResultRow) : null
+    const wanted = isHere(source.rows[sourceAt]) ? (source.rows[sourceAt++] as ResultRow) : null
+    const isAbandoned = isHere(abandoned[abandonedAt])
+    while (isHere(abandoned[abandonedAt])) abandonedAt++
+    if (isAbandoned) differences.push({ position, stored, wanted, isAbandoned })
+    else if (stored === null || wanted === null || !haveEqualValues(stored, wanted))
       differences.push({ position, stored, wanted })
   }
+}
+
+/** Returns those of `all` that are at the position of one of `chosen`. Both are sorted. */
+export function differencesAt(
+  table: TableSchema,
+  all: readonly Difference[],
+  chosen: readonly Difference[],
+): Difference[] {
+  let at = 0
+  return all.filter(({ position }) => {
+    const order = (): number =>
+      at < chosen.length ? comparePositions(table, (chosen[at] as Difference).position, position) : 1
+    while (order() < 0) at++
+    return order() === 0
+  })
 }
 
 export function earlierEnd(table: TableSchema, a: PageEnd | null, b: PageEnd | null): PageEnd | null {

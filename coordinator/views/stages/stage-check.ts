@@ -30,7 +30,8 @@ export async function checkStage(stage: Stage, range: TokenRange, params: WalkPa
   const unmarked = ({ differences }: Comparison): Difference[] => {
     stage.tick()
     return differences.filter(
-      ({ position, wanted }) => !stage.isMarked(position) && (only !== "ghosts" || wanted === null),
+      ({ position, wanted, isAbandoned }) =>
+        !isAbandoned && !stage.isMarked(position) && (only !== "ghosts" || wanted === null),
     )
   }
   const groupOf = ({ position }: Difference): string => groupId(position.key, position.prefix, depth)

@@ -9,6 +9,7 @@ import type { Clock } from "../../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
 import type { ScrubMessages } from "../scrub/scrub-messages.ts"
+import type { CheckpointFile } from "../state/checkpoints.ts"
 
 export interface StageDeps {
   readonly self: number
@@ -20,6 +21,7 @@ export interface StageDeps {
   readonly sizes: InternalSizes
   readonly functions: FunctionContext
   readonly messages: ScrubMessages
+  readonly claimsFile: CheckpointFile
   readonly coordinator: Pick<Coordinator, "write"> & {
     readonly maxMutationBytes: number
     readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): Promise<void>

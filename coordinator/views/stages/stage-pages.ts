@@ -1,15 +1,27 @@
 // The two operations of a stage, each on the first page of an extent: the comparison on this replica, and the update
 // from all live replicas. docs/internals/stages.md gives the reason for each rule.
-import { CONSISTENCY, UnavailableError } from "../../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, UnavailableError } from "../../../cql/errors.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens } from "../../../data/token.ts"
 import type { Placement, Token } from "../../../data/topology.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
+import { ClusterView } from "../../cluster/cluster-view.ts"
 import { type ReadPosition, laterPartitions, restOfPartition } from "../../reads/read-position.ts"
 import type { ReadTracker } from "../../reads/tracked-select.ts"
-import { type Comparison, comparePages, earlierEnd, mutationsOf } from "./row-differences.ts"
+import type { GroupPosition } from "../aggregates/group-position.ts"
+import { rowId } from "./row-claims.ts"
+import {
+  type Comparison,
+  type Difference,
+  comparePages,
+  differencesAt,
+  earlierEnd,
+  mutationsOf,
+} from "./row-differences.ts"
+import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
+import { quorumAmong } from "./stage-quorum.ts"
 import type { StageReplicas } from "./stage-replicas.ts"
 import { type PageEnd, StageRows } from "./stage-rows.ts"
 
@@ -21,13 +33,16 @@ export class StagePages {
   /** The latest second as of which inputs were read. */
   latestSeconds = 0
   readonly #deps: StageDeps
+  readonly #cluster: ClusterView
+  readonly #claims: StageClaims
   readonly #expiries: ReadTracker
   #rows: StageRows | null = null
-  #lastTimestamp = 0
   #lastBug: string | null = null
 
-  constructor(deps: StageDeps, result: TableSchema, expiries: ReadTracker) {
+  constructor(deps: StageDeps, claims: StageClaims, result: TableSchema, expiries: ReadTracker) {
     this.#deps = deps
+    this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
+    this.#claims = claims
     this.result = result
     this.#expiries = expiries
   }
@@ -65,35 +80,45 @@ export class StagePages {
     this.latestSeconds = Math.max(this.latestSeconds, request.nowSeconds)
     const stored = await this.rows.stored(request)
     const computed = await this.rows.computed({ ...request, extent: this.#upTo(extent, stored.end) }, this.#expiries)
-    return { ...comparePages(this.result, stored, computed), inputRows: computed.inputRows }
+    const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
+    return { ...comparePages(this.result, stored, computed, abandoned), inputRows: computed.inputRows }
   }
 
-  /** Updates the page in which `compare` found differences. Resolves with the end of the part that both covered. */
+  /** Updates the rows in which `compare` found differences. Resolves with the end of the part that both covered. */
   async update(whole: Extent, local: Comparison, replicas: StageReplicas): Promise<PageEnd | null> {
-    const { metadata, coordinator } = this.#deps
+    const { result } = this
+    const { self, metadata } = this.#deps
     const { epoch } = metadata.current()
     const extent = this.#upTo(whole, local.end)
     const placement = this.#placement(tokenIn(extent))
-    const { nodes, purgedUpTo, nowMicros } = await replicas.among(placement.read)
+    const { nodes, usedUpTo, nowMicros } = await replicas.among(placement.read)
+    const quorum = quorumAmong(this.#cluster, result.keyspace, placement, nodes)
     const stored = await this.rows.stored({ extent, nodes, nowSeconds: secondsOf(nowMicros()) })
-    // The timestamp is chosen before the inputs are read, so that a slow update loses to one that began later.
-    const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, purgedUpTo, nowMicros()))
-    const nowSeconds = secondsOf(nowMicros())
-    const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowSeconds }, {})
-    const { differences, end } = comparePages(this.result, stored, computed)
-    if (differences.length > 0) {
-      const maxBytes = Math.min(MUTATION_BYTES, coordinator.maxMutationBytes / 4)
-      const { bytes, count } = mutationsOf(this.rows, differences, { timestamp, nowSeconds, maxBytes })
-      // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
-      const writeAt = (consistency: typeof CONSISTENCY.all | typeof CONSISTENCY.any): Promise<Error | null> =>
-        new Promise((done) =>
-          coordinator.write(this.result.keyspace, bytes, count, consistency, "SIMPLE", { done }, epoch),
-        )
-      let error = await writeAt(CONSISTENCY.all)
-      if (error instanceof UnavailableError) error = await writeAt(CONSISTENCY.any)
-      if (error !== null) throw error
+    // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
+    const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, usedUpTo, quorum.isLocal ? 0 : nowMicros()))
+    const claim = { node: self, timestamp, rows: local.differences.map(({ position }) => rowId(position)) }
+    const claims = this.#claims.of(result.id)
+    let isOutcomeKnown = true
+    try {
+      // The claim comes before the inputs are read, so that a slow update loses to one that began later.
+      quorum.require(await this.#claims.open(result.id, claim, nodes))
+      const nowSeconds = secondsOf(nowMicros())
+      const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowSeconds }, {})
+      const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
+      const differences = differencesAt(result, merged.differences, local.differences)
+      if (differences.length > 0) {
+        const write = this.#writer(differences, { timestamp, nowSeconds, epoch })
+        isOutcomeKnown = false
+        // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
+        await write(CONSISTENCY.all).catch(() => write(quorum.level))
+        isOutcomeKnown = true
+        claims.rewritten(result, abandonedAmong(differences), timestamp)
+      }
+      return earlierEnd(result, local.end, merged.end)
+    } finally {
+      if (isOutcomeKnown) this.#claims.release(result.id, claim, nodes)
+      else claims.abandon(timestamp)
     }
-    return earlierEnd(this.result, local.end, end)
   }
 
   /** Returns what remains of the extent after a page, last part first. */
@@ -103,6 +128,21 @@ export class StagePages {
     return [laterPartitions(command, positionOf(end)), restOfPartition(command, positionOf(end))].filter(
       (each) => each !== null,
     )
+  }
+
+  /** Encodes the rows, and returns a function that writes them. */
+  #writer(
+    differences: readonly Difference[],
+    { epoch, ...time }: { timestamp: number; nowSeconds: number; epoch: number },
+  ): (level: Consistency) => Promise<void> {
+    const { coordinator } = this.#deps
+    const maxBytes = Math.min(MUTATION_BYTES, coordinator.maxMutationBytes / 4)
+    const { bytes, count } = mutationsOf(this.rows, differences, { ...time, maxBytes })
+    return (level) =>
+      new Promise((resolve, reject) => {
+        const done = (error: Error | null): void => (error === null ? resolve() : reject(error))
+        coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", { done }, epoch)
+      })
   }
 
   /** Shortens the extent, so that a read of few rows does not walk far beyond the page that it is compared with. */
@@ -121,9 +161,8 @@ export class StagePages {
   #timestampAbove(floor: number): number {
     const members = [...this.#deps.metadata.current().nodes.keys()]
     const residue = members.filter((node) => node < this.#deps.self).length
-    const above = Math.max(floor, this.#lastTimestamp)
-    this.#lastTimestamp = above - (above % members.length) + members.length + residue
-    return this.#lastTimestamp
+    const above = Math.max(floor, this.#claims.of(this.result.id).highest)
+    return above - (above % members.length) + members.length + residue
   }
 
   #placement({ high, low }: Token): Placement {
@@ -133,6 +172,10 @@ export class StagePages {
 
 export function tokenIn({ target }: Extent): Token {
   return target.kind === "partition" ? target.token : target.range.end
+}
+
+function abandonedAmong(differences: readonly Difference[]): GroupPosition[] {
+  return differences.filter(({ isAbandoned }) => isAbandoned).map(({ position }) => position)
 }
 
 function positionOf(end: PageEnd): ReadPosition {

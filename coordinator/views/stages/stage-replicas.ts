@@ -14,6 +14,8 @@ export interface ReplicaState {
   readonly nowMicros: number
   /** The highest timestamp that the node has purged from the result table, or 0. */
   readonly purgedUpTo: number
+  /** The highest timestamp that an update has claimed on the node. Older releases omit it. */
+  readonly claimedUpTo?: number
   /** False if the node does not know the stage yet, or has lost a file of an input. */
   readonly isComplete: boolean
   readonly backlog: number
@@ -21,7 +23,8 @@ export interface ReplicaState {
 
 export interface Participants {
   readonly nodes: readonly number[]
-  readonly purgedUpTo: number
+  /** The highest timestamp that was purged or claimed on any of them. */
+  readonly usedUpTo: number
   /** Returns the median of their clocks, or the earlier of the two in the middle. */
   nowMicros(): number
 }
@@ -54,7 +57,7 @@ export class StageReplicas {
     const median = offsets[(offsets.length - 1) >> 1] as number
     return {
       nodes: responses.filter(({ node, isComplete }) => isComplete || node === self).map(({ node }) => node),
-      purgedUpTo: maxOf(responses.map(({ purgedUpTo }) => purgedUpTo)),
+      usedUpTo: maxOf(responses.map(({ purgedUpTo, claimedUpTo = 0 }) => Math.max(purgedUpTo, claimedUpTo))),
       nowMicros: () => Math.round(1000 * clock.monotonicMs() + median),
     }
   }

@@ -19,6 +19,7 @@ import { ExpiryTimers } from "./expiry-timers.ts"
 import { type StageParts, runGroupBatch } from "./group-batch.ts"
 import { type GroupId, groupId } from "./group-id.ts"
 import { ScheduledTask } from "./scheduled-task.ts"
+import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
 import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
@@ -56,7 +57,13 @@ export class Stage implements StageParts {
   #nextFullScanMs = Infinity
   #nextScanMs = 0
 
-  constructor(deps: StageDeps, result: TableSchema, source: TableSchema, ranges: readonly TokenRange[]) {
+  constructor(
+    deps: StageDeps,
+    claims: StageClaims,
+    result: TableSchema,
+    source: TableSchema,
+    ranges: readonly TokenRange[],
+  ) {
     const { clock, sizes, metadata } = deps
     const { schema } = metadata.current()
     this.deps = deps
@@ -67,7 +74,7 @@ export class Stage implements StageParts {
     this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
     this.depth = maxOf(this.#depths.values())
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
-    this.pages = new StagePages(deps, result, {
+    this.pages = new StagePages(deps, claims, result, {
       expires: (table, key, clustering, seconds) =>
         this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), seconds),
     })
@@ -83,6 +90,12 @@ export class Stage implements StageParts {
         ),
       onBuckets: () => this.#scans.runAt(0),
     })
+    // The first full scan finds the rows that are abandoned before the stage is running.
+    const own = claims.of(result.id)
+    own.keepOnly(({ token }) => this.pages.rankAt(token) >= 0)
+    own.onAbandoned = ({ key, prefix }) => {
+      if (this.phase === "running" && !this.pages.isStopped) this.marks.resultChanged(groupId(key, prefix, this.depth))
+    }
   }
 
   get isComplete(): boolean {

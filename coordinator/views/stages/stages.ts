@@ -1,8 +1,8 @@
 // The stages of one node. A stage keeps a hidden result table equal to the SELECT of a view that is computed when read,
 // so that other views can be defined on it (docs/internals/stages.md).
 //
-// A stage keeps nothing on disk and begins by comparing everything. It is therefore simply replaced when its tables are
-// altered or truncated, or this node's token ranges change.
+// A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
+// this node's token ranges change. Only its claims (stage-claims.ts) outlast it.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -11,16 +11,19 @@ import { isResult } from "../../cluster/view-chain.ts"
 import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
 import { rangesOf } from "../scrub/scrub-pass.ts"
 import type { JobProgress } from "../state/job-throttle.ts"
+import { StageClaims } from "./stage-claims.ts"
 import type { StageDeps } from "./stage-deps.ts"
 import { inputDepths, sourceOf } from "./stage-inputs.ts"
 import type { ReplicaState } from "./stage-replicas.ts"
 import { Stage } from "./stage.ts"
 
-/** Names the marks that a node had at some time. This and the next three types are serialized as JSON. */
+/** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
 export interface Ticket {
   /** Identifies the instance of the stage, within which numbers are comparable. */
   readonly instance: string
   readonly number: number
+  /** The highest timestamp that had been claimed. Older releases omit it. */
+  readonly claimedUpTo?: number
 }
 
 export interface WaitRequest {
@@ -45,6 +48,7 @@ export interface StageReport {
 
 export class Stages {
   readonly #deps: StageDeps
+  readonly #claims: StageClaims
   readonly #running = new Map<
     TableId,
     { readonly stage: Stage; readonly signature: string; readonly instance: string }
@@ -55,6 +59,7 @@ export class Stages {
   /** Registers a request handler, so it must run before the router starts. */
   constructor(deps: StageDeps) {
     this.#deps = deps
+    this.#claims = new StageClaims(deps)
     deps.messages.answer(SCRUB_REQUEST.stage, async (payload) =>
       Buffer.from(JSON.stringify(this.#state(JSON.parse(payload.toString()) as TableId))),
     )
@@ -103,8 +108,10 @@ export class Stages {
       instance,
     } = running
     const known = tickets[this.#deps.self]
-    const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber }
-    if (marks.hurry(ticket.number)) return { ticket, obstacle: null }
+    const { highest, allOpen } = this.#claims.of(result)
+    const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
+    const isClaimed = allOpen.some(({ timestamp }) => timestamp <= (ticket.claimedUpTo ?? 0))
+    if (marks.hurry(ticket.number) && !isClaimed) return { ticket, obstacle: null }
     return { ticket, obstacle: failing ?? "has pending updates" }
   }
 
@@ -114,6 +121,7 @@ export class Stages {
     return {
       nowMicros: clock.nowMicros(),
       purgedUpTo,
+      claimedUpTo: this.#claims.of(result).highest,
       isComplete: this.of(result)?.isComplete === true,
       backlog: backlog(),
     }
@@ -125,7 +133,11 @@ export class Stages {
     )
     this.#keepOnly(results)
     for (const result of results) this.#startStage(snapshot, result)
-    if (results.length > 0) this.#timer ??= this.#deps.clock.every(CLOCK_TICK_MS, () => this.#tick())
+    if (results.length > 0)
+      this.#timer ??= this.#deps.clock.every(CLOCK_TICK_MS, () => {
+        this.#tick()
+        void this.#claims.check()
+      })
     this.#tick()
   }
 
@@ -141,7 +153,7 @@ export class Stages {
     const signature = JSON.stringify([ranges, tables])
     if (this.#running.get(result.id)?.signature === signature) return
     this.of(result.id)?.stop()
-    const stage = new Stage(this.#deps, result, source, ranges)
+    const stage = new Stage(this.#deps, this.#claims, result, source, ranges)
     this.#running.set(result.id, { stage, signature, instance: `${incarnation} ${snapshot.epoch}` })
   }
 

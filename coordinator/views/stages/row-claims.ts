@@ -1,0 +1,125 @@
+// The claims that this replica has accepted for one result table. Before an update reads its inputs, it claims the rows
+// that it may write, at its timestamp, on a quorum. The other replicas thus know of a write that has not reached them,
+// and can supersede it if its node stops responding (docs/internals/stages.md).
+//
+//   open       the update may be running (`open`)
+//   released   it wrote nothing, or a quorum has its write (`release`)
+//   abandoned  its outcome is unknown, so this replica must write the rows again (`abandon`, `rewritten`)
+//
+// INVARIANT: the rows of an abandoned claim count as different until this replica has written them to a quorum, with a
+// higher timestamp. Abandoning a claim too early is therefore harmless.
+import type { Extent } from "../../../cql/select/stage-select.ts"
+import { compareBounds, sliceEnd, sliceStart } from "../../../data/range-tombstones.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { rangeContains, tokenOf } from "../../../data/token.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { type GroupPosition, NO_PREFIX, comparePositions } from "../aggregates/group-position.ts"
+import { type GroupId, groupId, keyIn, prefixIn } from "./group-id.ts"
+
+/** This and the next type are serialized as JSON; property names are part of the format. */
+export interface RowClaim {
+  /** The node that runs the update. */
+  readonly node: number
+  /** No two updates of a result table share a timestamp. */
+  readonly timestamp: number
+  readonly rows: readonly GroupId[]
+}
+
+export interface SavedClaims {
+  readonly highest: number
+  /** The rows of the claims that are open or abandoned. */
+  readonly rows: readonly GroupId[]
+}
+
+interface AbandonedRow {
+  readonly position: GroupPosition
+  readonly timestamp: number
+}
+
+export class RowClaims {
+  /** The highest timestamp that was ever claimed here. */
+  highest: number
+  /** Called for each row that is abandoned. */
+  onAbandoned: (row: GroupPosition) => void = () => {}
+  readonly #open = new Map<number, RowClaim>()
+  readonly #abandoned = new Map<GroupId, AbandonedRow>()
+
+  /** A restart abandons all claims. */
+  constructor({ highest, rows }: SavedClaims = { highest: 0, rows: [] }) {
+    this.highest = highest
+    this.#abandonRows(rows, highest)
+  }
+
+  get saved(): SavedClaims {
+    return { highest: this.highest, rows: [...this.#abandoned.keys(), ...this.allOpen.flatMap(({ rows }) => rows)] }
+  }
+
+  get allOpen(): RowClaim[] {
+    return [...this.#open.values()]
+  }
+
+  open(claim: RowClaim): void {
+    this.highest = Math.max(this.highest, claim.timestamp)
+    this.#open.set(claim.timestamp, claim)
+  }
+
+  release(timestamp: number): void {
+    this.#open.delete(timestamp)
+  }
+
+  /** Does nothing if the claim has been released. */
+  abandon(timestamp: number): void {
+    this.#abandonRows(this.#open.get(timestamp)?.rows ?? [], timestamp)
+    this.#open.delete(timestamp)
+  }
+
+  /** Records that a quorum has the rows at the timestamp. Keys can be equal although their bytes differ. */
+  rewritten(table: TableSchema, rows: readonly GroupPosition[], timestamp: number): void {
+    if (rows.length === 0) return
+    for (const [id, abandoned] of this.#abandoned)
+      if (abandoned.timestamp < timestamp && rows.some((row) => comparePositions(table, row, abandoned.position) === 0))
+        this.#abandoned.delete(id)
+  }
+
+  /** Forgets the abandoned rows of which this node is no longer a replica. */
+  keepOnly(isOwn: (row: GroupPosition) => boolean): void {
+    for (const [id, { position }] of this.#abandoned) if (!isOwn(position)) this.#abandoned.delete(id)
+  }
+
+  /** Returns the abandoned rows within the extent, in order. */
+  abandonedIn(table: TableSchema, extent: Extent): GroupPosition[] {
+    const rows: GroupPosition[] = []
+    for (const { position } of this.#abandoned.values()) if (isWithin(table, extent, position)) rows.push(position)
+    return rows.sort((a, b) => comparePositions(table, a, b))
+  }
+
+  #abandonRows(rows: readonly GroupId[], timestamp: number): void {
+    for (const id of rows) {
+      const key = keyIn(id)
+      const position: GroupPosition = { token: tokenOf(key), key, prefix: prefixIn(id), side: 1 }
+      this.#abandoned.set(id, { position, timestamp: Math.max(timestamp, this.#abandoned.get(id)?.timestamp ?? 0) })
+      this.onAbandoned(position)
+    }
+  }
+}
+
+export function rowId({ key, prefix }: GroupPosition): GroupId {
+  return groupId(key, prefix, Infinity)
+}
+
+function isWithin(table: TableSchema, { target, slices, after }: Extent, row: GroupPosition): boolean {
+  if (target.kind === "range") {
+    if (!rangeContains(target.range, row.token.high, row.token.low)) return false
+    if (after === null) return true
+    return comparePositions(table, row, { ...after, key: Buffer.from(after.key), prefix: NO_PREFIX, side: 1 }) > 0
+  }
+  const compare = table.compareClustering
+  return (
+    row.key.equals(target.key) &&
+    (slices?.some(
+      (slice) =>
+        compareBounds(sliceStart(slice), row, compare) < 0 && compareBounds(row, sliceEnd(slice), compare) <= 0,
+    ) ??
+      true)
+  )
+}

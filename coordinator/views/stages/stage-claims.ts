@@ -1,0 +1,131 @@
+// Exchanges and stores the claims of all stages on this node (row-claims.ts).
+//
+// A replica accepts a claim once it is in the state file `stage-claims`, which holds SavedClaims by the id of the result
+// table. Releases are not saved at once, because a restart then merely rewrites a few rows.
+import type { TableId } from "../../../data/schema.ts"
+import { kindOfError } from "../../../runtime/bugs.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
+import { type RowClaim, RowClaims, type SavedClaims } from "./row-claims.ts"
+import { type StageDeps, isLive } from "./stage-deps.ts"
+
+const TIMEOUT_MS = 2000
+
+/** The response is a boolean, or for "list" an array of timestamps. Serialized as JSON. */
+type ClaimRequest = { readonly result: TableId } & (
+  | { readonly action: "open"; readonly claim: RowClaim }
+  | { readonly action: "release"; readonly timestamp: number }
+  | { readonly action: "list" }
+)
+
+export class StageClaims {
+  readonly #deps: StageDeps
+  readonly #byResult = new Map<TableId, RowClaims>()
+  /** The claims that were open at the previous check. */
+  #lingering = new Set<RowClaim>()
+  #isChecking = false
+  #saving: Promise<unknown> = Promise.resolve()
+  #nextSave: Promise<boolean> | null = null
+
+  /** Registers a request handler, so it must run before the router starts. */
+  constructor(deps: StageDeps) {
+    this.#deps = deps
+    try {
+      for (const [result, saved] of Object.entries((deps.claimsFile.read() ?? {}) as Record<string, SavedClaims>))
+        this.#byResult.set(Number(result), new RowClaims(saved))
+    } catch (error) {
+      this.#failed(error)
+    }
+    deps.messages.answer(SCRUB_REQUEST.stageClaim, async (payload) =>
+      Buffer.from(JSON.stringify(await this.#answer(JSON.parse(payload.toString()) as ClaimRequest))),
+    )
+  }
+
+  of(result: TableId): RowClaims {
+    const claims = this.#byResult.get(result) ?? new RowClaims()
+    this.#byResult.set(result, claims)
+    return claims
+  }
+
+  /** Resolves with the nodes that have accepted the claim. Older releases know no claims, and count as accepting. */
+  async open(result: TableId, claim: RowClaim, nodes: readonly number[]): Promise<number[]> {
+    const answers = await Promise.all(nodes.map((node) => this.#ask(node, { result, action: "open", claim })))
+    return nodes.filter((_, index) => answers[index] === true)
+  }
+
+  /** A replica that misses the release abandons the claim. */
+  release(result: TableId, { timestamp }: RowClaim, nodes: readonly number[]): void {
+    for (const node of nodes) void this.#ask(node, { result, action: "release", timestamp })
+  }
+
+  /** Abandons the claims that have been open since the previous check, unless their nodes are still running them. */
+  async check(): Promise<void> {
+    if (this.#isChecking) return
+    this.#isChecking = true
+    const lingering = this.#lingering
+    const checks = [...this.#byResult].flatMap(([result, claims]) => {
+      const old = claims.allOpen.filter((claim) => lingering.has(claim))
+      return [...Map.groupBy(old, ({ node }) => node)].map(async ([node, ofNode]) => {
+        const running = (await this.#ask(node, { result, action: "list" })) as number[] | null
+        for (const { timestamp } of ofNode) if (running?.includes(timestamp) !== true) claims.abandon(timestamp)
+      })
+    })
+    this.#lingering = new Set([...this.#byResult.values()].flatMap(({ allOpen }) => allOpen))
+    await Promise.all(checks)
+    this.#isChecking = false
+  }
+
+  async #ask(node: number, request: ClaimRequest): Promise<unknown> {
+    const { self, messages, metadata } = this.#deps
+    if (node === self) return this.#answer(request)
+    if (request.action === "open" && metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null) return true
+    if (!isLive(this.#deps, node) || metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null) return null
+    const response = await messages.ask(
+      node,
+      SCRUB_REQUEST.stageClaim,
+      Buffer.from(JSON.stringify(request)),
+      TIMEOUT_MS,
+    )
+    return response === null ? null : JSON.parse(response.payload.toString())
+  }
+
+  async #answer(request: ClaimRequest): Promise<boolean | number[]> {
+    const claims = this.of(request.result)
+    switch (request.action) {
+      case "open":
+        claims.open(request.claim)
+        return this.#save()
+      case "release":
+        claims.release(request.timestamp)
+        return true
+      case "list":
+        return claims.allOpen.map(({ timestamp }) => timestamp)
+    }
+  }
+
+  /** Resolves with whether the current claims are durable. One write serves all callers that were waiting for it. */
+  #save(): Promise<boolean> {
+    const write = async (): Promise<boolean> => {
+      this.#nextSave = null
+      const { metadata, claimsFile } = this.#deps
+      for (const result of this.#byResult.keys())
+        if (metadata.current().schema.tableById(result) === null) this.#byResult.delete(result)
+      try {
+        await claimsFile.write(Object.fromEntries([...this.#byResult].map(([result, { saved }]) => [result, saved])))
+        return true
+      } catch (error) {
+        this.#failed(error)
+        return false
+      }
+    }
+    this.#nextSave ??= this.#saving.then(write)
+    this.#saving = this.#nextSave
+    return this.#nextSave
+  }
+
+  #failed(error: unknown): void {
+    if (kindOfError(error) === "sharedState") throw error
+    this.#deps.log(`The claims of stages are not available: ${String(error)}`)
+  }
+}
