@@ -350,6 +350,8 @@ export interface ViewJobPlan {
   readonly kind: "viewJob"
   readonly action: ViewJobStatement["action"]
   readonly view: TableSchema
+  /** True for WAIT FOR VIEW ... USING CONSISTENCY QUORUM. */
+  readonly isQuorum: boolean
   /** How long the statement waits for the job. The job keeps running after the timeout. */
   readonly timeoutMs: number
   readonly settings: {

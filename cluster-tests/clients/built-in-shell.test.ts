@@ -177,7 +177,8 @@ test("CAPTURE, TRACING, SHOW SESSION, ELAPSED and statements that cqlsh does not
   const id = /Tracing session: (\S+)/.exec(text)![1]
   expect((await script(`SHOW SESSION ${id}`)).text).toContain("Request complete")
   const view = `CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.notes WHERE v IS NOT NULL AND k IS NOT NULL
-    PRIMARY KEY (v, k); WAIT FOR VIEW ks.by_v; DROP MATERIALIZED VIEW ks.by_v`
+    PRIMARY KEY (v, k); WAIT FOR VIEW ks.by_v; WAIT FOR VIEW ks.by_v USING CONSISTENCY QUORUM;
+    DROP MATERIALIZED VIEW ks.by_v`
   expect(await script(view)).toMatchObject({ ok: true })
 })
 

@@ -227,7 +227,7 @@ test("pages through a LEFT JOIN whose clustering column is null", async () => {
     "CREATE MATERIALIZED VIEW reports AS SELECT a.id, b.id AS report FROM staff a LEFT JOIN staff b ON b.boss = a.id",
   )
   for (const id of [1, 2, 3]) await client.execute("INSERT INTO staff (id, boss) VALUES (?, 2)", [id], prepare)
-  await client.execute("WAIT FOR VIEW reports")
+  await client.execute("WAIT FOR VIEW reports USING CONSISTENCY QUORUM", [], prepare)
   const result = await client.execute("SELECT * FROM reports WHERE id IN ?", [[1, 2, 3]], { ...prepare, fetchSize: 1 })
   const reports: unknown[] = []
   for await (const row of result) reports.push(row["report"])

@@ -105,6 +105,14 @@ test.for([21, 1])("a paused write loses to the total %i", async (total) => {
   await expectSteady(setup, total, resume)
 })
 
+test("a paused write loses once a wait for a quorum has returned", async () => {
+  const setup = await start()
+  const resume = await pauseBeforeWrite(setup)
+  await setTotal(setup, 1)
+  await setup.session.run("WAIT FOR VIEW k.v USING CONSISTENCY QUORUM", {}, setup.others[0])
+  await expectSteady(setup, 1, resume)
+})
+
 test("a paused write loses although the clocks were ahead", async () => {
   const setup = await start()
   setClocks(setup, [1, 2, 3], SKEW_MICROS)

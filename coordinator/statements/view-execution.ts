@@ -22,7 +22,7 @@ export async function executeViewJob(
 ): Promise<void> {
   const { action, view, settings } = plan
   if (action === "wait") {
-    await jobs.waitFor(view, timeoutMs)
+    await jobs.waitFor(view, timeoutMs, plan.isQuorum)
     reply.void()
     return
   }

@@ -28,6 +28,7 @@ import { type DirtyFile, DirtyRanges } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
 import { MAX_OPEN, Outbox, loadOf } from "./outbox/outbox.ts"
 import { PartialEntries } from "./outbox/partial-entries.ts"
+import { nodesLacking } from "./outbox/undelivered.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./outbox/backlog.ts"
 import type { CheckpointFile } from "./state/checkpoints.ts"
 import type { JobProgress } from "./state/job-throttle.ts"
@@ -184,6 +185,11 @@ export class ViewManager {
       const age = this.#outbox.times.ageOf(kept.oldestVersion, inLog > 0, this.#options.clock.monotonicMs())
       return { ...kept, ...age, ...this.dirty.claimsOf(view.id), inLog, dirtyBuckets }
     }
+  }
+
+  /** Returns the nodes that may lack an update of the view with an outbox version up to `version`. */
+  nodesLacking(view: TableSchema, version: number): number[] {
+    return nodesLacking(this.#outbox, this.#options.metadata.current(), view, version)
   }
 
   /** The latest version that the outbox has assigned to an obligation. */

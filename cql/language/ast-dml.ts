@@ -185,7 +185,12 @@ export interface ViewJobStatement {
   readonly view: TableName
   readonly where: readonly Relation[]
   /** The options of the USING clause, as written. */
-  readonly limits: { readonly timeout?: string; readonly concurrency?: string; readonly rate?: string }
+  readonly limits: {
+    readonly timeout?: string
+    readonly concurrency?: string
+    readonly rate?: string
+    readonly consistency?: string
+  }
   /** True for REFRESH ... COMPLETE, which covers the whole base table instead of only the changed parts. */
   readonly isComplete: boolean
   readonly isDryRun: boolean

@@ -1,9 +1,10 @@
 // Parses the view maintenance statements, which Cassandra does not have:
 //
-//   WAIT FOR [MATERIALIZED] VIEW v [USING TIMEOUT 30s]
+//   WAIT FOR [MATERIALIZED] VIEW v [USING option [AND option]]
 //   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
 //   REFRESH MATERIALIZED VIEW v [COMPLETE] [USING setting [AND setting]...] [DRY RUN]
 //
+//   option:  TIMEOUT duration | CONSISTENCY level
 //   setting: TIMEOUT duration | CONCURRENCY integer | RATE integer
 import { SyntaxError } from "../errors.ts"
 import type { ViewJobStatement } from "./ast-dml.ts"
@@ -15,6 +16,7 @@ import { parseMarker } from "./parse-terms.ts"
 
 const JOBS = ["repair", "prune", "refresh"] as const
 const SETTINGS = ["timeout", "concurrency", "rate"] as const
+const WAIT_OPTIONS = ["timeout", "consistency"] as const
 
 /** Parses a view maintenance statement. Returns null, consuming nothing, for any other statement. */
 export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
@@ -28,17 +30,17 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
   const isDryFirst = takeDryRun()
   const using = stream.takeWord("using")
-    ? parseSettings(stream, action === "wait" ? ["timeout"] : SETTINGS)
+    ? parseSettings(stream, action === "wait" ? WAIT_OPTIONS : SETTINGS)
     : { limits: {} }
   return { kind: "viewJob", action, view, where, ...using, isComplete, isDryRun: isDryFirst || takeDryRun() }
 }
 
 function parseSettings(
   stream: TokenStream,
-  allowed: readonly (typeof SETTINGS)[number][],
+  allowed: readonly (keyof ViewJobStatement["limits"])[],
 ): Pick<ViewJobStatement, "limits" | "timeout"> {
   let timeout = null
-  const settings: Partial<Record<(typeof SETTINGS)[number], string>> = {}
+  const settings: Partial<Record<(typeof allowed)[number], string>> = {}
   do {
     const name = allowed.find((word) => stream.takeWord(word))
     if (name === undefined) throw stream.noAlternative()
@@ -49,7 +51,8 @@ function parseSettings(
       if (timeout !== null) continue
     }
     if (name === "timeout" && stream.kind() !== TOKEN.duration) throw stream.mismatch("DURATION")
-    settings[name] = name === "timeout" ? stream.next() : stream.integer()
+    if (name === "consistency" && stream.kind() !== TOKEN.word) throw stream.noAlternative()
+    settings[name] = name === "timeout" || name === "consistency" ? stream.next() : stream.integer()
   } while (stream.takeWord("and"))
   return timeout === null ? { limits: settings } : { limits: settings, timeout }
 }

@@ -61,6 +61,9 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
   const timeoutMs =
     limits.timeout !== undefined ? durationMs(limits.timeout) : action === "wait" ? WAIT_TIMEOUT_MS : JOB_TIMEOUT_MS
   if (timeoutMs === null || timeoutMs > MAX_TIMEOUT_MS) throw new InvalidRequestError("TIMEOUT must be at most 24h")
+  const level = limits.consistency?.toUpperCase() ?? "ALL"
+  if (level !== "ALL" && level !== "QUORUM")
+    throw new InvalidRequestError(`WAIT FOR VIEW supports the consistency levels QUORUM and ALL, not ${level}`)
   const settings = {
     isDryRun,
     isComplete,
@@ -73,6 +76,7 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
     kind: "viewJob",
     action,
     view,
+    isQuorum: level === "QUORUM",
     timeoutMs,
     settings,
     scope: where.length === 0 ? () => null : compileScope(view, base, where, context),

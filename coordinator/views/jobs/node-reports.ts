@@ -92,15 +92,15 @@ export class Broadcast<TRequest, TResponse> {
   }
 
   async ask(asked: TRequest): Promise<Responses<TResponse>> {
-    const { self, metadata, liveness, scrubber } = this.#deps
-    const payload = Buffer.from(JSON.stringify(asked))
-    const askOne = async (node: number): Promise<[number, TResponse | null]> => {
-      const answer =
-        node === self || liveness.isAlive(node)
-          ? await scrubber.messages.ask(node, this.#kind, payload, REQUEST_TIMEOUT_MS)
-          : null
-      return [node, answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)]
-    }
-    return new Map(await Promise.all([...metadata.current().nodes.keys()].map(askOne)))
+    const nodes = [...this.#deps.metadata.current().nodes.keys()]
+    return new Map(await Promise.all(nodes.map(async (node) => [node, await this.askOne(node, asked)] as const)))
+  }
+
+  /** Resolves with null if the node is down or does not respond. */
+  async askOne(node: number, asked: TRequest): Promise<TResponse | null> {
+    const { self, liveness, scrubber } = this.#deps
+    if (node !== self && !liveness.isAlive(node)) return null
+    const answer = await scrubber.messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS)
+    return answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)
   }
 }

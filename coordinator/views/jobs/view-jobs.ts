@@ -16,6 +16,8 @@ import { allViews, storedChain } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { type NodeReport, type ReportDeps, Broadcast, ownReport } from "./node-reports.ts"
+import { type DeliveryRequest, type StepResponse, deliveryState } from "./quorum-steps.ts"
+import { QuorumWait } from "./quorum-wait.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
@@ -79,6 +81,7 @@ export class ViewJobs {
    */
   readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #stageWaits: Broadcast<WaitRequest, WaitResponse>
+  readonly #deliveries: Broadcast<DeliveryRequest, StepResponse>
   readonly #schedule: RefreshSchedule
   readonly #rebuilds: ViewRebuilds
   #unsubscribe: Unsubscribe | null = null
@@ -96,6 +99,7 @@ export class ViewJobs {
     })
     this.#written = new Broadcast(deps, SCRUB_REQUEST.written, (request) => this.#writtenSince(request))
     this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.poll(request))
+    this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => deliveryState(deps, request))
     this.#rebuilds = new ViewRebuilds(deps)
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
   }
@@ -216,14 +220,21 @@ export class ViewJobs {
     return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
   }
 
-  /** Implements WAIT FOR VIEW (see view-wait.ts). If the view is being rebuilt, it first waits for the rebuild. */
-  waitFor(view: TableSchema, timeoutMs: number): Promise<void> {
+  /** Implements WAIT FOR VIEW (view-wait.ts and quorum-wait.ts). If the view is being rebuilt, it first waits for the rebuild. */
+  waitFor(view: TableSchema, timeoutMs: number, isQuorum = false): Promise<void> {
     if (this.#rebuilds.isRebuilding(view)) {
       const { clock } = this.#deps
       const deadlineMs = clock.monotonicMs() + timeoutMs
       const rebuilt = this.#rebuilds.rebuilt(view, deadlineMs)
-      return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs()))
+      return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs(), isQuorum))
     }
+    if (isQuorum)
+      return new QuorumWait(
+        this.#deps,
+        { deliveries: this.#deliveries, stages: this.#stageWaits },
+        view,
+        timeoutMs,
+      ).run()
     return waitForView(
       this.#deps,
       () => this.#reports.ask(null),

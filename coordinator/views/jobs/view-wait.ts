@@ -6,7 +6,7 @@
 // Dirty ranges are token ranges in which the view may be wrong although no obligation records that
 // (outbox/dirty-ranges.ts). They are waited for like obligations, and the nodes that have them are asked to repair them
 // immediately.
-import { CONSISTENCY, InvalidRequestError, ReadTimeoutError } from "../../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, InvalidRequestError, ReadTimeoutError } from "../../../cql/errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -18,8 +18,8 @@ import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import { type PollStages, StageWait } from "./stage-wait.ts"
 
-const FIRST_PAUSE_MS = 5
-const MAX_PAUSE_MS = 500
+export const FIRST_PAUSE_MS = 5
+export const MAX_PAUSE_MS = 500
 
 /** A view with stages is waited for in steps, in the order in which a write passes through its chain. */
 type WaitStep = Pick<StageWait, "missing">
@@ -61,20 +61,17 @@ export async function waitForView(
       continue
     }
     const leftMs = deadlineMs - clock.monotonicMs()
-    if (leftMs < 1)
-      throw new ReadTimeoutError(
-        CONSISTENCY.all,
-        0,
-        1,
-        false,
-        `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`,
-      )
+    if (leftMs < 1) throw waitTimeoutError(view, CONSISTENCY.all, missing)
     await clock.sleep(Math.min(pauseMs, leftMs))
     pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
   }
 }
 
-function droppedError({ keyspace, name }: TableSchema): InvalidRequestError {
+export function waitTimeoutError({ keyspace, name }: TableSchema, level: Consistency, cause: string): ReadTimeoutError {
+  return new ReadTimeoutError(level, 0, 1, false, `Timed out waiting for ${keyspace}.${name}: ${cause}`)
+}
+
+export function droppedError({ keyspace, name }: TableSchema): InvalidRequestError {
   return new InvalidRequestError(`Materialized view '${keyspace}.${name}' doesn't exist`)
 }
 

@@ -95,6 +95,13 @@ export class Overflow {
     )
   }
 
+  /** Whether the node may lack an obligation that is only in the log. */
+  mayWaitFor(node: number): boolean {
+    return [this.#reading, ...this.#segments.values()].some(
+      (spilled) => spilled !== null && (spilled.hasUnsent || spilled.targets.has(node)),
+    )
+  }
+
   /** Records that the outbox had no room for an obligation in this segment. Null stands for all that it has. */
   spill(segment: number, record: Buffer | null): void {
     const spilled = this.#at(segment)

@@ -23,6 +23,7 @@
 //   stage       JSON: the id of a result table              JSON (stages/stage-replicas.ts)
 //   stageWait   JSON                                        JSON (stages/stages.ts)
 //   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
+//   delivered   JSON                                        JSON (jobs/quorum-steps.ts)
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
 // response.
@@ -50,6 +51,7 @@ export const SCRUB_REQUEST = {
   stage: 13,
   stageWait: 14,
   stageClaim: 15,
+  delivered: 16,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

@@ -1,0 +1,21 @@
+// Finds the view replicas that may still lack a write which this base replica had at an earlier time. It serves the wait
+// for a quorum (jobs/quorum-wait.ts), which cannot wait for obligations to complete, because that needs all replicas.
+import type { TableSchema } from "../../../data/schema.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { tokenHighOf, tokenLowOf, viewOf } from "../entries/obligation.ts"
+import type { Outbox } from "./outbox.ts"
+
+/** Returns the nodes that have not acknowledged all of the view's obligations up to the outbox version `version`. */
+export function nodesLacking(outbox: Outbox, snapshot: Snapshot, view: TableSchema, version: number): number[] {
+  const lacking = new Set(ownersOf(snapshot, view.keyspace).filter((node) => outbox.overflow.mayWaitFor(node)))
+  // An old obligation gets a new version when it is read back from the commit log.
+  const upTo = Math.max(version, outbox.times.readBackUpTo)
+  for (const obligation of outbox.obligations) {
+    const { bytes } = obligation
+    if (viewOf(bytes) !== view.id || obligation.oldestUnacknowledged > upTo) continue
+    for (const owner of snapshot.placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write)
+      if (obligation.versionAt(owner) < Math.min(obligation.version, upTo)) lacking.add(owner)
+  }
+  return [...lacking]
+}
