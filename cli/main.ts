@@ -156,6 +156,14 @@ function addDataCommands(program: Command): void {
       await (await import("./backup/backup-command.ts")).runRestoreCommand(args)
     },
   )
+  program
+    .command("separate-copy")
+    .description("turn the copy of a stopped node's data directory into a member of a separate cluster")
+    .argument("<directory>", "the copy")
+    .argument("<addresses...>", "OLD=NEW for every member, each address with its internode port unless that is 7000")
+    .action(async (directory: string, addresses: string[]) => {
+      process.exitCode = await (await import("./separate-copy-command.ts")).runSeparateCopy(directory, addresses)
+    })
   addPassThroughCommand(
     program,
     "cdc",

@@ -259,7 +259,7 @@ describe("WebSocket network", () => {
     expect(cluster.nodes[0]!.isUp(2)).toBe(false)
   })
 
-  it("follows a peer to the address in its handshake, and does not go back to an older incarnation", async () => {
+  it("follows a peer to the address in its handshake, unless it still answers at the known one", async () => {
     const cluster = await linked(realCluster(2))
     const [one, two] = cluster.nodes as [Node, Node]
     await two.network.stop()
@@ -274,10 +274,12 @@ describe("WebSocket network", () => {
     // The metadata is not up to date yet, and supplies the old address again.
     one.network.setPeers([{ node: 2, hostId: hostIdOf(2), address: "127.0.0.1", port: two.port }])
     expect(one.isUp(2)).toBe(true)
-    const old = cluster.create(2)
-    old.setPeers([first])
-    old.start({ message: () => {}, link: () => expect.fail("no link") })
-    await cluster.until(() => cluster.log.some((line) => line.includes("has restarted")))
+    const copy = cluster.create(2, { incarnation: 1000 })
+    const claimed = { node: 2, hostId: hostIdOf(2), address: "127.0.0.1", port: (await copy.listen()).port }
+    copy.setPeers([first])
+    copy.start({ message: () => {}, link: () => expect.fail("no link") })
+    await cluster.until(() => cluster.log.some((line) => line.includes("known at another address")))
+    expect(await one.network.claimAddress(claimed)).toMatchObject({ port })
     expect(one.network.peerAddress(2)).toMatchObject({ port })
   })
 

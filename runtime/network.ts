@@ -77,6 +77,13 @@ export interface NodeNetwork extends Network, JoinNetwork {
   setPeers(peers: readonly PeerAddress[]): void
   /** Returns the peer's latest known address, learned from the cluster metadata or from the peer's own handshake. */
   peerAddress(node: NodeId): PeerAddress | null
+  /** Resolves with the identity of the process at the address, or with null if no node of this cluster answers there. */
+  identify(address: string, port: number): Promise<Omit<PeerAddress, "node"> | null>
+  /**
+   * Accepts the address as the peer's and resolves with null, unless the peer's host id still answers at its known
+   * address. Resolves with that address then.
+   */
+  claimAddress(peer: PeerAddress): Promise<PeerAddress | null>
   /**
    * Sets a callback for the time before this node has an id. If a member of a cluster with the same name connects to it
    * as to a peer, the connection is rejected and `fn` receives that member's address.

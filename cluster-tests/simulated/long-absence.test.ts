@@ -113,7 +113,7 @@ describe("after an upgrade", () => {
     const { parts } = cluster.node(1)
     const { hostId } = cluster.state.nodes[2]!
     const hello = { ...parts.ownHello(), hostId, endpoint: "10.0.0.3:7000", runs: [{ id: 1, startAge: 1000 }] }
-    const [, , isMember, , isAway, areOthersUp, text] = memberResponse(parts, hostId, JSON.stringify(hello))
+    const [, , isMember, , isAway, areOthersUp, text] = await memberResponse(parts, hostId, JSON.stringify(hello))
     expect([isMember, isAway, areOthersUp]).toEqual([true, true, false])
     expect(parseHello(text)).toMatchObject({ servedSeconds: 0, verdict: { why: "away", areOthersUp: false } })
   })

@@ -5,6 +5,7 @@
 // the result. See also docs/reference/glossary.md.
 import { type History, endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
+import { duplicateReason } from "./duplicate.ts"
 import type { Hello, Staleness, Verdict } from "./hello.ts"
 
 /** The kinds of staleness, most severe first. */
@@ -17,7 +18,7 @@ export const LEFT = `This node has left the cluster, or was marked as lost, and 
 
 /** Why this node must not serve. `reason` also says what the operator can do. */
 export interface Rejection {
-  readonly why: Staleness | "dialect"
+  readonly why: Staleness | "duplicate" | "dialect"
   readonly reason: string
 }
 
@@ -32,6 +33,8 @@ export interface AdmissionOptions {
 export class Admission {
   /** Called after each verdict, and when one is withdrawn. */
   onChange: () => void = () => undefined
+  /** The address and port at which another process has this node's host id (duplicate.ts), if that is known. */
+  holder: string | null = null
   readonly #options: AdmissionOptions
   /** The latest verdict of each peer that has given one, by its address and port. */
   readonly #reports = new Map<string, Staleness>()
@@ -43,6 +46,7 @@ export class Admission {
 
   /** The rejection for the most severe report, or null if the node may serve. */
   get rejection(): Rejection | null {
+    if (this.holder !== null) return { why: "duplicate", reason: duplicateReason(this.holder) }
     if (this.#dialectRefusal !== null) return { why: "dialect", reason: this.#dialectRefusal }
     const [gravest] = [...this.#reports].sort(([, a], [, b]) => ORDER.indexOf(a) - ORDER.indexOf(b))
     return gravest === undefined ? null : { why: gravest[1], reason: reasonOf(gravest[0], gravest[1]) }
@@ -53,6 +57,7 @@ export class Admission {
     const { verdict, endpoint: by } = hello
     const { run } = this.#options
     if (hello.admittedRun === run) this.#withdraw(by)
+    else if (verdict?.run === run && verdict.holder !== undefined) this.reportHolder(verdict.holder)
     else if (verdict?.run === run && this.#isCredible(hello, verdict, own)) this.addReport(by, verdict.why)
   }
 
@@ -60,6 +65,11 @@ export class Admission {
   setDialectRefusal(reason: string | null): void {
     if (reason === this.#dialectRefusal) return
     this.#dialectRefusal = reason
+    this.onChange()
+  }
+
+  reportHolder(endpoint: string): void {
+    this.holder = endpoint
     this.onChange()
   }
 

@@ -48,6 +48,8 @@ export interface Verdict {
   readonly run: number
   /** Always false, because a node of an earlier release replaces itself unasked if it is true. */
   readonly areOthersUp: false
+  /** Set if the receiver is a duplicate (duplicate.ts): the address and port at which its host id still answers. */
+  readonly holder?: string
 }
 
 /** Returns null if the text is not a valid hello. */

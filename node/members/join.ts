@@ -33,7 +33,7 @@ import { watchFormerMembers } from "./former-members.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "../support/log.ts"
 import { type MemberCheckParts, memberResponse } from "./member-request.ts"
-import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
+import { type Membership, describeSelf, hasAddresses, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
 import { canonicalAddress, formatEndpoint, isEndpoint, namesEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
@@ -162,7 +162,10 @@ export function serveJoinRequests(host: JoinResponder): void {
   host.network.onAnonymous((bytes, reply) => {
     const [kind, hostId, hello] = decodeControl(bytes) ?? []
     if (kind === "member?") {
-      reply(encodeControl(memberResponse(host, hostId, hello)))
+      memberResponse(host, hostId, hello)
+        .then((response) => reply(encodeControl(response)))
+        // The request is untrusted, so its content must never end the process.
+        .catch((error: unknown) => host.log.info(`A membership check is invalid: ${String(error)}`))
       return
     }
     const question = readJoinRequest(bytes)
@@ -268,15 +271,7 @@ async function admit(
   // Members that start together may have been given each other's old addresses.
   if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node)))
     return ["refused", addressTakenMessage(rival)]
-  if (known !== undefined) {
-    const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
-    const isThere =
-      listenAddress === requester.listenAddress &&
-      listenPort === requester.listenPort &&
-      nativeAddress === requester.nativeAddress
-    if (!isThere || nativePort !== requester.nativePort) await metadata.propose({ kind: "addresses", node: requester })
-    return ["welcome", known.node, JSON.stringify(metadata.state())]
-  }
+  if (known !== undefined) return updateAddresses(host, known.node, requester)
   const hasData = metadata.state().schema.keyspaces.length > 0
   if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node))
     await metadata.propose({ kind: "remove", node: dead.node })
@@ -295,6 +290,23 @@ async function admit(
   await metadata.propose({ kind: "node", node })
   log.info(`${formatEndpoint(node.listenAddress, node.listenPort)} state jump to NORMAL`)
   return ["welcome", number, JSON.stringify(metadata.state())]
+}
+
+/** Records a member's new addresses, unless its host id still answers at the old ones (duplicate.ts). */
+async function updateAddresses(
+  { self, config, metadata, network }: JoinResponder,
+  node: number,
+  requester: NodeDescriptor,
+): Promise<ControlMessage> {
+  const { hostId, listenAddress: address, listenPort: port } = requester
+  const isDuplicate =
+    node === self
+      ? address !== config.broadcastAddress || port !== config.listenPort
+      : (await network.claimAddress({ node, hostId, address, port })) !== null
+  if (isDuplicate) return ["later", "its host id is in use at another address"]
+  if (!hasAddresses(metadata.current().nodes.get(node), requester))
+    await metadata.propose({ kind: "addresses", node: requester })
+  return ["welcome", node, JSON.stringify(metadata.state())]
 }
 
 /** Admits a node that must stream data before it serves, by starting a bootstrap or replacement move. */

@@ -9,46 +9,64 @@
 // Older releases send no hello and rely on the other fields.
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
 import type { DialectAgreement } from "./dialect-agreement.ts"
-import type { JoinNetwork } from "../../runtime/network.ts"
+import { formatEndpoint, isEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
+import type { NodeNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, encodeControl } from "../metadata/control-message.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { DiskAge } from "./disk-age.ts"
-import { type Hello, type Staleness, helloWithVerdict, parseHello } from "./hello.ts"
+import { type Hello, type Staleness, helloWithVerdict, parseHello, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
 
 /** The parts that a member needs for both sending and answering a membership check. */
 export interface MemberCheckParts {
   readonly metadata: MetadataService
+  readonly network: NodeNetwork
   readonly peerAges: PeerAges
   readonly peerJudge: PeerJudge
   ownHello(): Hello
 }
 
 export interface MemberCheckRequester extends MemberCheckParts {
-  readonly network: JoinNetwork
   readonly admission: Admission
   readonly dialectAgreement: DialectAgreement
   readonly diskAge: DiskAge
   readonly config: { readonly listenPort: number }
 }
 
-/** Sends a membership check to one node, and passes its verdict to Admission. Never rejects. */
-export async function askWhetherMember(requester: MemberCheckRequester, target: string): Promise<void> {
+/** Sends a membership check to one node, and passes its verdict to Admission. Resolves with whether it responded. */
+export async function askWhetherMember(requester: MemberCheckRequester, target: string): Promise<boolean> {
   const { network, admission, peerJudge, diskAge, config, dialectAgreement } = requester
   const own = requester.ownHello()
   const question = encodeControl(["member?", own.hostId, JSON.stringify(own)])
   const answer = await askByAddress(network, target, config.listenPort, question)
   const dialect = typeof answer === "string" ? confirmedDialectIn(answer) : dialectAgreement.name
   if (dialect !== null) dialectAgreement.heard(target, dialect)
-  if (typeof answer === "string" || answer[0] !== "member") return
+  if (typeof answer === "string" || answer[0] !== "member") return false
   const hello = parseHello(answer[6])
-  if (hello?.hostId === own.hostId) return
-  if (hello !== null) return admission.onHello(hello, hello.verdict === undefined ? null : peerJudge.judge(hello))
-  const why = verdictOfOlderRelease(answer, own, diskAge)
-  if (why !== null) admission.addReport(target, why)
+  if (hello === null) {
+    const why = verdictOfOlderRelease(answer, own, diskAge)
+    if (why !== null) admission.addReport(target, why)
+  } else if (hello.hostId !== own.hostId) {
+    if (hello.verdict === undefined) admission.onHello(hello, null)
+    // A duplicate's verdict does not count.
+    else if ((await otherHolder(requester, hello)) === null) admission.onHello(hello, peerJudge.judge(hello))
+  }
+  return true
+}
+
+/** Resolves with another address at which the sender's host id still answers, or with null if there is none. */
+async function otherHolder(
+  { metadata, network }: MemberCheckParts,
+  { hostId, endpoint }: Hello,
+): Promise<string | null> {
+  const member = metadata.state().nodes.find((node) => node.hostId === hostId)
+  const { address, port } = splitEndpoint(endpoint)
+  if (member === undefined || !isEndpoint(address, port)) return null
+  const holder = await network.claimAddress({ node: member.node, hostId, address, port })
+  return holder === null ? null : formatEndpoint(holder.address, holder.port)
 }
 
 /** Derives a verdict from the response of an older release, which contains no hello. */
@@ -65,16 +83,24 @@ function verdictOfOlderRelease(
 }
 
 /** Builds the response to a membership check from the node with the given host id. */
-export function memberResponse(parts: MemberCheckParts, hostId: unknown, helloText?: unknown): ControlMessage {
+export async function memberResponse(
+  parts: MemberCheckParts,
+  hostId: unknown,
+  helloText?: unknown,
+): Promise<ControlMessage> {
   const { metadata, peerAges, peerJudge } = parts
   const peerHello = parseHello(helloText)
-  const hello =
-    peerHello === null
-      ? null
-      : JSON.stringify(helloWithVerdict(peerHello, parts.ownHello(), peerJudge.judge(peerHello)))
+  const hello = peerHello === null ? null : JSON.stringify(await helloFor(parts, peerHello))
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
   const age = peerAges.heardOf(member.node)?.age ?? 0
   return ["member", epoch, true, age, peerJudge.isAway(member.node), false, hello]
+}
+
+async function helloFor(parts: MemberCheckParts, peer: Hello): Promise<Hello> {
+  const holder = await otherHolder(parts, peer)
+  if (holder === null) return helloWithVerdict(peer, parts.ownHello(), parts.peerJudge.judge(peer))
+  // Earlier releases ignore `holder`, and stop as an old copy.
+  return helloWithVerdict(peer, parts.ownHello(), { why: "old", run: runOf(peer).id, areOthersUp: false, holder })
 }

@@ -110,6 +110,12 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
   }
 }
 
+/** Whether the member is recorded with the internode and client addresses of `wanted`. */
+export function hasAddresses(recorded: NodeDescriptor | undefined, wanted: NodeDescriptor): boolean {
+  const fields = ["listenAddress", "listenPort", "nativeAddress", "nativePort"] as const
+  return fields.every((field) => recorded?.[field] === wanted[field])
+}
+
 /** Returns the address at which peers and drivers reach this node's client port. */
 function advertisedNativeAddress(config: NodeConfig): string {
   const own = config.nativeAddress ?? config.address

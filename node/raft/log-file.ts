@@ -100,13 +100,13 @@ export class LogFile<Data> {
       await done((callback) => file.sync(callback))
     } catch (error) {
       // The file may end in a partial record, so nothing more can be appended to it.
-      this.#close()
+      this.close()
       throw error
     }
   }
 
   async #rewrite({ hardState, start, entries, commit }: SavedLog<Data>): Promise<void> {
-    this.#close()
+    this.close()
     const temporary = `${this.#directory}/${NAME}.tmp`
     if (this.#disk.exists(temporary)) this.#disk.remove(temporary)
     const file = this.#disk.appendFile(temporary)
@@ -123,7 +123,8 @@ export class LogFile<Data> {
     this.#firstSize = file.size
   }
 
-  #close(): void {
+  /** Closes the file. A later write opens it again. */
+  close(): void {
     this.#file?.close()
     this.#file = null
   }

@@ -8,8 +8,10 @@ import { confirmDialect, reviewDialect } from "./review-dialect.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { BOOTSTRAP_ABORTED, LEFT, type Rejection } from "../members/admission.ts"
+import { recordDuplicate } from "../members/duplicate.ts"
 import { askWhetherMember } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
+import { endpointOf } from "../members/peer-judge.ts"
 import { supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
@@ -59,7 +61,31 @@ export class StaleDataWatch {
   /** Sends a membership check to all seeds and peers by address. Resolves when each has responded or timed out. */
   async askAll(): Promise<void> {
     this.#askedMs = this.#parts.ports.clock.monotonicMs()
-    await Promise.all(Array.from(othersOf(this.#parts), (target) => this.#ask(target)))
+    await Promise.all(Array.from(othersOf(this.#parts), (target) => this.ask(target)))
+  }
+
+  /** Sends one membership check. Resolves with whether the target responded. */
+  async ask(target: string): Promise<boolean> {
+    if (this.#parts.admission.holder !== null) return false
+    const hasResponded = await askWhetherMember(this.#parts, target)
+    reviewDialect(this.#parts)
+    return hasResponded
+  }
+
+  /**
+   * Resolves with whether the metadata records another address for this node. If its host id still answers there, the
+   * node is rejected as a duplicate. The copy of a single node has no peers to mislead, and may run beside it.
+   */
+  async checkFormerAddress(): Promise<boolean> {
+    const { admission, config, identity, metadata, network, self } = this.#parts
+    const { nodes } = metadata.current()
+    const recorded = nodes.get(self)
+    const own = formatEndpoint(config.broadcastAddress, config.listenPort)
+    if (recorded === undefined || nodes.size === 1 || endpointOf(recorded) === own) return false
+    const found = await network.identify(recorded.listenAddress, recorded.listenPort)
+    if (found?.hostId === identity.hostId && formatEndpoint(found.address, found.port) !== own)
+      admission.reportHolder(endpointOf(recorded))
+    return true
   }
 
   /** REQUIRES: the router has started. */
@@ -83,9 +109,10 @@ export class StaleDataWatch {
     this.#checkOwnMetadata()
     const { rejection } = admission
     if (rejection === null) return
+    if (admission.holder !== null) await this.#retireDuplicate(admission.holder)
     // An aborted bootstrap must not restart by itself, regardless of --on-stale-data.
     if (rejection.why === "left" && this.leftReason === BOOTSTRAP_ABORTED) throw new JoinRefusedError(this.leftReason)
-    if (rejection.why !== "dialect" && config.onStaleData === "replace" && identity.followsStartWithoutReplace)
+    if (this.#wantsReplace(rejection) && identity.followsStartWithoutReplace)
       await supersede(ports.disk, config.dataDirectory, { hostId: identity.hostId, seeds: [...othersOf(this.#parts)] })
     throw new JoinRefusedError(this.#explain(rejection))
   }
@@ -140,6 +167,7 @@ export class StaleDataWatch {
     parts.isReady = false
     this.#mustReopen ||= parts.isBinaryOpen
     await this.#clients.close()
+    if (parts.admission.holder !== null) await this.#retireDuplicate(parts.admission.holder)
   }
 
   async #resume(): Promise<void> {
@@ -152,13 +180,20 @@ export class StaleDataWatch {
     parts.isReady = true
   }
 
-  #explain({ why, reason }: Rejection): string {
-    return why !== "dialect" && this.#parts.config.onStaleData === "replace" ? `${reason}. ${REPLACE_IGNORED}` : reason
+  /** Leaves the network for good, so that peers never take this process for the node, even while the holder is down. */
+  async #retireDuplicate(holder: string): Promise<void> {
+    const { network, ports, config } = this.#parts
+    this.stop()
+    await network.stop()
+    await recordDuplicate(ports.disk, config.dataDirectory, holder)
   }
 
-  async #ask(target: string): Promise<void> {
-    await askWhetherMember(this.#parts, target)
-    reviewDialect(this.#parts)
+  #wantsReplace({ why }: Rejection): boolean {
+    return this.#parts.config.onStaleData === "replace" && why !== "dialect" && why !== "duplicate"
+  }
+
+  #explain(rejection: Rejection): string {
+    return this.#wantsReplace(rejection) ? `${rejection.reason}. ${REPLACE_IGNORED}` : rejection.reason
   }
 
   async #askDownPeers(): Promise<void> {
@@ -178,7 +213,8 @@ export class StaleDataWatch {
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()
     this.#isAsking = true
-    await Promise.all(peers.map(({ address, port }) => this.#ask(formatEndpoint(address, port))))
+    await this.checkFormerAddress()
+    await Promise.all(peers.map(({ address, port }) => this.ask(formatEndpoint(address, port))))
     this.#isAsking = false
   }
 }

@@ -12,7 +12,7 @@ import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { schemaEvents, topologyEvents } from "../members/events.ts"
 import { serveJoinRequests, askToJoin } from "../members/join.ts"
-import { JoinRefusedError, describeSelf } from "../members/membership.ts"
+import { JoinRefusedError, describeSelf, hasAddresses } from "../members/membership.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
@@ -27,6 +27,7 @@ const PEERS_WAIT_MS = 2000
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REJECTION_WAIT_MS = 100
+const MOVED_WAIT_MS = 3000
 
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
@@ -39,11 +40,13 @@ export async function startNode(parts: NodeParts): Promise<void> {
   setPeers(parts, metadata.current())
   const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
   parts.staleDataWatch = watch
+  const hasMoved = await watch.checkFormerAddress()
   const asking = watch.askAll()
   // Wait briefly for the peers' verdicts on whether this node's data is stale (stale-data.ts) before sending
   // heartbeats: peers of older releases do not check this node, and read from it as soon as they see it. Peers that are
   // up respond immediately. A node with a new dialect waits longer, so that several such nodes do not elect a leader.
-  const waitMs = parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
+  // So does a node at a new address, because its peers first try the old one.
+  const waitMs = hasMoved ? MOVED_WAIT_MS : parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
   await Promise.race([asking, ports.clock.sleep(waitMs)])
   await watch.checkAdmitted()
   router.start()
@@ -61,10 +64,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.viewPressure.start()
   parts.repairSchedule?.start()
   const asked = Promise.race([asking, ports.clock.sleep(PEERS_WAIT_MS)])
-  const announcing = announceAddresses(parts)
-  announcing.catch((error: unknown) =>
-    log.error(`The cluster does not know this node's new addresses: ${String(error)}`),
-  )
+  const announcing = keepAddressesKnown(parts, watch)
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
   await asked
   await watch.checkAdmitted()
@@ -185,24 +185,35 @@ function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
 }
 
 /**
+ * Announces this node's addresses now, and again if it learns that a copy of its disk had replaced them. Returns the
+ * first announcement.
+ */
+function keepAddressesKnown(parts: NodeParts, watch: StaleDataWatch): Promise<void> {
+  const { config, identity, log, metadata, self } = parts
+  const announce = (): Promise<void> => {
+    const announcing = announceAddresses(parts, watch)
+    announcing.catch((error: unknown) =>
+      log.error(`The cluster does not know this node's new addresses: ${String(error)}`),
+    )
+    return announcing
+  }
+  const own = describeSelf(config, identity.hostId)
+  metadata.subscribe(({ nodes }, before) => {
+    if (hasAddresses(before.nodes.get(self), own) && !hasAddresses(nodes.get(self), own)) void announce()
+  })
+  return announce()
+}
+
+/**
  * If the node has restarted with different addresses, reports them to the leader and learns from the response which
  * other addresses have changed. Every node that it contacts, leader or not, remembers its new address. Members
  * therefore find each other and elect a leader even if all their addresses have changed.
  */
-async function announceAddresses(parts: NodeParts): Promise<void> {
+async function announceAddresses(parts: NodeParts, watch: StaleDataWatch): Promise<void> {
   const { ports, config, identity, network, metadata, self } = parts
   const ownDescriptor = describeSelf(config, identity.hostId)
-  const isKnown = (): boolean => {
-    const recorded = metadata.current().nodes.get(self)
-    return (
-      recorded !== undefined &&
-      recorded.listenAddress === ownDescriptor.listenAddress &&
-      recorded.listenPort === ownDescriptor.listenPort &&
-      recorded.nativeAddress === ownDescriptor.nativeAddress &&
-      recorded.nativePort === ownDescriptor.nativePort
-    )
-  }
-  while (!parts.isStopped && !isKnown()) {
+  const isKnown = (): boolean => hasAddresses(metadata.current().nodes.get(self), ownDescriptor)
+  while (!parts.isStopped && parts.admission.holder === null && !isKnown()) {
     const recorded = metadata.current().nodes.get(self)
     // The node is no longer a member.
     if (recorded === undefined) return
@@ -216,6 +227,8 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
       }
     }
     for (const target of othersOf(parts)) {
+      // A rejected copy must not take the address of the node that it was copied from.
+      if (!(await watch.ask(target)) || parts.admission.rejection !== null) continue
       const answer = await askToJoin({ config, hostId: identity.hostId, network, hasJoined: true }, target)
       if (answer.kind === "refused") throw new JoinRefusedError(answer.reason)
       if (answer.kind === "welcome") return metadata.install(answer.membership.state)

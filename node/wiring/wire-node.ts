@@ -20,6 +20,7 @@ import { assert } from "../../runtime/pure.ts"
 import { BugLog } from "../support/bug-log.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { EXIT_CODE, FailurePolicy } from "./failure-policy.ts"
+import { refuseKnownDuplicate } from "../members/duplicate.ts"
 import { findMembership } from "../members/find-cluster.ts"
 import { clusterNameFor, openIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
@@ -70,6 +71,7 @@ export async function wireNode(
   await makeDurableDirectory(disk, initialConfig.dataDirectory)
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
+  refuseKnownDuplicate(disk, initialConfig)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
   const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, random, given.onStaleData)
   const saved = await openMembership(disk, given.dataDirectory)

@@ -123,22 +123,22 @@ export class IncomingLink {
     if (this.#socket.readyState !== this.#socket.OPEN) return
     if (!this.#isProven) {
       this.#isProven = this.#options.isProof?.(bytes.toString("latin1", 0, PROOF_LENGTH + 1)) === true
-      if (!this.#isProven) this.#refuse("it does not know this cluster's secret")
+      if (!this.#isProven) this.refuse("it does not know this cluster's secret")
       return
     }
     const own = this.#options.own()
     const peer = readHandshake(bytes, own)
-    if (typeof peer === "string") return this.#refuse(peer)
+    if (typeof peer === "string") return this.refuse(peer)
     // An injected partition also affects new connections: send no response, so that the peer times out.
     if (this.#options.faults.isCut(peer.address, peer.port)) return
     const refusal = this.#options.admit(peer, this)
-    if (refusal !== null) return this.#refuse(refusal)
+    if (refusal !== null) return this.refuse(refusal)
     this.#peer = peer
     if (peer.self !== 0) this.#stats = this.#options.stats(peer.self)
     this.#socket.send(encodeHandshake(own))
   }
 
-  #refuse(reason: string): void {
+  refuse(reason: string): void {
     this.#options.rejected(reason)
     this.#socket.close(REFUSED, closeReason(reason))
   }

@@ -103,7 +103,15 @@ export class WsNetwork implements NodeNetwork {
   readonly #log: (line: string) => void
   readonly #security: LinkSecurity
   readonly #ownHandshake = (): Handshake => this.#handshake(this.#self)
-  readonly #peerAddresses = new PeerBook()
+  readonly #peerAddresses = new PeerBook({
+    identify: (address, port) => this.identify(address, port),
+    moved: ({ node, address, port }) => {
+      this.#log(`node ${node} is at ${formatEndpoint(address, port)} now`)
+      // The process at the former address may have run on another copy of the disk, with its own count of starts.
+      this.#incarnations.delete(node)
+      this.#linkPeers()
+    },
+  })
   readonly #loggedRejections = new Set<string>()
   #self: NodeId
   #clusterId: string
@@ -200,6 +208,22 @@ export class WsNetwork implements NodeNetwork {
 
   peerAddress(node: NodeId): PeerAddress | null {
     return this.#peerAddresses.get(node)
+  }
+
+  claimAddress(peer: PeerAddress): Promise<PeerAddress | null> {
+    return this.#peerAddresses.claim(peer)
+  }
+
+  identify(address: string, port: number): Promise<Handshake | null> {
+    if (this.#faults.isCut(address, port)) return Promise.resolve(null)
+    return new Promise((resolve) => {
+      const open = (other: Handshake): void => {
+        resolve(other)
+        socket.terminate()
+      }
+      const handlers = { open, message: () => {}, pong: () => {}, close: () => resolve(null) }
+      const socket = dial(address, port, this.#handshake(0), handlers, this.#security)
+    })
   }
 
   onDialled(fn: DialledHandler): void {
@@ -354,7 +378,7 @@ export class WsNetwork implements NodeNetwork {
   }
 
   #accept(socket: WebSocket, remote: string, isProof: ((message: string) => boolean) | null): IncomingLink {
-    const link = new IncomingLink(socket, remote, {
+    const link: IncomingLink = new IncomingLink(socket, remote, {
       isProof,
       clock: this.#options.clock,
       faults: this.#faults,
@@ -363,7 +387,11 @@ export class WsNetwork implements NodeNetwork {
       rejected: (reason) => this.#logRejection(remote, reason),
       admit: (peer, candidate) => this.#admit(peer, candidate),
       message: (from, lane, bytes) => this.#handlers?.message(from, lane, bytes),
-      request: (bytes, reply) => this.#anonymous?.(bytes, reply),
+      request: (bytes, reply) => {
+        // The handshake was accepted nevertheless, so that `identify` finds a node that is still starting.
+        if (this.#anonymous === null) link.refuse("this node does not accept requests yet")
+        else this.#anonymous(bytes, reply)
+      },
       closed: (closed) => this.#incoming.delete(closed),
       stats: (node) => this.#statsOf(node),
     })
@@ -382,21 +410,21 @@ export class WsNetwork implements NodeNetwork {
     const known = this.#peerAddresses.get(peer.self)
     // An unknown peer is allowed, because a node that has just joined may connect before its metadata arrives here.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
+    // If the new address is accepted, a later attempt to connect succeeds.
+    if (!this.#recordHandshake(peer)) return `node ${peer.self} is known at another address`
     if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0)) return `node ${peer.self} has restarted since`
-    this.#recordHandshake(peer)
     // A peer that reconnects has abandoned its earlier connection, even if this side has not noticed yet.
     for (const link of this.#incoming) if (link !== candidate && link.peer?.self === peer.self) link.destroy()
     return null
   }
 
-  /** Records the incarnation and address from a node's handshake, and reconnects if the address has changed. */
-  #recordHandshake({ self, hostId, incarnation, address, port }: Handshake): void {
-    const newest = this.#incarnations.get(self) ?? 0
-    if (self === 0 || incarnation < newest) return
-    this.#incarnations.set(self, incarnation)
-    if (!this.#peerAddresses.updateFromHandshake({ node: self, hostId, address, port })) return
-    this.#log(`node ${self} is at ${formatEndpoint(address, port)} now`)
-    this.#linkPeers()
+  /** Records the incarnation and address from a node's handshake. Returns false if the address needs a check first. */
+  #recordHandshake({ self, hostId, incarnation, address, port }: Handshake): boolean {
+    const peer = { node: self, hostId, address, port }
+    void this.#peerAddresses.claim(peer)
+    if (this.#peerAddresses.isElsewhere(peer)) return false
+    this.#incarnations.set(self, Math.max(incarnation, this.#incarnations.get(self) ?? 0))
+    return true
   }
 
   #logRejection(remote: string, reason: string): void {
@@ -408,7 +436,6 @@ export class WsNetwork implements NodeNetwork {
   }
 
   #admitAnonymous(): string | null {
-    if (this.#anonymous === null) return "this node does not accept requests yet"
     let count = 0
     for (const link of this.#incoming) if (link.peer?.self === 0) count++
     return count >= MAX_ANONYMOUS ? "too many concurrent requests from unidentified nodes" : null

@@ -27,6 +27,7 @@ const MAX_LINK_UP_MS = 50
 const MAX_LINK_LOST_MS = 5
 /** The maximum pause between a member's attempts to connect to a peer. */
 const MAX_REDIAL_MS = 2000
+const DIAL_TIMEOUT_MS = 2000
 
 export interface LinkConditions {
   readonly delayMinMs: number
@@ -233,7 +234,7 @@ export class SimulatedHub {
     const pair = this.pair(from, to)
     const sender = this.runningProcess(from)
     const receiver = this.runningProcess(to)
-    pair.generation++
+    const generation = ++pair.generation
     if (sender !== pair.linkedFrom) {
       pair.linkedFrom = sender
       pair.linkedTo = null
@@ -242,7 +243,7 @@ export class SimulatedHub {
     const isCut = this.isCut(from, to)
     const old = pair.linkedTo
     const peer = receiver === null ? 0 : sender.nodeIdOf(receiver)
-    if (old !== null && (isCut || old !== receiver || peer !== pair.linkedAs)) {
+    if (old !== null && (isCut || old !== receiver || peer !== pair.linkedAs || old.knowsElsewhere(sender))) {
       const noticedMs = isCut && old === receiver ? LINK_DOWN_AFTER_MS : this.random.float() * MAX_LINK_LOST_MS
       this.#later(pair, sender, noticedMs, () => {
         pair.linkedTo = null
@@ -251,10 +252,14 @@ export class SimulatedHub {
       })
     } else if (old === null && peer !== 0 && !isCut) {
       this.#later(pair, sender, this.random.float() * MAX_LINK_UP_MS, () => {
+        receiver?.recordHandshake(sender)
+        if (receiver?.knowsElsewhere(sender) === true)
+          return this.#later(pair, sender, this.random.float() * MAX_REDIAL_MS, () => this.refresh(from, to))
+        // A change of address has restarted the link's setup.
+        if (pair.generation !== generation) return
         pair.linkedTo = receiver
         pair.linkedAs = peer
         pair.queue = { bytes: 0 }
-        receiver?.recordHandshake(sender)
         sender.announce(peer, to, true)
       })
     }
@@ -293,7 +298,10 @@ export class SimulatedNetwork implements NodeNetwork {
   readonly machine: NodeId
   readonly #hub: SimulatedHub
   readonly #clock: SimulatedClock
-  readonly #book = new PeerBook()
+  readonly #book = new PeerBook({
+    identify: (address, port) => this.identify(address, port),
+    moved: () => this.#hub.changed(this),
+  })
   #self: NodeId
   #clusterId = ""
   #hostId = ""
@@ -399,16 +407,28 @@ export class SimulatedNetwork implements NodeNetwork {
 
   /** Records the address of another node, as its handshake would report it. */
   recordHandshake(other: SimulatedNetwork): void {
-    if (other.#clusterId !== this.#clusterId) return
-    if (
-      this.#book.updateFromHandshake({
-        node: other.self,
-        hostId: other.#hostId,
-        address: other.#address,
-        port: other.#port,
-      })
-    )
-      this.#hub.peersChanged(this)
+    if (other.#clusterId === this.#clusterId) void this.#book.claim(other.#asPeer)
+  }
+
+  /** Whether this node refuses links from `other`, because it knows that peer at another address. */
+  knowsElsewhere(other: SimulatedNetwork): boolean {
+    return this.#book.isElsewhere(other.#asPeer)
+  }
+
+  get #asPeer(): PeerAddress {
+    return { node: this.#self, hostId: this.#hostId, address: this.#address, port: this.#port }
+  }
+
+  claimAddress(peer: PeerAddress): Promise<PeerAddress | null> {
+    return this.#book.claim(peer)
+  }
+
+  /** Like a TCP connection, this is not affected by the loss of single messages. */
+  async identify(address: string, port: number): Promise<PeerAddress | null> {
+    const other = this.#hub.processAt(`${address}:${port}`)
+    const isSilent = other === null || this.#hub.isCut(this.machine, other.machine) || (other.isAlive && other.isPaused)
+    await this.#clock.sleep(isSilent ? DIAL_TIMEOUT_MS : HEALTHY_LINK.delayMaxMs)
+    return isSilent || !other.isAlive || other.#clusterId !== this.#clusterId ? null : other.#asPeer
   }
 
   send(to: NodeId, lane: Lane, bytes: Uint8Array): boolean {
