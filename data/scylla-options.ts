@@ -9,6 +9,11 @@ export type ScyllaValue = string | Readonly<Record<string, string>>
  */
 export type ScyllaOptions = Readonly<Record<string, ScyllaValue>>
 
+/** The key in `scylla_tags` under which ScyllaDB stores a view's `synchronous_updates`. */
+export const SYNCHRONOUS_TAG = "system:synchronous_view_updates"
+/** The key in `scylla_tags` that names the column with each row's time of expiry. */
+export const TTL_COLUMN_TAG = "system:ttl_attribute"
+
 const PROPAGATION_DELAY_SECONDS = 3600
 
 /**

@@ -1,8 +1,10 @@
 // Translates schema rows in the form that Cassandra 3.11 and ScyllaDB give them. The rows are written for this test.
 import { expect, test } from "vitest"
 import { ERROR_CODE } from "../../cql/errors.ts"
+import { DIALECTS } from "../../data/dialect.ts"
 import { ServerError } from "../client/response.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
+import { readDialectFeatures } from "./dialect-features.ts"
 import { readKeyspace } from "./read-schema.ts"
 import { fitReplication } from "./replication.ts"
 import { Reader } from "./session.ts"
@@ -114,6 +116,70 @@ test("hidden columns of compact tables and ScyllaDB's own tables and views are l
   expect(made.map(({ text }) => text)).toEqual([
     'CREATE TABLE IF NOT EXISTS "old"."t" ("k" int, "v" int, PRIMARY KEY (("k"))) WITH COMPACT STORAGE',
     'CREATE INDEX IF NOT EXISTS "i" ON "old"."t" ("v")',
+  ])
+})
+
+test.each([
+  ["keys(s)", '(values("s"))'],
+  ["keys(m)", '(keys("m"))'],
+  ["entries(m)", '(entries("m"))'],
+  ["f", '(full("f"))'],
+  ["full(f)", '(full("f"))'],
+  ["values(f)", '(values("f"))'],
+  ["u", '("u")'],
+  ['"A ""b"""', '("A ""b""")'],
+  ['A "b"', '("A ""b""")'],
+  ['{"pk":["k"],"ck":["f"]}', '(("k"), full("f"))'],
+  ['{"pk":["k"],"ck":["full(f)"]}', '(("k"), full("f"))'],
+  ['{"tc":"e","pk":["k"],"fc":["u"]}', '("e")'],
+])("the stored index target %s becomes %s", async (target, expected) => {
+  const types = {
+    s: "set<int>",
+    m: "map<int, int>",
+    f: "frozen<set<int>>",
+    u: "frozen<settings>",
+    'A "b"': "int",
+    e: "vector<float, 2>",
+  }
+  const custom = target.includes("tc")
+    ? { class_name: "vector_index", similarity_function: "EUCLIDEAN", search_beam_width: "9" }
+    : {}
+  const server = new OldServer({
+    tables: [{ table_name: "t" }],
+    columns: Object.entries(types).map(([name, type]) => column("t", name, "regular", type)),
+    indexes: [{ table_name: "t", index_name: "i", options: { target, ...custom } }],
+  })
+  const [index] = derivedCreations((await readKeyspace(server, "old"))!, DIALECTS.scylla)
+  const using = ` USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'EUCLIDEAN'}`
+  expect(index!.text.split(' ON "old"."t" ')[1]).toBe("class_name" in custom ? expected + using : expected)
+  expect(index!.notes).toHaveLength("class_name" in custom ? 3 : 0)
+})
+
+test("the options in ScyllaDB's extensions are kept or reported, without DESCRIBE", async () => {
+  const hex = (text: string): string =>
+    Buffer.from([text.length, 0, 0, 0]).toString("hex") + Buffer.from(text).toString("hex")
+  const map = (key: string, value: string): string => `0x01000000${hex(key)}${hex(value)}`
+  const view = (value: string): object => ({
+    view_name: "v",
+    extensions: { scylla_tags: map("system:synchronous_view_updates", value) },
+  })
+  expect(translateOptions({ ...view("true") })).toEqual({ clauses: ["synchronous_updates = true"], notes: [] })
+  expect(translateOptions({ ...view("false") })).toEqual({ clauses: [], notes: [] })
+  const extensions = {
+    cdc: map("enabled", "true"),
+    paxos_grace_seconds: "0x2c010000",
+    scylla_tags: map("system:ttl_attribute", "expires"),
+    tombstone_gc: map("mode", "repair"),
+  }
+  expect(translateOptions({ extensions }).notes).toEqual([
+    "dropped the extension 'cdc'",
+    "dropped the per-row TTL: expires no longer makes rows expire",
+  ])
+  const server = new OldServer({ tables: [{ table_name: "t", extensions }], columns: [] })
+  const features = await readDialectFeatures(server, (await readKeyspace(server, "old"))!)
+  expect(features.map(({ text }) => text)).toEqual([
+    'ALTER TABLE "old"."t" WITH paxos_grace_seconds = 300',
+    `ALTER TABLE "old"."t" WITH tombstone_gc = {'mode': 'repair'}`,
   ])
 })
 

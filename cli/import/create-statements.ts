@@ -3,7 +3,7 @@ import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { tokenize } from "../../cql/language/lexer.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { displayName, mapLiteral, qualified, quoted, stringLiteral } from "./cql-text.ts"
-import { neededOption } from "./dialect-features.ts"
+import { indexDefinition } from "./index-definition.ts"
 import type { AggregateRow, ColumnRow, FunctionRow, IndexRow, Keyspace, Table, TypeRow } from "./read-schema.ts"
 import { type DataCenters, fitReplication } from "./replication.ts"
 import { translateOptions } from "./table-options.ts"
@@ -38,14 +38,14 @@ export function baseCreations(keyspace: Keyspace, dataCenters: DataCenters, fact
 
 /** Returns the indexes and views. Building them after the rows are copied costs less than updating them for each row. */
 export function derivedCreations(
-  { name, indexes, views, describedViews }: Keyspace,
+  { name, tables, indexes, views, describedViews }: Keyspace,
   dialect: Dialect = DEFAULT_DIALECT,
 ): Creation[] {
   const described = describedViews?.map((view): Creation => {
     const text = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
     return { kind: "view", name: `${quoteIdentifier(name)}.${view.name}`, text, notes: [] }
   })
-  return [...indexes.map((row) => createIndex(name, row, dialect)), ...(described ?? views.map(createView))]
+  return [...indexes.map((row) => createIndex(name, row, tables, dialect)), ...(described ?? views.map(createView))]
 }
 
 function inDependencyOrder(types: readonly TypeRow[]): TypeRow[] {
@@ -109,20 +109,12 @@ function createView(view: Table): Creation {
   return { ...creation("view", view.keyspace, view.name, rest), notes }
 }
 
-function createIndex(keyspace: string, row: IndexRow, dialect: Dialect): Creation {
-  const { target = "", class_name: className, ...options } = row.options
-  // ScyllaDB writes the target of a local index as JSON, with the indexed column under "ck".
-  const local = target.startsWith("{") ? (JSON.parse(target) as { pk: string[]; ck: string[] }) : null
-  const partition = local !== null && dialect.hasLocalIndexes ? `(${local.pk.map(quoted).join(", ")}), ` : ""
-  const parts = [
-    `CREATE ${className === undefined ? "" : "CUSTOM "}INDEX IF NOT EXISTS ${quoted(row.index_name)}`,
-    `ON ${qualified(keyspace, row.table_name)} (${partition}${local?.ck.map(quoted).join(", ") ?? target})`,
-  ]
-  if (className !== undefined) parts.push(`USING ${stringLiteral(className)}`)
-  if (className !== undefined && Object.keys(options).length > 0) parts.push(`WITH OPTIONS = ${mapLiteral(options)}`)
-  const note = `replaced the local index with an ordinary one; a target with ${neededOption("hasLocalIndexes")} keeps it`
-  const notes = local === null || dialect.hasLocalIndexes ? [] : [note]
-  return { kind: "index", name: displayName(keyspace, row.index_name), text: parts.join(" "), notes }
+function createIndex(keyspace: string, row: IndexRow, tables: readonly Table[], dialect: Dialect): Creation {
+  const columns = tables.find(({ name }) => name === row.table_name)?.columns ?? []
+  const { text, notes } = indexDefinition(row, columns, dialect)
+  const start = `CREATE ${"class_name" in row.options ? "CUSTOM " : ""}INDEX IF NOT EXISTS ${quoted(row.index_name)}`
+  const name = displayName(keyspace, row.index_name)
+  return { kind: "index", name, text: `${start} ON ${qualified(keyspace, row.table_name)} ${text}`, notes }
 }
 
 function names(columns: readonly ColumnRow[]): string {

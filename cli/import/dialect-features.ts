@@ -1,6 +1,6 @@
-// Finds the parts of a source's schema that need a dialect, and that only DESCRIBE shows: constraints, comments,
-// security labels and ScyllaDB's table options. Each becomes a statement that runs after the rows are copied, because
-// existing rows need not satisfy a constraint, and a row may be copied in several writes.
+// Finds the parts of a source's schema that need a dialect, in the output of DESCRIBE and in ScyllaDB's extensions:
+// constraints, comments, security labels and ScyllaDB's table options. Each becomes a statement that runs after the rows
+// are copied, because existing rows need not satisfy a constraint, and a row may be copied in several writes.
 import { tokenize } from "../../cql/language/lexer.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
 import { TOKEN, type Token } from "../../cql/language/tokens.ts"
@@ -8,6 +8,7 @@ import { dialectOptions } from "../../data/dialect-conflict.ts"
 import { DIALECTS, type Dialect, type DialectPredicate, dialectNamed } from "../../data/dialect.ts"
 import { displayName, qualified, quoted } from "./cql-text.ts"
 import type { Keyspace } from "./read-schema.ts"
+import { DIALECT_OPTIONS, readExtensions } from "./scylla-extensions.ts"
 import { type Reader, nullIfRejected } from "./session.ts"
 
 export interface DialectFeature {
@@ -20,7 +21,6 @@ export interface DialectFeature {
 
 /** A table's comment is left out, because it is a table option in every dialect. */
 const ANNOTATION = /^(COMMENT(?! ON TABLE)|SECURITY LABEL) ON (\w+) (.+?) IS '/s
-const SCYLLA_OPTIONS = new Set(["tombstone_gc", "paxos_grace_seconds", "per_partition_rate_limit"])
 
 /** Returns the dialect of a Belvedere cluster. */
 export async function readDialect(reader: Reader): Promise<Dialect> {
@@ -36,7 +36,13 @@ export async function readDialectFeatures(reader: Reader, { name, tables }: Keys
   const query = `DESCRIBE KEYSPACE ${quoted(name)}`
   const rows = (await reader.objects<{ create_statement: string | null }>(query).catch(nullIfRejected)) ?? []
   const names = new Set(tables.map((table) => table.name))
-  return rows.flatMap((row) => featuresIn(row.create_statement ?? "", name, names))
+  const described = rows.flatMap((row) => featuresIn(row.create_statement ?? "", name, names))
+  const stored = tables.flatMap((table) =>
+    [...readExtensions(table.row).dialectOptions].map(([option, value]) =>
+      scyllaOption(name, table.name, option, value),
+    ),
+  )
+  return [...described, ...stored.filter(({ what }) => !described.some((feature) => feature.what === what))]
 }
 
 /** Returns the features in the output of DESCRIBE. `tables` are the tables that are imported. */
@@ -59,10 +65,8 @@ function tableFeatures(text: string, keyspace: string, tables: ReadonlySet<strin
   return lines.flatMap((line): DialectFeature[] => {
     const from = (at: number): string => text.slice(line[at]?.start, line.at(-1)?.end).replace(/( PRIMARY KEY)?,?$/, "")
     const wordAt = (at: number): string => (line[at]?.kind === TOKEN.word ? line[at].text : "")
-    if (wordAt(0) === "and" && SCYLLA_OPTIONS.has(wordAt(1)))
-      return [
-        { predicate: "hasScyllaOptions", what: `${wordAt(1)} of table ${shown}`, text: `${alter} WITH ${from(1)}` },
-      ]
+    if (wordAt(0) === "and" && DIALECT_OPTIONS.has(wordAt(1)))
+      return [scyllaOption(keyspace, table, wordAt(1), from(3))]
     // A column or type may be named "check" too, but DESCRIBE prints only the keyword in upper case.
     const check = line.findIndex((_, at) => wordAt(at) === "check" && from(at).startsWith("CHECK "))
     if (check < 0) return []
@@ -70,6 +74,11 @@ function tableFeatures(text: string, keyspace: string, tables: ReadonlySet<strin
     const what = `the constraint on column ${shown}.${column}`
     return [{ predicate: "hasConstraints", what, text: `${alter} ALTER ${quoted(column)} ${from(check)}` }]
   })
+}
+
+function scyllaOption(keyspace: string, table: string, option: string, value: string): DialectFeature {
+  const text = `ALTER TABLE ${qualified(keyspace, table)} WITH ${option} = ${value}`
+  return { predicate: "hasScyllaOptions", what: `${option} of table ${displayName(keyspace, table)}`, text }
 }
 
 /** Groups the tokens by line. DESCRIBE starts a line for each column and option. */

@@ -6,6 +6,7 @@ import { parseStatement } from "../../cql/language/parse.ts"
 import { newOptions } from "../../cql/schema/options.ts"
 import { type TextMap, mapLiteral, stringLiteral } from "./cql-text.ts"
 import type { OptionsRow } from "./read-schema.ts"
+import { readExtensions } from "./scylla-extensions.ts"
 
 type Value = string | number | boolean | TextMap
 type Options = Readonly<Record<string, Value>>
@@ -36,20 +37,21 @@ const REPLACED_CLASSES: ReadonlyMap<string, string> = new Map([
 
 export function translateOptions(row: OptionsRow): TranslatedOptions {
   const notes: string[] = []
+  const extensions = readExtensions(row)
   const wanted: Record<string, Value> = {}
   for (const [name, value] of Object.entries(row) as [string, Value | null][]) {
     if (value === null || NOT_OPTIONS.test(name) || (REMOVED.test(name) && value === 0)) continue
     if ("view_name" in row && name === "default_time_to_live") continue
     if (typeof value !== "object") wanted[name] = value
-    else if (name === "extensions")
-      for (const key of Object.keys(value)) notes.push(`dropped the extension ${stringLiteral(key)}`)
+    else if (name === "extensions") for (const note of extensions.notes) notes.push(note)
     else if (name === "compression" && (value["sstable_compression"] === "" || Object.keys(value).length === 0))
       wanted[name] = { enabled: "false" }
     else wanted[name] = translateMap(name, value, notes)
   }
   const kept = acceptedEntries(wanted, (options) => options)
   for (const [name, value] of Object.entries(wanted)) if (!(name in kept)) notes.push(`dropped ${clause(name, value)}`)
-  return { clauses: Object.entries(kept).map(([name, value]) => clause(name, value)), notes }
+  const clauses = Object.entries(kept).map(([name, value]) => clause(name, value))
+  return { clauses: extensions.isSynchronous ? [...clauses, "synchronous_updates = true"] : clauses, notes }
 }
 
 function translateMap(option: string, given: TextMap, notes: string[]): TextMap {

@@ -52,12 +52,21 @@ const COLUMNS: readonly (readonly [name: string, type: string, ordinary: string,
   ["ve", "vector<float, 2>", "[1.5, 2.5]", "[0.0, -1.0]"],
 ]
 
-/** `major` is the source's major release of Cassandra. Vectors and storage-attached indexes are new in 5. */
+/** What the source supports. */
+export interface Source {
+  /** The major release of Cassandra. Vectors and the times of collections are new in 5. */
+  readonly major: number
+  /** Storage-attached indexes need Cassandra 5 and Murmur3Partitioner. */
+  readonly hasSai: boolean
+}
+
+const BELVEDERE: Source = { major: 5, hasSai: true }
+
 function columnsOf(major: number): typeof COLUMNS {
   return COLUMNS.filter(([, type]) => major >= 5 || !type.startsWith("vector"))
 }
 
-function schemaStatements(ks: string, major: number): string[] {
+function schemaStatements(ks: string, { major, hasSai }: Source): string[] {
   const definitions = columnsOf(major).map(([name, type]) => `${name} ${type}`)
   return [
     `CREATE KEYSPACE ${ks} WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}`,
@@ -74,7 +83,7 @@ function schemaStatements(ks: string, major: number): string[] {
     `CREATE TABLE ${ks}.bare (k int, c int, PRIMARY KEY (k, c)) WITH COMPACT STORAGE`,
     `CREATE INDEX by_element ON ${ks}.every (s)`,
     `CREATE INDEX by_whole ON ${ks}.every (full(fz))`,
-    major < 5
+    !hasSai
       ? `CREATE INDEX by_text ON ${ks}.every (a)`
       : `CREATE CUSTOM INDEX by_text ON ${ks}.every (a) USING 'StorageAttachedIndex' WITH OPTIONS = {'case_sensitive': 'false'}`,
     `CREATE MATERIALIZED VIEW ${ks}.by_v AS SELECT a, b, v FROM ${ks}."Expiring"
@@ -123,8 +132,9 @@ function rowStatements(ks: string, count: number, major: number): string[] {
   ]
 }
 
-export async function load(client: Client, ks: string, count: number, major = 5): Promise<void> {
-  for (const text of [...schemaStatements(ks, major), ...rowStatements(ks, count, major)]) await client.execute(text)
+export async function load(client: Client, ks: string, count: number, kind = BELVEDERE): Promise<void> {
+  for (const text of [...schemaStatements(ks, kind), ...rowStatements(ks, count, kind.major)])
+    await client.execute(text)
 }
 
 /** The primary key of each table, and the columns whose write times and TTLs are compared. */
@@ -162,7 +172,7 @@ export async function assertEqualData(
   source: Client,
   target: Client,
   ks: string,
-  major = 5,
+  { major, hasSai } = BELVEDERE,
 ): Promise<[number, number]> {
   const read = async (client: Client, text: string): Promise<string[]> => {
     const options = { fetchSize: 1_000_000, consistency: types.consistencies.one }
@@ -196,6 +206,6 @@ export async function assertEqualData(
     }
   }
   for (const text of OTHER_QUERIES) await compare(text.replaceAll("KS", ks))
-  await compare(`SELECT JSON k, c FROM ${ks}.every WHERE k = 0 AND a = '${major < 5 ? "abc" : "ABC"}'`)
+  await compare(`SELECT JSON k, c FROM ${ks}.every WHERE k = 0 AND a = '${hasSai ? "ABC" : "abc"}'`)
   return [rows, expiring]
 }

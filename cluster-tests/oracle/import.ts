@@ -19,9 +19,11 @@ import { assertCompleteScans, assertPagingStateResumes, loadScanTables } from ".
 
 const ADDRESS = "127.0.0.77"
 const rows = Number(process.argv[2] ?? 2000)
+const partitioner = process.argv[3] ?? "Murmur3Partitioner"
+const kind = { major: CASSANDRA_MAJOR, hasSai: CASSANDRA_MAJOR >= 5 && partitioner === "Murmur3Partitioner" }
 
 const directory = temporaryDirectory()
-const cassandra = await Cassandra.startWithPartitioner(ADDRESS, process.argv[3] ?? "Murmur3Partitioner")
+const cassandra = await Cassandra.startWithPartitioner(ADDRESS, partitioner)
 const source = new Client({
   contactPoints: [ADDRESS],
   localDataCenter: "datacenter1",
@@ -35,7 +37,7 @@ const cluster = await startCluster({ nodes: 3 }).catch(async (error: unknown) =>
 })
 try {
   const target = await cluster.client(1)
-  await load(source, "shop", rows, CASSANDRA_MAJOR)
+  await load(source, "shop", rows, kind)
   const state = join(directory.path, "state.json")
   const args = ["--from", ADDRESS, "--to", FIRST_ADDRESS, "--state", state, "--replication-factor", "3"]
   for (const table of ["shop.counts", "shop.every"]) {
@@ -46,7 +48,7 @@ try {
   console.log(out + error)
   equal(code, 0)
   match(out, /shop\.every: resuming after/)
-  const [compared, expiring] = await assertEqualData(source, target, "shop", CASSANDRA_MAJOR)
+  const [compared, expiring] = await assertEqualData(source, target, "shop", kind)
   console.log(`independent comparison: ${compared} rows equal, with their write times and ${expiring} TTLs`)
   await loadScanTables(source)
   await assertPagingStateResumes(reader, ["--from", ADDRESS, "--to", FIRST_ADDRESS], join(directory.path, "scans.json"))

@@ -234,6 +234,38 @@ test("from Cassandra 3.11, options are translated, and a collection gets its row
   reader.close()
 })
 
+test("from ScyllaDB, indexes on collections and synchronous views keep working", async () => {
+  const tag = "system:synchronous_view_updates"
+  const tags = `0x010000001f000000${Buffer.from(`${tag}\x04\0\0\0true`).toString("hex")}`
+  class Scylla extends Reader {
+    override async objects<T>(text: string): Promise<T[]> {
+      const rows = await super.objects<T>(text)
+      if (text.includes("system_schema.views"))
+        return rows.map((row) => ({ ...row, extensions: { scylla_tags: tags } }))
+      return JSON.parse(JSON.stringify(rows).replace('"values(s)"', '"keys(s)"').replace('"full(f)"', '"f"')) as T[]
+    }
+    override prepare(text: string): Promise<Prepared> {
+      if (!text.includes("view_status")) return super.prepare(text)
+      return Promise.reject(new ServerError(ERROR_CODE.invalid, "no such keyspace", Buffer.alloc(0)))
+    }
+  }
+  await create(
+    "sc",
+    "CREATE TABLE sc.t (k int PRIMARY KEY, v int, s set<int>, f frozen<list<int>>)",
+    "CREATE INDEX ON sc.t (s)",
+    "CREATE INDEX ON sc.t (full(f))",
+    "CREATE MATERIALIZED VIEW sc.v AS SELECT k, v FROM sc.t WHERE v IS NOT null PRIMARY KEY (v, k)",
+    "INSERT INTO sc.t (k, v, s, f) VALUES (1, 2, {3}, [4])",
+  )
+  const server = await startOldServer(FROM, 9042, true)
+  onTestFinished(() => server.close())
+  expect(await importHere("sc", { SourceClass: Scylla, sourcePort: server.port })).toMatchObject({ code: 0 })
+  for (const where of ["s CONTAINS 3", "f = [4]"])
+    expect(await json(target, `SELECT k FROM sc.t WHERE ${where}`)).toEqual([[1]])
+  const described = await target.execute("DESCRIBE MATERIALIZED VIEW sc.v")
+  expect(described.first()["create_statement"]).toContain("synchronous_updates = true")
+})
+
 test("large rows, and views with Belvedere's extensions", { timeout: 120_000 }, async () => {
   await create(
     "big",
