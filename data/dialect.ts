@@ -97,6 +97,10 @@ const PREDICATES = {
   hasNullFilters: SCYLLA,
   /** `IF column LIKE pattern`. */
   hasLikeConditions: SCYLLA,
+  /** `IF column NOT IN (...)`. */
+  hasNotInConditions: SCYLLA,
+  /** CREATE KEYSPACE needs neither a replication strategy nor a factor. */
+  hasDefaultReplication: SCYLLA,
 }
 
 export type DialectPredicate = keyof typeof PREDICATES

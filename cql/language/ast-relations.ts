@@ -78,7 +78,13 @@ export type Condition =
       readonly operator: ComparisonOperator
       readonly value: Term
     }
-  | { readonly kind: "in"; readonly column: string; readonly target: ConditionTarget; readonly values: InValues }
+  | {
+      readonly kind: "in"
+      readonly column: string
+      readonly target: ConditionTarget
+      readonly values: InValues
+      readonly isNegated?: true
+    }
   | {
       readonly kind: "contains"
       readonly column: string

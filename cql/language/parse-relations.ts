@@ -170,6 +170,8 @@ function parseCondition(stream: TokenStream): Condition {
   const column = stream.identifier()
   const target = parseTarget(stream)
   if (stream.takeWord("in")) return { kind: "in", column, target, values: parseInValues(stream, parseTerm) }
+  if (stream.dialect.hasNotInConditions && stream.takeWords("not", "in"))
+    return { kind: "in", column, target, values: parseInValues(stream, parseTerm), isNegated: true }
   if (stream.dialect.hasLikeConditions && stream.takeWord("like"))
     return { kind: "like", column, target, value: parseTerm(stream) }
   // CONTAINS applies only to a whole column, not to an element or a field.

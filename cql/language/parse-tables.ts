@@ -26,6 +26,8 @@ export const parseColumn = (stream: TokenStream): string => stream.identifier()
 export function parseCreateKeyspace(stream: TokenStream): CreateKeyspaceStatement {
   const ifNotExists = takeIfNotExists(stream)
   const keyspace = stream.nameOf("keyspace")
+  if (stream.dialect.hasDefaultReplication && !stream.isWord("with"))
+    return { kind: "createKeyspace", keyspace, ifNotExists, properties: [] }
   stream.expectWord("with")
   return { kind: "createKeyspace", keyspace, ifNotExists, properties: parseProperties(stream) }
 }

@@ -1,4 +1,5 @@
 // CREATE, ALTER and DROP KEYSPACE.
+import type { Dialect } from "../../data/dialect.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { AlreadyExistsError, ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -16,7 +17,7 @@ import {
   withoutKeyspace,
 } from "./edit.ts"
 import { Properties } from "./properties.ts"
-import { replicationOption, replicationWarnings } from "./replication.ts"
+import { replicationOption, replicationWarnings, withDefaultReplication } from "./replication.ts"
 
 const REPAIR = "When increasing replication factor you need to run a full (-full) repair to distribute the data."
 
@@ -24,12 +25,14 @@ type Transform = SchemaPlan["transform"]
 
 const KNOWN: ReadonlySet<string> = new Set(["replication", "durable_writes"])
 
-export function createKeyspace(statement: CreateKeyspaceStatement): Transform {
+export function createKeyspace(statement: CreateKeyspaceStatement, dialect: Dialect): Transform {
   const name = statement.keyspace
   return (schema, descriptor, _nowMicros, _newUuid, cluster) => {
     checkCreatable(schema, descriptor, name)
     const properties = new Properties(statement.properties, KNOWN)
-    const given = replicationOf(properties)
+    const given = dialect.hasDefaultReplication
+      ? withDefaultReplication(properties.map("replication"), cluster)
+      : replicationOf(properties)
     if (given === undefined) throw new InvalidRequestError("Missing mandatory option 'replication'")
     if (findKeyspace(descriptor, name) !== null) {
       if (statement.ifNotExists) return unchanged(descriptor)

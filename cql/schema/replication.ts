@@ -36,6 +36,17 @@ export function replicationOption(
   }
 }
 
+/** Adds ScyllaDB's defaults: NetworkTopologyStrategy, and without any factor, one replica for each rack. */
+export function withDefaultReplication(
+  given: ReadonlyMap<string, string> | undefined,
+  cluster: ClusterShape | undefined,
+): ReadonlyMap<string, string> {
+  const options = new Map([["class", "NetworkTopologyStrategy"], ...(given ?? [])])
+  if (options.size === 1 && options.get("class")?.endsWith("NetworkTopologyStrategy") === true)
+    for (const [name, { racks }] of cluster?.dataCenters ?? []) options.set(name, String(racks))
+  return options
+}
+
 function simpleOptions(
   keyspace: string,
   options: ReadonlyMap<string, string>,

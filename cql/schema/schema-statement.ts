@@ -84,7 +84,7 @@ function transformOf(
 ): SchemaPlan["transform"] {
   switch (statement.kind) {
     case "createKeyspace":
-      return createKeyspace(statement)
+      return createKeyspace(statement, dialectOf(functions))
     case "alterKeyspace":
       return alterKeyspace(statement)
     case "dropKeyspace":

@@ -1,6 +1,6 @@
 // Validates ScyllaDB's options, and translates each into the Cassandra option that has its effect, if there is one.
 import { ownValue } from "../../data/own-value.ts"
-import type { ScyllaValue } from "../../data/scylla-options.ts"
+import { SYNCHRONOUS_TAG, type ScyllaValue, TTL_COLUMN_TAG } from "../../data/scylla-options.ts"
 import { ConfigurationError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 import { type StoredOptions, sorted } from "./map-options.ts"
@@ -17,6 +17,7 @@ export interface Translation {
 type Patterns = Readonly<Record<string, RegExp>>
 
 const BOOLEAN = /^(true|false)$/i
+const CDC_SWITCH = /^(true|false|1|0)$/i
 const COUNT = /^\d{1,10}$/
 const POSITIVE = /^[1-9]\d{0,9}$/
 const NUMBER = /^\d+(\.\d+)?$/
@@ -25,9 +26,9 @@ const PAXOS_GRACE_SECONDS = 864_000
 const TOMBSTONE_GC: Patterns = { mode: /^(timeout|repair|disabled|immediate)$/, propagation_delay_in_seconds: COUNT }
 const RATE_LIMIT: Patterns = { max_reads_per_second: POSITIVE, max_writes_per_second: POSITIVE }
 const CDC: Patterns = {
-  enabled: BOOLEAN,
-  preimage: /^(true|false|full)$/i,
-  postimage: BOOLEAN,
+  enabled: CDC_SWITCH,
+  preimage: /^(true|false|1|0|on|off|full)$/i,
+  postimage: CDC_SWITCH,
   delta: /^(full|keys)$/i,
   ttl: COUNT,
 }
@@ -95,6 +96,12 @@ export function translateTableOption(property: Property): Translation {
       return { stored: "true", warning: `${name} is stored but not enforced: only the node's guardrails apply` }
     case "in_memory":
       return typed(property).boolean(name) === true ? { stored: "true" } : {}
+    case "index_interval":
+    case "replicate_on_write":
+    case "populate_io_cache_on_flush":
+      return { warning: `Ignoring obsolete property ${name}` }
+    case "scylla_tags":
+      return tags(property)
     default:
       return { native: property }
   }
@@ -104,6 +111,10 @@ export function translateTableOption(property: Property): Translation {
 export function translateKeyspaceOption(property: Property): Translation {
   const { name, value } = property
   if (name === "tablets") return { stored: checkedMap(property, KEYSPACE_TABLETS) }
+  if (name === "consistency") {
+    if (typed(property).text(name) === "eventual") return {}
+    throw new ConfigurationError("Strongly consistent keyspaces are not supported: the only consistency is 'eventual'")
+  }
   if (name === "storage") {
     if (/^local$/i.test(mapOf(property)["type"] ?? "")) return {}
     throw new ConfigurationError("Object storage is not supported: the only storage type is 'LOCAL'")
@@ -139,13 +150,23 @@ function compression(property: Property): Translation {
 function cdc(property: Property): Translation {
   const stored = checkedMap(property, CDC)
   const native: Property = { name: "cdc", value: { kind: "text", text: "false" } }
-  if (stored?.["enabled"]?.toLowerCase() !== "true") return { stored, native }
+  if (!/^(true|1)$/i.test(stored?.["enabled"] ?? "")) return { stored, native }
   return {
     stored,
     native,
     warning:
       "The cdc map is stored but captures nothing: there is no _scylla_cdc_log table. Use cdc = true or SUBSCRIBE",
   }
+}
+
+/** Dumps print the tags in which ScyllaDB stores other settings. */
+function tags(property: Property): Translation {
+  const { [SYNCHRONOUS_TAG]: text, ...others } = mapOf(property)
+  if (TTL_COLUMN_TAG in others) throw new ConfigurationError("Per-row TTL is not supported: write rows with USING TTL")
+  const names = Object.keys(others).join(", ")
+  const warning = names === "" ? undefined : `These scylla_tags have no effect and are not stored: ${names}`
+  if (text === undefined) return { warning }
+  return { native: { name: "synchronous_updates", value: { kind: "text", text } }, warning }
 }
 
 /** Applies `effective` in place of a map, which is stored as written if the two differ. */

@@ -137,8 +137,11 @@ function translated(properties: readonly Property[], translate: (property: Prope
   return properties.map((property) => ({ name: property.name, ...translate(property) }))
 }
 
+/** An option that is given by its own name takes precedence over a tag that stands for it. */
 function nativeOf(options: Translations): Property[] {
-  return options.flatMap(({ native }) => native ?? [])
+  const isOverridden = (name: string, native: Property): boolean =>
+    native.name !== name && options.some((other) => other.name === native.name)
+  return options.flatMap(({ name, native }) => (native === undefined || isOverridden(name, native) ? [] : native))
 }
 
 function warningsOf(options: Translations): string[] {

@@ -119,6 +119,7 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
       ? compileInValues(condition.values, hasRewordedConditions ? receiver : column, receiver, context)
       : compileValue(condition.value, receiver, context)
   refuseKeyColumn(column)
+  const isNegated = condition.kind === "in" && condition.isNegated === true
   const bind = (values: BoundValues): RowTest => {
     const valueOf = source.bind(values)
     const wanted = operands(values)
@@ -126,7 +127,8 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
     return (row) => {
       const value = valueOf(row)
       if (distinguishesEmptyInConditions && operator === "IN" && value === null) return wanted.includes(null)
-      return wanted.some((operand) => holds(operator === "IN" ? "=" : operator, source.type, value, operand))
+      const hasMatch = wanted.some((operand) => holds(operator === "IN" ? "=" : operator, source.type, value, operand))
+      return hasMatch !== isNegated
     }
   }
   return { column, bind }
