@@ -49,7 +49,7 @@ const PARTS: Readonly<Record<string, string>> = {
   simulation: "operator scenario embedded workloads checkers testbeds cluster client public-types.ts",
   node: "process admin local wiring metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
   coordinator:
-    "statements explain guardrails moves repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
+    "statements explain guardrails moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs stages view-manager.ts scrub backfill outbox aggregates entries state",
   cql: "compile.ts explain subscribe describe roles rewrite schema writes constraints select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   storage:

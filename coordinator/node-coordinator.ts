@@ -1,6 +1,14 @@
 // One node's coordinator. It wires together the write and read paths, logged batches, counters, Paxos, and the replica
 // side that serves other coordinators.
-import { CONSISTENCY, type Consistency, ReadTimeoutError, UnavailableError, type WriteType } from "../cql/errors.ts"
+import {
+  CONSISTENCY,
+  type Consistency,
+  ReadFailureError,
+  ReadTimeoutError,
+  type RequestError,
+  UnavailableError,
+  type WriteType,
+} from "../cql/errors.ts"
 import type { CasRequest } from "../cql/plan.ts"
 import type { AggregatesSink } from "../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
@@ -74,6 +82,7 @@ export class NodeCoordinator implements Coordinator {
   readonly aggregateCache: AggregateCache
   /** Tells live queries when the data that they have read changes. */
   readonly watches: Watches
+  readonly unfinishedUpdates: PaxosReplica["unfinished"]
   readonly #groupReads: GroupReadParts
   readonly #clock: Clock
   readonly #reportBug: ReportBug
@@ -140,6 +149,7 @@ export class NodeCoordinator implements Coordinator {
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
     const acceptor = new PaxosReplica(deps, this.timestamps)
+    this.unfinishedUpdates = acceptor.unfinished
     this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, acceptor, this.timestamps)
     this.watches = new Watches(deps)
   }
@@ -239,6 +249,12 @@ export class NodeCoordinator implements Coordinator {
     return isIncompleteHere(this.#groupReads.deps, table)
   }
 
+  /** Adds the cause to a read's error if the table's tombstones cannot be purged. */
+  explainRead(error: RequestError, table: TableId): void {
+    if (error instanceof ReadTimeoutError || error instanceof ReadFailureError)
+      error.message += this.#groupReads.deps.purging?.adviceFor(table) ?? ""
+  }
+
   /** Whether this node's batch log contains unfinished batches. */
   keepsBatches(): Promise<boolean> {
     return this.#batches.hasStoredBatches()
@@ -308,8 +324,9 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /** The delivery function to pass to Hints.start. */
-  readonly deliverHint: DeliverHint = (keyspace, mutation, createdEpoch, to, completion, writtenAtSeconds) => {
+  readonly deliverHint: DeliverHint = (keyspace, mutation, createdEpoch, to, completion) => {
     const reporting: Completion = {
+      origin: completion.origin,
       done: (error) => {
         reportUnexpected(error, this.#reportBug, `a hint for node ${to}`)
         completion.done(error)
@@ -318,8 +335,7 @@ export class NodeCoordinator implements Coordinator {
     const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     // A node that has lost the hint's range must not receive data for it, so the current owners get the hint instead.
     if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
-    else
-      this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", reporting, createdEpoch, writtenAtSeconds)
+    else this.#writes.write(keyspace, mutation, 1, CONSISTENCY.quorum, "SIMPLE", reporting, createdEpoch)
   }
 
   /** Returns an error if some range of the keyspace lacks a quorum of live replicas, and otherwise null. */

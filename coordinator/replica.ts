@@ -9,6 +9,7 @@
 //   a Paxos read that overlapped a TRUNCATE on this node           truncated
 //   a read whose response exceeds the maximum message size         READ_SIZE
 //   a mutation created before its table was truncated or dropped   truncated; its updates of other tables are applied
+//   a write that began before its table's purge mark               tooLate
 //
 // The sender then catches up with the metadata and decides whether to retry (writes/write-path.ts).
 //
@@ -35,7 +36,14 @@ import { ReadTimeSlicer } from "./reads/read-time-slicer.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
-import { SOURCES, WRITE_HEAD_SIZE, createdEpochOf, isImported, viewLevelOf } from "./writes/write-message.ts"
+import {
+  SOURCES,
+  WRITE_HEAD_SIZE,
+  checkOrigin,
+  createdEpochOf,
+  isImported,
+  viewLevelOf,
+} from "./writes/write-message.ts"
 
 /** The sender of a request, and the envelope fields needed to respond to it. */
 interface Requester {
@@ -147,13 +155,14 @@ export class Replica {
     const source = isImported(message) ? "import" : verbSource
     const requester = requesterOf(message)
     const mutation = message.bytes.subarray(message.at + WRITE_HEAD_SIZE)
-    const { waiting } = this.#deps
+    const { waiting, purging } = this.#deps
     let applied: MaybePromise<boolean>
     try {
       waiting.admit(message)
       // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
       // checks that it still owns the range.
       if (message.verb === VERB.write) this.#checkRoute(requester, mutation)
+      if (purging !== undefined) checkOrigin(message, mutation, purging)
       applied = this.#local.applyAt(viewLevelOf(message), mutation, createdEpochOf(message), source, message.timeoutMs)
     } catch (error) {
       this.#refuse(requester, VERB.writeFailed, error)

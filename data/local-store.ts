@@ -212,11 +212,6 @@ export interface StoreEvents {
    */
   pendingViewTokens?(table: TableId): readonly Token[] | "all"
   /**
-   * Returns the second before which all of the table's tombstones are known to be repaired, or 0 if that is unknown
-   * (the default). It is called only for tables that purge only repaired tombstones.
-   */
-  repairedBefore?(table: TableId): number
-  /**
    * Returns the second as of which a view is read if only refreshes update it, or null if it is read at the current
    * time. Compaction must keep data that was live at that second.
    */
@@ -226,6 +221,8 @@ export interface StoreEvents {
    * replica may have missed them. The default is Infinity.
    */
   purgeableBefore?(table: TableId): number
+  /** Reports that data which died before `beforeSeconds` is about to be purged. Reads still see it during the call. */
+  purging?(table: TableSchema, beforeSeconds: number): void
   /** Reports that the new SSTable at `path` has a partition that exceeds the store's `partitionLimits`. */
   largePartition?(table: TableSchema, path: string, partition: LargePartition): void
   /** Reports that a compaction completed successfully. */

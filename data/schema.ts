@@ -113,6 +113,8 @@ export interface TableDescriptor {
   readonly indexOf?: TableId
   /** Set on the hidden table that stores the result of the view `source` (stages.ts). */
   readonly stage?: { readonly source: TableId }
+  /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */
+  readonly purgeMark?: number
   /** Epoch of the last change of this table. */
   readonly epoch: Epoch
   /** Increases with every TRUNCATE of the table or, for a view, of its base table. */

@@ -19,6 +19,7 @@ import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
 import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
 import { digestFiles } from "./read/file-digests.ts"
+import { heldBytes } from "./tables/held-bytes.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import { type SizeEstimate, type TokenInterval, estimateSizes } from "./tables/size-estimates.ts"
 import type { StoreState } from "./tables/store-state.ts"
@@ -121,6 +122,13 @@ export class StoreOperations implements FileDigests {
   cacheStats(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheStats>> {
     const { cache } = this.#state
     return { blocks: cache.stats, indexBlocks: cache.index.stats, filterBlocks: cache.filters.stats }
+  }
+
+  /** Estimates the bytes of the table's SSTables that only `StoreEvents.purgeableBefore` keeps from being purged. */
+  heldBytes(id: TableId): number {
+    const { tables, clock, events } = this.#state
+    const table = tables.get(id)
+    return table === undefined ? 0 : heldBytes(table, Math.floor(clock.nowMicros() / 1e6), events)
   }
 
   /** Returns statistics for each of the table's live SSTables. */

@@ -37,6 +37,12 @@ const REPLICATION: readonly ControlCommand[] = [
         ? "This node does not have any pending hints"
         : tableText(["Host ID", "Address", "Rack", "DC", "Status", "Total files", "Newest", "Oldest"], hints),
   },
+  {
+    name: "confirmclock",
+    description: "confirm that this node's clock is right after it jumped ahead, so that purging follows it",
+    text: ({ jumpSeconds }: { jumpSeconds: number }) =>
+      jumpSeconds === 0 ? "The clock has not jumped" : `Confirmed a jump of ${(jumpSeconds / 86_400).toFixed(1)} days`,
+  },
   { name: "replaybatchlog", description: "replay unfinished logged batches immediately" },
   { name: "setbatchlogreplaythrottle <value>", description: "limit batchlog replay, in KiB/s; 0 means no limit" },
   {

@@ -1,4 +1,5 @@
 // The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
+import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { Command } from "commander"
 import { abortedText, addAbortCommands } from "./abort-commands.ts"
 import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
@@ -46,7 +47,7 @@ const POLL_MS = 500
 export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
     ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
-  addReport<{ members: readonly ListedMember[] }>(
+  addReport<{ members: readonly ListedMember[]; heldTombstones?: readonly HeldBytes[] }>(
     tool,
     ask,
     {
@@ -55,7 +56,7 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       options: [["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"]],
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
-    ({ members }) => statusText(members),
+    ({ members, heldTombstones }) => statusText(members, heldTombstones),
   )
   tool
     .command("decommission")
@@ -166,7 +167,12 @@ function skewWarning({ address, clockSkewMs, isClockSkewed }: ListedMember): str
   return `Warning: the clock of ${address} is ${amount} this node's\n`
 }
 
-export function statusText(members: readonly ListedMember[]): string {
+function heldText({ reason, bytes, explanation }: HeldBytes): string {
+  const level = reason === "repair" ? "Note" : "Warning"
+  return `${level}: this node cannot purge about ${sizeText(bytes)} of tombstones, because ${explanation}\n`
+}
+
+export function statusText(members: readonly ListedMember[], held: readonly HeldBytes[] = []): string {
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
   return (
     centers
@@ -188,6 +194,7 @@ export function statusText(members: readonly ListedMember[]): string {
       })
       .join("\n") +
     "\n" +
-    members.map(skewWarning).join("")
+    members.map(skewWarning).join("") +
+    held.map(heldText).join("")
   )
 }

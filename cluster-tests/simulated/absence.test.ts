@@ -5,6 +5,7 @@ import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, createTables, operate, rowsOf, run, startMembers } from "./members.ts"
+import { pass } from "./purging.ts"
 
 const SEGMENT_BYTES = 16 << 10
 
@@ -117,7 +118,7 @@ test("tombstones outlive gc_grace_seconds while a replica is down, and are purge
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 2")
   cluster.kill(3)
   await run(cluster, 1, "DELETE FROM ks.t WHERE k IN (0, 1, 2, 3, 4, 5)")
-  await cluster.sleep(6000)
+  await pass(cluster, 120)
   await purge()
   await cluster.restart(3)
   await cluster.sleep(2000)

@@ -3,6 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { startOperated } from "./disk-copies.ts"
 import { operate, run } from "./members.ts"
+import { pass } from "./purging.ts"
 
 test("a wrong clock is measured from both sides, and logged once", async () => {
   const { cluster, log } = await startOperated()
@@ -38,5 +39,9 @@ test("a clock that is weeks ahead does not purge a row that has not expired yet"
   expect(await compacted()).toBeGreaterThan(0)
   cluster.simulation.scheduler.jump(11 * 86_400e6)
   await cluster.sleep(5000)
+  // No repair completes while the clocks differ, so even the expired row stays.
+  expect(await compacted()).toBeGreaterThan(0)
+  cluster.node(2).process.clock.skewMicros = 0
+  await pass(cluster, 60)
   expect(await compacted()).toBe(0)
 })

@@ -74,7 +74,7 @@ test("disablegossip marks a node as down; its hints can be truncated, disabled, 
   )
   await cluster.simulation.run(() => parts.repairCommands.progress(1)?.state !== "running", { maxMs: 120_000 })
   expect(parts.repairCommands.progress(1)?.lines.at(-2)?.text).toContain("completed successfully")
-  expect([stats(3).memtableRows, parts.repairRecords.repairedBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
+  expect([stats(3).memtableRows, parts.purging.proofs.provenBefore(cluster.table("ks", "t"))]).toEqual([3, 0])
 })
 
 test("compaction can be disabled, throttled and stopped, and appears in the history", async () => {

@@ -22,6 +22,7 @@ import { ColumnRuns } from "../../storage/merge/column-runs.ts"
 import { HiddenRangeSpace, HiddenRanges } from "../../storage/merge/hidden-ranges.ts"
 import { PartitionMerge } from "../../storage/merge/partition-merge.ts"
 import { commandOf } from "../../storage/testing.ts"
+import { pass } from "./purging.ts"
 import { JOBS, operate } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 import { type Values, ViewSession, scrub, valuesOf } from "./view-session.ts"
@@ -342,7 +343,7 @@ test("rows that return to a hidden range are shown after a purge and after a cra
   await session.run("ALTER MATERIALIZED VIEW k.v WITH gc_grace_seconds = 1")
   await cluster.wait(store.flush(id))
   await session.rows(HEAD)
-  await cluster.sleep((VIEW_PURGE_AFTER_SECONDS + 5) * 1000)
+  await pass(cluster, VIEW_PURGE_AFTER_SECONDS + 60, 3)
   await cluster.wait(store.compact(id))
   expect(await countEntries(session, 0, undefined)).toBe(500)
   await session.run("UPDATE k.t SET a = 0 WHERE p = 200")

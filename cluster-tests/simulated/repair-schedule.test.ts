@@ -1,5 +1,6 @@
 // Scheduled repair over simulated weeks, while a replica is down, cannot store writes or has a wrong clock.
 // @module-tag bulk
+import { ownReplicaSet } from "../../coordinator/cluster/replica-set.ts"
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -56,13 +57,17 @@ async function localRows(cluster: SimulatedCluster, node: number): Promise<numbe
 }
 
 /**
- * Returns, for each running node, the seconds since the last repair that permits purging tombstones, or Infinity if
- * there was none.
+ * Returns, for each running node, the seconds since the last complete repair of all its ranges, or Infinity if there
+ * was none.
  */
 function repairAges(cluster: SimulatedCluster): number[] {
   const nowSeconds = cluster.simulation.clock.nowMicros() / 1e6
   return cluster.running.map(({ parts }) => {
-    const repairedBefore = parts.repairRecords.repairedBefore(cluster.table("ks", "t").id)
+    const repairedBefore = Math.min(
+      ...ownReplicaSet(parts.metadata.current(), "ks", parts.self).shared.map((range) =>
+        parts.repairRecords.repairedAt(cluster.table("ks", "t").id, range),
+      ),
+    )
     return repairedBefore === 0 ? Infinity : nowSeconds - repairedBefore
   })
 }

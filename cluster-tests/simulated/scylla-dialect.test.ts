@@ -228,7 +228,7 @@ test("tombstone_gc mode repair purges only after a repair that began later than 
   const { id } = cluster.table("ks", "t")
   const isKept: boolean[] = []
   for (const command of [1, 2]) {
-    await cluster.sleep(150_000)
+    await cluster.sleep(60_000)
     beginRepair(operationParts(parts), new URLSearchParams({ keyspace: "ks" }))
     await cluster.simulation.run(() => parts.repairCommands.progress(command)?.state !== "running", { maxMs: 120_000 })
     await cluster.wait(store.flush().then(() => store.compact(id)))

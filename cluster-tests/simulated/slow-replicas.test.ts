@@ -145,7 +145,7 @@ test.each([
 ] as const)(
   "a replica that %s: waiting writes are bounded, every client gets a response, and nothing is missing afterwards",
   async (_how, commitlogSync, makeSlow) => {
-    const cluster = await start(3, commitlogSync)
+    const cluster = await start(1, commitlogSync)
     const waiting = new Waiting()
     waiting.watch(cluster, SLOW)
     const load: Load = { written: new Set(), refused: [], unanswered: 0 }

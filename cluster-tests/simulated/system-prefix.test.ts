@@ -1,6 +1,5 @@
 // Tests that a user keyspace whose name starts with `system_` is treated like any other user keyspace.
 import { expect, test } from "vitest"
-import { maxAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { membersOf } from "../../node/admin/member-operations.ts"
@@ -21,7 +20,7 @@ test("system_events is repaired, flushed, shown in status and protected from dec
   const { parts } = cluster.node(1)
   const snapshot = parts.metadata.current()
   expect.soft(scheduledTables(snapshot).map(({ keyspace }) => keyspace)).toEqual(["system_events"])
-  expect.soft(maxAbsenceSeconds(snapshot)).toBe(9 * 86_400)
+  expect.soft(parts.purging.policy.purgeableBefore(cluster.table("system_events", "t").id)).toBe(0)
   expect.soft(await operate(cluster, 1, "flush")).toEqual({ tables: ["system_events.t"] })
   expect.soft(membersOf(operationParts(parts).members, null)[0]?.owns).toBeCloseTo(1)
   await expect(operate(cluster, 2, "decommission")).rejects.toThrow("replication factor in keyspace system_events")

@@ -5,6 +5,7 @@ import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { operate } from "./members.ts"
+import { pass } from "./purging.ts"
 import { ViewSession } from "./view-session.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
@@ -22,7 +23,7 @@ async function afterPurge(nodes: number): Promise<ViewSession> {
   await session.createView()
   await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 1) USING TIMESTAMP 10")
   await session.run("DELETE FROM k.t USING TIMESTAMP 100 WHERE p = 1")
-  await session.cluster.sleep(3000)
+  await session.cluster.sleep(123_000)
   for (const verb of ["flush", "compact"]) {
     for (let node = 1; node <= nodes; node++) await operate(session.cluster, node, verb, { keyspace: "k" })
   }
@@ -98,7 +99,7 @@ test("an old view message does not resurrect an entry that WAIT FOR VIEW replace
   await session.run(WAIT)
   network.send = send
   await session.run("DELETE FROM k.t USING TIMESTAMP 100 WHERE p = 1")
-  await cluster.sleep(3000)
+  await pass(cluster, 120, 2)
   for (const verb of ["flush", "compact"]) {
     for (const node of [1, 2]) await operate(cluster, node, verb, { keyspace: "k" })
   }

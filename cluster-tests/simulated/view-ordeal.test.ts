@@ -141,8 +141,7 @@ forSeeds(
   3,
   async (seed, environment) => {
     const isPurged = seed % 3 === 0
-    // Turn off scheduled repair when purging. With it, tombstones would be kept for the replicas that lack them.
-    const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true, autoRepair: !isPurged })
+    const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true })
     const { cluster } = changes
     const { clock } = cluster.simulation
     const random = cluster.simulation.random.child("views")
@@ -161,7 +160,9 @@ forSeeds(
     try {
       if (isPurged)
         await cluster.wait(
-          write(cluster, random, table, -WRITES / 2, []).then(() => clock.sleep(VIEW_PURGE_AFTER_SECONDS * 1000)),
+          write(cluster, random, table, -WRITES / 2, []).then(() =>
+            clock.sleep((VIEW_PURGE_AFTER_SECONDS + 70) * 1000),
+          ),
         )
       environment.startBackgroundFaults(cluster)
       let isOver = false

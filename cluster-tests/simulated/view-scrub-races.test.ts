@@ -238,6 +238,8 @@ forSeeds(
       simulation: { bodies: { flush, compact } },
       storeOptions: { commitlogSyncPeriodMs: 2000 },
       warned: () => undefined,
+      // Purging needs a repair since the last restart.
+      configure: () => ({ tuning: { repairEverySeconds: 20 } }),
     })
     const race = new Race(cluster)
     const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()

@@ -117,6 +117,7 @@ export class BatchLog {
     const written: Completion = {
       replicaLimit,
       deadlineMs,
+      origin: { beganMicros: this.#deps.clock.nowMicros(), isCopy: false },
       done: (error) => {
         this.#open.delete(name)
         // After a failure or a partial write the row stays in the batch log, so that replay completes the batch.

@@ -14,11 +14,12 @@
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
+import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
@@ -183,12 +184,12 @@ export class BatchReplay {
       mutation,
       (table) => !isTruncatedOrDropped(table, epoch, snapshot) && ageMs < this.#replayWindowMs(table),
     )
+    const origin = { beganMicros: this.#tracker.writtenAtMicros(id), isCopy: false }
     const keyspace = stillValid === null ? undefined : snapshot.schema.tableById(firstTable(stillValid))?.keyspace
     if (stillValid === null || keyspace === undefined) return "done"
     if (this.#writes.unavailable(keyspace, stillValid, CONSISTENCY.quorum) === null) {
-      const writtenAtSeconds = this.#tracker.writtenAtMicros(id) / 1e6
-      const isWritten = await this.#succeeds((completion) =>
-        this.#writes.replay(keyspace, stillValid, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds),
+      const isWritten = await this.#succeeds(origin, (completion) =>
+        this.#writes.write(keyspace, stillValid, 1, CONSISTENCY.quorum, "BATCH", completion, epoch),
       )
       return isWritten ? "done" : "failed"
     }
@@ -197,14 +198,17 @@ export class BatchReplay {
     const sent = write
       .filter((node) => this.#view.isAlive(node))
       .map((node) =>
-        this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, stillValid, epoch, node, completion)),
+        this.#succeeds(origin, (completion) =>
+          this.#writes.deliver(VERB.write, keyspace, stillValid, epoch, node, completion),
+        ),
       )
     return (await Promise.all(sent)).includes(false) ? "failed" : "at live replicas"
   }
 
-  #succeeds(start: (completion: Completion) => void): Promise<boolean> {
+  #succeeds(origin: WriteOrigin, start: (completion: Completion) => void): Promise<boolean> {
     return new Promise((resolve) =>
       start({
+        origin,
         done: (error) => {
           reportUnexpected(error, this.#deps.reportBug, ACTIVITY)
           resolve(error === null)
@@ -219,9 +223,12 @@ export class BatchReplay {
     return `${epoch}: ${[...nodes.keys()].filter((node) => this.#view.isAlive(node)).join()}`
   }
 
-  #replayWindowMs(table: TableId): number {
-    const graceSeconds = this.#view.snapshot().schema.tableById(table)?.options.gcGraceSeconds ?? 0
-    return 1000 * Math.max(graceSeconds, MIN_GRACE_SECONDS)
+  #replayWindowMs(id: TableId): number {
+    const table = this.#view.snapshot().schema.tableById(id)
+    if (table === null) return 0
+    const nowSeconds = this.#deps.clock.nowMicros() / 1e6
+    const graceSeconds = Math.max(table.options.gcGraceSeconds, MIN_GRACE_SECONDS)
+    return 1000 * Math.min(graceSeconds, nowSeconds - purgeMarkOf(table.descriptor, nowSeconds))
   }
   #maxReplayWindowMs({ mutations }: LoggedBatch): number {
     return mutations

@@ -17,7 +17,8 @@
 import { WriteFailureError, type RequestError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
-import type { Epoch } from "../../data/schema.ts"
+import { purgeMarkOf } from "../../data/purge-mark.ts"
+import type { Epoch, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -35,7 +36,7 @@ const MAX_PAUSE_MS = 60_000
 
 /**
  * Sends one hint to its peer, and completes with the peer's acknowledgement or an error. If the peer no longer owns the
- * range, the hint goes to the current owners, and any new hints for them keep `writtenAtSeconds`.
+ * range, the hint goes to the current owners, and any new hints for them keep its age.
  */
 export type DeliverHint = (
   keyspace: string,
@@ -43,7 +44,6 @@ export type DeliverHint = (
   createdEpoch: Epoch,
   to: NodeId,
   completion: Completion,
-  writtenAtSeconds: number,
 ) => void
 
 export interface HintDeliveryOptions {
@@ -166,18 +166,21 @@ export class HintDelivery {
   #deliver(to: NodeId, hint: HintRecord): Promise<HintOutcome> | null {
     const { clock, metadata, deliver } = this.#options
     const snapshot = metadata.current()
-    const ageSeconds = clock.nowMicros() / 1_000_000 - hint.writtenAtSeconds
-    const mutation = keepUpdates(
-      hint.mutation,
-      (id) =>
-        !isTruncatedOrDropped(id, hint.createdEpoch, snapshot) &&
-        ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0),
-    )
+    const nowSeconds = clock.nowMicros() / 1_000_000
+    const isValid = (id: TableId): boolean => {
+      const table = snapshot.schema.tableById(id)
+      if (table === null || isTruncatedOrDropped(id, hint.createdEpoch, snapshot)) return false
+      const validFrom = Math.max(nowSeconds - table.options.gcGraceSeconds, purgeMarkOf(table.descriptor, nowSeconds))
+      return hint.writtenAtSeconds > validFrom
+    }
+    // The record of a Paxos commit goes with the user's update. Without it, the peer counts the update as unfinished.
+    const paxos = snapshot.schema.table("system", "paxos")?.id
+    const mutation = keepUpdates(hint.mutation, (id) => isValid(id === paxos ? firstTable(hint.mutation) : id))
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
     return new Promise((resolve) => {
-      const completion: Completion = { done: (error) => resolve(outcomeOf(error)) }
-      deliver(keyspace, mutation, hint.createdEpoch, to, completion, hint.writtenAtSeconds)
+      const origin = { beganMicros: hint.writtenAtSeconds * 1_000_000, isCopy: false }
+      deliver(keyspace, mutation, hint.createdEpoch, to, { origin, done: (error) => resolve(outcomeOf(error)) })
     })
   }
 

@@ -47,6 +47,8 @@ export interface IndexSweeperOptions {
   /** Overrides MIN_GROWTH_BYTES in tests. */
   readonly minGrowthBytes?: number
   readonly sizes?: InternalSizes
+  /** How far the clock has jumped ahead. Rows that look expired only because of that keep their entries. */
+  readonly clockLagSeconds?: () => number
 }
 
 /** One sweep of one index. */
@@ -201,7 +203,7 @@ export class IndexSweeper {
     const sink = new RowCollector()
     const command: ReadCommand = {
       table,
-      nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6),
+      nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6) - (this.#options.clockLagSeconds?.() ?? 0),
       target: { kind: "partition", token, key },
       reversed: false,
       perPartitionLimit: NO_LIMIT,

@@ -2,7 +2,7 @@
 import { CONSISTENCY, type Consistency, RequestError, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
 import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
@@ -10,7 +10,7 @@ import type { WritePath } from "../writes/write-path.ts"
 import type { Proposal } from "./acceptor.ts"
 import type { Attempt } from "./attempt.ts"
 import { ballotText } from "./ballot.ts"
-import { proposedAtSeconds, replayExpirySeconds } from "./lifetimes.ts"
+import { originOf, replayExpirySeconds } from "./lifetimes.ts"
 import { commitMutation, commitRecordMutation } from "./paxos-table.ts"
 import type { Effect } from "./proposer-round.ts"
 import { type Reconciler, deletionsOf, repairRowsOf } from "./stale-commit.ts"
@@ -37,7 +37,7 @@ export class Commits {
     if (this.#view.snapshot().schema.tableById(table.id) === null) return
     trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
     const write = (completion: Completion): void => this.#write(attempt, proposal, consistency, completion)
-    return this.#deps.router.tracing.run(trace, () => completed(write, attempt.deadlineMs))
+    return this.#deps.router.tracing.run(trace, () => completed(write, attempt.deadlineMs, originOf(table, proposal)))
   }
 
   /**
@@ -50,7 +50,10 @@ export class Commits {
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error
       // Send the commit to the live replicas and store hints for the others, without waiting.
-      this.#write(attempt, proposal, CONSISTENCY.any, { done: () => undefined })
+      this.#write(attempt, proposal, CONSISTENCY.any, {
+        origin: originOf(attempt.table, proposal),
+        done: () => undefined,
+      })
       throw new WriteTimeoutError(consistency, error.alive, error.required, "SIMPLE")
     }
   }
@@ -63,7 +66,10 @@ export class Commits {
     const nowSeconds = this.#nowSeconds()
     try {
       if (nowSeconds >= replayExpirySeconds(table, repair.commit)) await this.#repairStale(attempt, repair)
-      else await this.#send(attempt, repair, commitMutation(schema, table, key, repair.commit, nowSeconds))
+      else {
+        const mutation = commitMutation(schema, table, key, repair.commit, nowSeconds)
+        await this.#send(attempt, repair, mutation, originOf(table, repair.commit))
+      }
       return true
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
@@ -87,20 +93,25 @@ export class Commits {
     await this.#send(attempt, repair, record)
   }
 
-  async #send({ table, trace, deadlineMs }: Attempt, { commit, nodes }: Repair, mutation: Buffer): Promise<void> {
+  async #send(
+    { table, trace, deadlineMs }: Attempt,
+    { commit, nodes }: Repair,
+    mutation: Buffer,
+    origin?: WriteOrigin,
+  ): Promise<void> {
     const send = async (node: number): Promise<void> =>
       completed(
         (completion) =>
           this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion),
         deadlineMs,
+        origin,
       )
     await Promise.all(this.#deps.router.tracing.run(trace, () => nodes.map(send)))
   }
 
   #write({ table, key }: Attempt, proposal: Proposal, consistency: Consistency, completion: Completion): void {
     const mutation = commitMutation(this.#view.snapshot().schema, table, key, proposal, this.#nowSeconds())
-    const writtenAtSeconds = proposedAtSeconds(proposal)
-    this.#writes.replay(table.keyspace, mutation, consistency, "SIMPLE", completion, proposal.epoch, writtenAtSeconds)
+    this.#writes.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch)
   }
 
   #nowSeconds(): number {

@@ -4,6 +4,7 @@
 // afterwards, and that tombstone may be purged gc_grace_seconds later. An update's age therefore always counts from its
 // first ballot, however often it is accepted, copied or committed again. Ballots hold no data and may live longer.
 import type { TableSchema } from "../../data/schema.ts"
+import type { WriteOrigin } from "../requests/coordinator.ts"
 import type { Proposal } from "./acceptor.ts"
 import type { Ballot } from "./ballot.ts"
 
@@ -35,7 +36,21 @@ export function updateExpirySeconds(table: TableSchema, proposal: Proposal): num
 
 /** The time after which a committed update is not written again, because a tombstone that covers it may be purged. */
 export function replayExpirySeconds(table: TableSchema, proposal: Proposal): number {
-  return proposedAtSeconds(proposal) + (table.options.gcGraceSeconds || MIN_REPLAY_SECONDS)
+  const proposedAt = proposedAtSeconds(proposal)
+  // If the grace was raised, the update may have expired under the earlier one.
+  const { purgeMark = -Infinity } = table.descriptor
+  return proposedAt < purgeMark ? proposedAt : proposedAt + (table.options.gcGraceSeconds || MIN_REPLAY_SECONDS)
+}
+
+/**
+ * The origin of a commit's write. A round that finishes an update after its replay window has copied it from an
+ * acceptor, which has kept the tombstones that cover it from being purged (unfinished-updates.ts).
+ */
+export function originOf(table: TableSchema, proposal: Proposal): WriteOrigin {
+  const { ballot, lineage } = proposal
+  const firstMicros = lineage[0] ?? ballot.micros
+  const isCopy = ballot.micros > firstMicros && ballot.micros / 1e6 >= replayExpirySeconds(table, proposal)
+  return { beganMicros: isCopy ? ballot.micros : firstMicros, isCopy }
 }
 
 /**

@@ -39,6 +39,7 @@ import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import { RecentBallots } from "./recent-ballots.ts"
 import { acceptMutation, loadState, paxosTable, promiseMutation } from "./paxos-table.ts"
+import { UnfinishedUpdates } from "./unfinished-updates.ts"
 import { andThen } from "./waits.ts"
 
 const never = (): boolean => false
@@ -49,6 +50,7 @@ interface Step<Response> {
 }
 
 export class PaxosReplica {
+  readonly unfinished: UnfinishedUpdates
   readonly #deps: CoordinatorDeps
   readonly #queue = new PartitionQueue()
   readonly #recent: RecentBallots
@@ -63,6 +65,7 @@ export class PaxosReplica {
   constructor(deps: CoordinatorDeps, timestamps: WriteTimestamps) {
     this.#deps = deps
     this.#timestamps = timestamps
+    this.unfinished = new UnfinishedUpdates(deps)
     this.#recent = new RecentBallots(deps.clock)
     deps.router.handle(VERB.paxosPrepare, (message) => this.#receivePrepare(message))
     deps.router.handle(VERB.paxosPropose, (message) => this.#receivePropose(message))
@@ -243,6 +246,7 @@ export class PaxosReplica {
           return andThen(
             tracing.run(trace, () => store.apply(mutation, "replica", null)),
             (position) => {
+              if (state.accepted !== before.accepted) this.unfinished.accepted(table.id)
               this.#written = store.lastPosition()
               store.onDurable(position, () => resolve(answer), "urgent")
             },

@@ -1,7 +1,7 @@
 // Helpers for conditional updates: waits with a timeout, and chaining that stays synchronous when there is no wait.
 import type { RequestError } from "../../cql/errors.ts"
 import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
@@ -57,12 +57,16 @@ export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) =
  * Runs an operation that reports to a Completion callback. Returns nothing if it succeeds before `start` returns, and
  * otherwise a promise of its outcome.
  */
-export function completed(start: (completion: Completion) => void, deadlineMs?: number): MaybePromise<void> {
+export function completed(
+  start: (completion: Completion) => void,
+  deadlineMs?: number,
+  origin?: WriteOrigin,
+): MaybePromise<void> {
   let outcome: RequestError | null | undefined
   let done = (error: RequestError | null): void => {
     outcome = error
   }
-  start({ done: (error) => done(error), deadlineMs })
+  start({ done: (error) => done(error), deadlineMs, origin })
   if (outcome === null) return
   return new Promise((resolve, reject) => {
     done = (error) => (error === null ? resolve() : reject(error))

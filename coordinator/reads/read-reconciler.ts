@@ -15,7 +15,7 @@ import { disjointRangeTombstones, strongerDeletion } from "../../data/range-tomb
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { readSettled } from "./disputed-entries.ts"
 import type { Exchanges } from "./exchanges.ts"
@@ -110,6 +110,7 @@ export class ReadReconciler {
     consistency: Consistency,
     trace: Trace | null,
   ): Promise<MergeResult> {
+    const origin = { beganMicros: this.#deps.clock.nowMicros(), isCopy: true }
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
       const merged = mergeResponses(
@@ -117,7 +118,9 @@ export class ReadReconciler {
         exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })),
       )
       for (const batch of batches(merged.repairs, this.#deps.sizes)) {
-        await this.#deps.router.tracing.run(trace, () => this.#repair(command, batch, epoch, replicas, consistency))
+        await this.#deps.router.tracing.run(trace, () =>
+          this.#repair(command, batch, epoch, origin, replicas, consistency),
+        )
       }
       return merged
     } finally {
@@ -185,6 +188,7 @@ export class ReadReconciler {
     command: ReadCommand,
     repairs: readonly PartitionRepair[],
     readEpoch: Epoch,
+    origin: WriteOrigin,
     replicas: ReadReplicas,
     consistency: Consistency,
   ): Promise<void> {
@@ -195,6 +199,7 @@ export class ReadReconciler {
             const fail = (error: RequestError): void => reject(withFailedReplica(error, node))
             const completion: Completion = {
               deadlineMs: command.deadlineMs,
+              origin,
               done: (error) => {
                 if (error === null) resolve()
                 else if (error instanceof WriteTimeoutError)

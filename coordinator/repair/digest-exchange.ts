@@ -4,11 +4,13 @@
 // VERB.repairDigest, the request:
 //   u32 required metadata epoch, u32 table, i64 start token, i64 end token, u16 number of leaves,
 //   u32 now (seconds), u32 cut (seconds)
-//   Flag SLOW asks for a throttled scan. A request for 0 leaves asks only for the write count.
+//   Flag SLOW asks for a throttled scan. A request for 0 leaves asks only for the write count, and may be followed by a
+//   step of the repair's proof (proof-steps.ts).
 //
 // VERB.repairDigestAnswer, the response, with the same request id:
 //   u8 status (STATUS); the other fields follow only if it is `digests`
 //   u32 random id of the replica's process, u32 its count of writes to the range when it began
+//   with flag HAS_PROOF: the answer to the step (proof-steps.ts). Without it, the proof is void on this replica.
 //   for each non-empty leaf: u16 leaf, 16 bytes digest, u32 rows, u32 bytes (capped at the u32 maximum)
 //   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's. It
 //   is set only in responses to requests for 0 leaves.
@@ -20,7 +22,6 @@
 // The transport's handshake fixes the version. This is version 1. Earlier releases do not respond, so a repair that
 // includes one fails.
 import { ByteReader } from "../../data/bytes.ts"
-import type { LocalStore } from "../../data/local-store.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
@@ -36,6 +37,16 @@ import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import { splitRange } from "./merkle-tree.ts"
+import {
+  type ProofAnswer,
+  type ProofStep,
+  type ProofStepDeps,
+  readAnswer,
+  readStep,
+  takeStep,
+  writeAnswer,
+  writeStep,
+} from "./proof-steps.ts"
 
 /** The allowance for clock skew between nodes plus the time that a replica takes to compute its digests. */
 export const CLOCK_ERROR_SECONDS = 120
@@ -46,6 +57,7 @@ const CHECK_INTERVAL_MS = 500
 const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
 const SLOW = 1
 const REQUESTER_AHEAD = 1
+const HAS_PROOF = 2
 /** A throttled scan pauses this many times as long as it works. */
 const PAUSE_FACTOR = 9
 const MAX_BYTES = 0xffffffff
@@ -55,6 +67,9 @@ export interface DigestRequest {
   readonly range: TokenRange
   readonly leaves: number
   readonly isSlow: boolean
+  /** The latest cut, for tombstones that are older than gc_grace_seconds but may not be on every replica. */
+  readonly unprovenFrom?: number
+  readonly proof?: ProofStep | undefined
 }
 
 /**
@@ -68,12 +83,12 @@ export type DigestResponse =
       readonly digests: readonly LeafDigest[]
       readonly writes: string
       readonly isRequesterAhead?: boolean
+      readonly proof?: ProofAnswer | null
     }
   | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
 
-export interface DigestExchangeOptions {
+export interface DigestExchangeOptions extends ProofStepDeps {
   readonly self: NodeId
-  readonly store: LocalStore
   /** Computes digests from SSTables in a worker thread. Null if the store does not support that. */
   readonly files: FileDigests | null
   readonly router: MessageRouter
@@ -85,8 +100,6 @@ export interface DigestExchangeOptions {
   readonly reportBug: ReportBug
   /** A counter that changes with every write to the range; see `TimedStore.writesIn`. */
   writesOf(table: TableId, range: TokenRange): number
-  /** Resolves when all writes started so far have been applied or rejected. */
-  writesSettled(): Promise<void>
 }
 
 interface Times {
@@ -128,7 +141,9 @@ export class DigestExchange {
   /** Requests digests from all replicas with the same cut, and returns the responses in the order of `replicas`. */
   requestDigests(replicas: readonly NodeId[], question: DigestRequest): Promise<DigestResponse[]> {
     const now = Math.floor(this.#options.clock.nowMicros() / 1e6)
-    const times = { now, cut: Math.max(0, now + CLOCK_ERROR_SECONDS - question.table.options.gcGraceSeconds) }
+    const { table, unprovenFrom = Infinity } = question
+    const cut = Math.min(now + CLOCK_ERROR_SECONDS - table.options.gcGraceSeconds, unprovenFrom)
+    const times = { now, cut: Math.max(0, cut) }
     return Promise.all(
       replicas.map((node) =>
         node === this.#options.self ? this.#digest(question, times, TIMEOUT_MS) : this.#ask(node, question, times),
@@ -136,7 +151,11 @@ export class DigestExchange {
     )
   }
 
-  #ask(node: NodeId, { table, range, leaves, isSlow }: DigestRequest, { now, cut }: Times): Promise<DigestResponse> {
+  #ask(
+    node: NodeId,
+    { table, range, leaves, isSlow, proof }: DigestRequest,
+    { now, cut }: Times,
+  ): Promise<DigestResponse> {
     const { router, metadata, clock, liveness } = this.#options
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0)
     const timeoutMs = leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS
@@ -167,6 +186,7 @@ export class DigestExchange {
       out.uint16(leaves)
       out.uint32(now)
       out.uint32(cut)
+      if (proof !== undefined) writeStep(proof, out)
       if (router.send(node, LANE.bulk)) check()
       else settle({ kind: "silent" })
     })
@@ -180,29 +200,37 @@ export class DigestExchange {
     const range = { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
     const leaves = reader.uint16("leaves")
     const times = { now: reader.uint32("now"), cut: reader.uint32("cut") }
+    const proof = reader.remaining > 0 ? readStep(reader) : undefined
     const table = this.#options.metadata.current().schema.tableById(id)
     if (table === null) {
       this.#respond(from, requestId, { kind: "unknownTable" })
       return
     }
-    void this.#digest({ table, range, leaves, isSlow: (flags & SLOW) !== 0 }, times, timeoutMs).then((answer) => {
-      if (!this.#isStopped) this.#respond(from, requestId, answer)
-    })
+    void this.#digest({ table, range, leaves, isSlow: (flags & SLOW) !== 0, proof }, times, timeoutMs).then(
+      (answer) => {
+        if (!this.#isStopped) this.#respond(from, requestId, answer)
+      },
+    )
   }
 
   /** Computes the response from this node's data. */
   async #digest(
-    { table, range, leaves, isSlow }: DigestRequest,
+    { table, range, leaves, isSlow, proof }: DigestRequest,
     { now, cut }: Times,
     timeoutMs: number,
   ): Promise<DigestResponse> {
     const { clock, reportBug, writesOf } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
-    if (leaves === 0) return { kind: "digests", digests: [], writes, isRequesterAhead }
-    // The scan must see every write that the count includes.
-    await this.#options.writesSettled()
+    const counted = { kind: "digests", digests: [], writes, isRequesterAhead } as const
     try {
+      if (proof !== undefined) {
+        const answer = await this.#within(SHORT_TIMEOUT_MS, takeStep(this.#options, table, range, proof))
+        return answer === undefined ? { kind: "silent" } : { ...counted, proof: answer }
+      }
+      if (leaves === 0) return counted
+      // The scan must see every write that the count includes.
+      await this.#options.writesSettled()
       // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
       const digests = await this.#scan(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
@@ -216,6 +244,15 @@ export class DigestExchange {
       if (kind === "request") reportBug(error, `digests of ${table.keyspace}.${table.name}`)
       return { kind: "failed" }
     }
+  }
+
+  /** Settles as `work` does, or resolves with undefined after the timeout. A full disk may never complete a sync. */
+  #within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
+    const { clock } = this.#options
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(timeoutMs, () => resolve(undefined))
+      void work.then(resolve, reject).then(() => clock.cancel(timer))
+    })
   }
 
   /** Scans the range, in a worker thread if it is large enough. Returns null if the scan times out. */
@@ -242,11 +279,13 @@ export class DigestExchange {
 
   #respond(to: NodeId, requestId: number, answer: DigestResponse): void {
     const { router } = this.#options
-    const flags = answer.kind === "digests" && answer.isRequesterAhead === true ? REQUESTER_AHEAD : 0
+    const { isRequesterAhead = false, proof = null } = answer.kind === "digests" ? answer : {}
+    const flags = (isRequesterAhead ? REQUESTER_AHEAD : 0) | (proof === null ? 0 : HAS_PROOF)
     const out = router.begin(VERB.repairDigestAnswer, flags, requestId)
     out.uint8(answer.kind === "silent" ? STATUS.failed : STATUS[answer.kind])
     if (answer.kind === "digests") {
       for (const part of answer.writes.split(":")) out.uint32(Number(part) >>> 0)
+      if (proof !== null) writeAnswer(proof, out)
       for (const { leaf, digest, rows, bytes } of answer.digests) {
         out.uint16(leaf)
         out.bytes(digest)
@@ -267,6 +306,7 @@ export class DigestExchange {
       return
     }
     const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
+    const proof = (flags & HAS_PROOF) === 0 ? null : readAnswer(reader)
     const digests: LeafDigest[] = []
     while (reader.remaining > 0) {
       digests.push({
@@ -276,6 +316,6 @@ export class DigestExchange {
         bytes: reader.uint32("bytes"),
       })
     }
-    settle({ kind: "digests", digests, writes, isRequesterAhead: (flags & REQUESTER_AHEAD) !== 0 })
+    settle({ kind: "digests", digests, writes, proof, isRequesterAhead: (flags & REQUESTER_AHEAD) !== 0 })
   }
 }

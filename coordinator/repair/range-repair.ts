@@ -66,6 +66,8 @@ export interface RepairSession {
 export interface RangeTask extends RepairSession {
   /** Whether replicas throttle their scans, to leave most of their time to client requests. */
   readonly isSlow: boolean
+  /** Tombstones from this second on are compared and sent even if they are older than gc_grace_seconds. */
+  readonly unprovenFrom: number
   /** Returns false once the repair should stop. */
   shouldContinue(): boolean
 }
@@ -116,28 +118,24 @@ class RangeRepair {
 
   /** The leaf digests of each replica, or null if the range is too large for one request. */
   async #digests(range: TokenRange): Promise<(readonly LeafDigest[])[] | null> {
-    const { table, replicas, isSlow } = this.#task
+    const { table, replicas, isSlow, unprovenFrom } = this.#task
     for (let attempt = 1; ; attempt++) {
       this.#check()
-      const answers = await this.#options.digests.requestDigests(replicas, { table, range, leaves: FANOUT, isSlow })
+      const answers = await this.#options.digests.requestDigests(replicas, {
+        table,
+        range,
+        leaves: FANOUT,
+        isSlow,
+        unprovenFrom,
+      })
       const found = answers
         .map((answer) => (answer.kind === "digests" ? answer.digests : null))
         .filter((digests) => digests !== null)
       if (found.length === answers.length) return found
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
-      if (attempt === ATTEMPTS) throw this.#failure(answers)
+      if (attempt === ATTEMPTS) throw failureOf(this.#options.metadata.current(), replicas, answers)
       await this.#options.clock.sleep(RETRY_MS)
     }
-  }
-
-  #failure(answers: readonly DigestResponse[]): RepairError {
-    const index = answers.findIndex(({ kind }) => kind !== "digests")
-    const node = this.#task.replicas[index] as NodeId
-    const address = addressOf(this.#options.metadata.current(), node)
-    const { kind } = answers[index] as DigestResponse
-    if (kind === "late") return new RepairError(`The clock of ${address} is minutes ahead of this node's`, node)
-    if (kind === "silent") return new RepairError(`Did not get replies from all endpoints: ${address}`, node)
-    return new RepairError(`Validation failed in ${address}`, node)
   }
 
   /** Throws RepairError if the repair was stopped, the table was dropped, ownership changed or a replica is down. */
@@ -157,9 +155,7 @@ class RangeRepair {
   }
 
   async #reconcile({ range, rows, bytes }: Difference): Promise<number> {
-    const { table, replicas } = this.#task
-    // The table's read_repair option applies to clients' reads only.
-    const repaired: TableSchema = { ...table, options: { ...table.options, readRepair: "BLOCKING" } }
+    const { replicas } = this.#task
     // Replicas on older releases ignore the byte limit, so derive the row limit from the average row size.
     const { repairPageRows: pageRows, repairPageBytes: pageBytes } = this.#options.sizes
     const limit = Math.max(1, Math.min(pageRows, Math.floor(pageBytes / Math.max(1, bytes / Math.max(1, rows)))))
@@ -168,13 +164,24 @@ class RangeRepair {
       const start: ReadPosition | null = from
       const { end, sent } = await this.#withRetries(async () => {
         const nowSeconds = Math.floor(this.#options.clock.nowMicros() / 1e6)
-        const page = new ScanPage({ table: repaired, nowSeconds, range, limit, pageBytes }, start, null)
+        const page = new ScanPage(
+          { table: this.#tableAt(nowSeconds), nowSeconds, range, limit, pageBytes },
+          start,
+          null,
+        )
         return { sent: await this.#options.reconcile(page.command, replicas, page), end: page.end }
       })
       mutations += sent
       if (end === null) return mutations
       from = end
     }
+  }
+
+  /** The table with the options that make a read repair send everything that this repair must deliver. */
+  #tableAt(nowSeconds: number): TableSchema {
+    const { table, unprovenFrom } = this.#task
+    const gcGraceSeconds = Math.max(table.options.gcGraceSeconds, nowSeconds - unprovenFrom)
+    return { ...table, options: { ...table.options, readRepair: "BLOCKING", gcGraceSeconds } }
   }
 
   async #withRetries<T>(work: () => Promise<T>): Promise<T> {
@@ -189,6 +196,21 @@ class RangeRepair {
       await this.#options.clock.sleep(RETRY_MS)
     }
   }
+}
+
+/** The error for the first replica that returned no digests. */
+export function failureOf(
+  snapshot: Snapshot,
+  replicas: readonly NodeId[],
+  answers: readonly DigestResponse[],
+): RepairError {
+  const index = answers.findIndex(({ kind }) => kind !== "digests")
+  const node = replicas[index] as NodeId
+  const address = addressOf(snapshot, node)
+  const { kind } = answers[index] as DigestResponse
+  if (kind === "late") return new RepairError(`The clock of ${address} is minutes ahead of this node's`, node)
+  if (kind === "silent") return new RepairError(`Did not get replies from all endpoints: ${address}`, node)
+  return new RepairError(`Validation failed in ${address}`, node)
 }
 
 export function notAlive(snapshot: Snapshot, node: NodeId): string {

@@ -1,23 +1,20 @@
 // Records when each token range of each table was last repaired, as far as this node knows. The repair schedule uses
-// the records, and so does compaction when it may purge only tombstones that all replicas have. The coordinator of a
-// repair notifies the range's replicas. A lost message only makes a range look less recently repaired, which is safe.
+// the records; purging needs the stronger evidence of repair-proofs.ts. The coordinator of a repair notifies the range's
+// replicas. A lost message only makes a range look less recently repaired, which is safe.
 //
 // VERB.repaired: u32 table, i64 start token, i64 end token, u32 repair time (seconds). It has no response. The
 // transport's handshake fixes the version; this is version 1.
 //
 // A record dated in the future means that the sender's or this node's clock is wrong. It is rejected or forgotten,
-// since it would postpone the next repair and allow tombstones to be purged that no repair has seen.
+// since it would postpone the next repair.
 //
 // The file is written after a short delay. If a crash loses a record, the range is simply repaired again.
-import { minOf } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
-import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import { ringPieces } from "../cluster/ring-pieces.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { CLOCK_ERROR_SECONDS } from "./digest-exchange.ts"
 import { type RepairedPart, RepairedRanges } from "./repaired-ranges.ts"
@@ -77,23 +74,6 @@ export class RepairRecords {
     const ranges = this.#tables.get(table)
     if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saveSoon()
     return ranges?.oldest(range) ?? 0
-  }
-
-  /**
-   * The time, in seconds, before which all deletions are known to have reached every replica, for all ranges of the
-   * table that this node owns. Returns 0 if there is no such time.
-   */
-  repairedBefore(id: TableId): number {
-    const { self, metadata } = this.#options
-    const snapshot = metadata.current()
-    const table = snapshot.schema.tableById(id)
-    if (table === null) return 0
-    const ownedRanges = snapshot.ranges(table.keyspace).filter(({ placement }) => placement.write.includes(self))
-    const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, ownedRanges, () => true)
-    // Deletions made during the repair may be stamped by a clock that is behind.
-    return pieces.length === 0
-      ? 0
-      : Math.max(0, minOf(pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
   }
 
   #onRepairedMessage({ bytes, at: from }: Message): void {

@@ -1,11 +1,12 @@
-// Runs repairs automatically in the background, so that every replica has each tombstone before any replica purges it.
+// Runs repairs automatically in the background, which also gives replicas the proof that they need to purge.
 // The least recently repaired ranges go first. The repairs are incremental (repairs.ts) and throttled
 // (digest-exchange.ts).
 //
 // 1. A range is due when its last repair is older than the interval, a quarter of gc_grace_seconds, and should be
 //    repaired within half of gc_grace_seconds. A range that was never repaired is due an hour after the node starts, or
 //    after one interval if that is shorter.
-//    Its first live replica coordinates the repair.
+//    A view's grace counts if it is shorter, because the view purges only after a repair of its table.
+//    The range's first live replica coordinates the repair.
 // 2. The other replicas take over half an interval later, since the first may be up and yet unable to repair.
 // 3. A range is due immediately after a member has left or a replica has returned from a long absence
 //    (replica-changes.ts).
@@ -15,7 +16,7 @@
 // Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped. A table's `auto_repair` option can
 // exclude it too, or put it before other tables.
 import { allowsScheduledRepair, repairPriority } from "../../data/cassandra-6-options.ts"
-import { maxOf } from "../../data/arrays.ts"
+import { maxOf, minOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -58,6 +59,7 @@ export class RepairSchedule {
   readonly #unrecorded = new Map<TableId, Map<string, RepairedRanges>>()
   /** The messages logged for each table since its last complete repair, so that they are not repeated. */
   readonly #logged = new Map<number, Set<string>>()
+  #ringEpoch = 0
   #timer: Timer | null = null
   #isStopped = false
 
@@ -93,7 +95,9 @@ export class RepairSchedule {
     const { self, repairs, records, metadata } = this.#options
     const snapshot = metadata.current()
     this.#changes.update()
-    for (const id of this.#unrecorded.keys()) if (snapshot.schema.tableById(id) === null) this.#unrecorded.delete(id)
+    for (const id of this.#unrecorded.keys())
+      if (snapshot.schema.tableById(id) === null || snapshot.ringEpoch !== this.#ringEpoch) this.#unrecorded.delete(id)
+    this.#ringEpoch = snapshot.ringEpoch
     const tables = scheduledTables(snapshot)
     const isFirstLiveReplica = ({ replicas }: RepairSession): boolean =>
       replicas[0] !== self && replicas.find((node) => this.#changes.isUp(node)) === self
@@ -122,7 +126,7 @@ export class RepairSchedule {
       if (this.#wasTried(session, TAKEOVER)) return
       this.#noteUnrecorded(session, TAKEOVER, this.#options.clock.monotonicMs())
     }
-    while (replicas.length > 1 && !this.#wasTried(session, replicas.join())) {
+    while (replicas.length > 1 && !this.#wasTried(session, this.#attemptName(session, replicas))) {
       try {
         await this.#repairAmong(session, replicas)
         return
@@ -141,12 +145,19 @@ export class RepairSchedule {
     const { table, range } = session
     const isPartial = replicas.length < session.replicas.length
     const [begunMs, begunSeconds] = [clock.monotonicMs(), this.#nowSeconds()]
+    const name = this.#attemptName(session, replicas)
     const mutations = await repairs.repair({ table, range, replicas, isPartial }, { isFull: false, isSlow: true })
     const what = `Scheduled repair of ${table.keyspace}.${table.name}`
     const among = isPartial ? ` among ${replicas.length} of ${session.replicas.length} replicas` : ""
     if (mutations > 0) log(`${what}${among}: ${mutations} mutations sent to replicas that lacked them`)
     if (!isPartial && records.repairedAt(table.id, range) >= begunSeconds) this.#logged.delete(table.id)
-    else this.#noteUnrecorded(session, replicas.join(), begunMs)
+    else this.#noteUnrecorded(session, name, begunMs)
+  }
+
+  /** A repair during a range movement is not recorded either, and is tried again when the owners have changed. */
+  #attemptName({ table, range }: RepairSession, replicas: readonly NodeId[]): string {
+    const { since } = this.#options.metadata.current().placement(table.keyspace, range.end.high, range.end.low)
+    return `${replicas.join()} ${since}`
   }
 
   #isDue({ session, isFirst }: Candidate): boolean {
@@ -162,7 +173,7 @@ export class RepairSchedule {
     }
     const age = this.#nowSeconds() - at
     if (age > table.options.gcGraceSeconds / 2) {
-      this.#logOnce(table, "has not completed within half of gc_grace_seconds: run nodetool repair, or raise it")
+      this.#logOnce(table, "has not completed within half of gc_grace_seconds, and tombstones are kept until it does")
     }
     return age >= interval + delay
   }
@@ -196,8 +207,9 @@ export class RepairSchedule {
     this.#unrecorded.set(table.id, byName.set(name, ranges))
   }
 
-  #intervalSeconds({ options }: TableSchema): number {
-    return this.#options.everySeconds ?? options.gcGraceSeconds / 4
+  #intervalSeconds(table: TableSchema): number {
+    const graces = [table, ...table.views].map(({ options }) => options.gcGraceSeconds)
+    return this.#options.everySeconds ?? minOf(graces.filter((seconds) => seconds > 0)) / 4
   }
 
   /** Converts a monotonic time to seconds since 1970, using the current offset between the two clocks. */

@@ -68,6 +68,13 @@ export class RepairedRanges {
     return true
   }
 
+  /** Moves every later time back to `at`. */
+  lowerTo(at: number): void {
+    const parts: Part[] = []
+    for (const part of this.#parts) append(parts, part.start, part.end, Math.min(part.at, at))
+    this.#parts = parts
+  }
+
   /** The oldest repair time within the range, or 0 if part of it has never been repaired. */
   oldest(range: TokenRange): number {
     const { start, end } = partOf(range, 0)

@@ -4,6 +4,9 @@
 // to the range. If the counts are the same as before this node's last repair of the range, nothing is read. The counts
 // are kept in memory, so after any replica restarts, the range is compared in full.
 //
+// A session in which every replica takes part also produces the proof that lets them purge (proof-round.ts), even if
+// nothing is read.
+//
 // Views are not repaired directly. A replica that receives a repaired base row updates the views (coordinator/views/),
 // and two replicas of a view may legitimately differ in stored rows that are invisible to reads.
 import type { LocalStore } from "../../data/local-store.ts"
@@ -12,12 +15,16 @@ import { toBigInt } from "../../data/timestamp.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import type { Random } from "../../runtime/random.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import type { DigestResponse } from "./digest-exchange.ts"
 import { rangeText } from "./repair-history.ts"
 import type { RepairRecords } from "./repair-records.ts"
-import { type RangeRepairOptions, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
+import type { RepairProofs } from "./repair-proofs.ts"
+import { ProofRound } from "./proof-round.ts"
+import { type RangeRepairOptions, RepairError, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
 import { splitRange } from "./merkle-tree.ts"
 
 /** The target amount of table data per session. Larger ranges are split. */
@@ -31,6 +38,8 @@ const MAX_REMEMBERED = 100_000
 export interface RepairsOptions extends RangeRepairOptions {
   readonly store: LocalStore
   readonly records: RepairRecords
+  readonly proofs: RepairProofs
+  readonly random: Random
 }
 
 export interface RepairScope {
@@ -96,37 +105,52 @@ export class Repairs {
    * Repairs one session, incrementally unless `isFull` is set. Resolves with the number of mutations sent to replicas.
    * Rejects with RepairError.
    */
-  async repair(
-    session: RepairSession,
-    { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean },
-  ): Promise<number> {
-    const { self, clock, digests, records } = this.#options
+  async repair(session: RepairSession, how: { readonly isFull: boolean; readonly isSlow: boolean }): Promise<number> {
+    try {
+      return await this.#repair(session, how.isFull, how.isSlow)
+    } catch (error) {
+      if (error instanceof RepairError && error.replica !== null)
+        this.#options.proofs.failed(session.table.id, error.replica)
+      throw error
+    }
+  }
+
+  async #repair(session: RepairSession, isFull: boolean, isSlow: boolean): Promise<number> {
+    const { self, clock, metadata, digests, records, random } = this.#options
     const { table, range, replicas } = session
-    const name = `${table.id} ${rangeText(range)} ${replicas.join()}`
+    const { read, since } = metadata.current().placement(table.keyspace, range.end.high, range.end.low)
+    const isComplete = session.isPartial !== true && this.#isOwnedBy(session, read)
+    const hasProofs = metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+    const proof = isComplete && hasProofs ? new ProofRound(this.#options, session, since, random.uint32()) : null
     const at = Math.floor(clock.nowMicros() / 1e6)
     // Get the counts before reading rows, so that a write that this repair misses changes them for the next one.
-    const answers = await digests.requestDigests(replicas, { table, range, leaves: 0, isSlow })
+    const answers = await (proof?.open() ?? digests.requestDigests(replicas, { table, range, leaves: 0, isSlow }))
     const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
-    // If this node's clock is ahead of all other replicas, repair without recording it, which is what `isPartial`
-    // achieves. Such a clock treats live data as expired, and would record a time in the future.
+    // If this node's clock is ahead of all other replicas, repair without recording it. Such a clock treats live data as
+    // expired, and would record a time in the future.
     const isClockAhead = answers.every((answer, index) => replicas[index] === self || isAhead(answer))
-    if (isClockAhead) return this.run({ ...session, isPartial: true }, isSlow)
-    if (!isFull && this.#writes.get(name) === counts.join()) {
-      if (session.isPartial !== true) records.repaired(session, at)
-      return 0
-    }
-    const mutations = await this.run(session, isSlow)
+    if (isClockAhead) return this.run(session, isSlow)
+    const unprovenFrom = proof?.unprovenFrom(records.repairedAt(table.id, range)) ?? Infinity
+    // A comparison that may have left out old tombstones cannot stand in for one that includes them.
+    const name = `${table.id} ${rangeText(range)} ${replicas.join()} ${since} ${unprovenFrom === Infinity}`
+    const isUnchanged = !isFull && this.#writes.get(name) === counts.join()
+    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
+    if (proof === null ? isComplete : await proof.complete()) records.repaired(session, at)
     return mutations
   }
 
-  /** Like `repair`, but always compares the data, regardless of the write counts. */
-  async run(session: RepairSession, isSlow: boolean): Promise<number> {
-    const at = Math.floor(this.#options.clock.nowMicros() / 1e6)
-    const mutations = await repairRange(this.#options, { ...session, isSlow, shouldContinue: () => !this.#isStopped })
-    if (session.isPartial !== true) this.#options.records.repaired(session, at)
-    return mutations
+  /** Whether the session's replicas are the only owners of all of its range. Sessions may be planned hours ahead. */
+  #isOwnedBy({ table, range, replicas }: RepairSession, owners: readonly NodeId[]): boolean {
+    const ranges = this.#options.metadata.current().ranges(table.keyspace)
+    const pieces = ringPieces({ target: { kind: "range", range }, after: null }, ranges, () => true)
+    return pieces.length === 1 && owners.length === replicas.length && owners.every((node) => replicas.includes(node))
+  }
+
+  /** Compares the session's data and repairs the differences. It neither skips unchanged ranges nor records anything. */
+  run(session: RepairSession, isSlow: boolean, unprovenFrom = Infinity): Promise<number> {
+    return repairRange(this.#options, { ...session, isSlow, unprovenFrom, shouldContinue: () => !this.#isStopped })
   }
 }
 

@@ -75,7 +75,18 @@ export interface ViewWaits {
   ): MaybePromise<boolean>
 }
 
+/** The checks that keep purged data from returning (docs/internals/purging.md). */
+export interface PurgeChecks {
+  /** See DelayedWrites.check. */
+  admit(mutation: Buffer, sender: NodeId, beganMicros: number, isCopy: boolean): void
+  /** See RepairProofs.arriving. */
+  arriving(mutation: Buffer): void
+  /** See HeldTombstones.adviceFor. */
+  adviceFor(table: TableId): string
+}
+
 export interface CoordinatorDeps {
+  readonly purging?: PurgeChecks
   readonly changes?: ChangeSink
   readonly self: NodeId
   readonly store: LocalStore

@@ -23,6 +23,16 @@ export interface Completion {
   readonly isImport?: boolean
   /** For writes with USING TIMEOUT: the deadline that replaces the configured timeout (deadline.ts). */
   readonly deadlineMs?: number | undefined
+  /** For writes that began before this call, such as hints and read repairs. */
+  readonly origin?: WriteOrigin | undefined
+}
+
+/** When a write began. Replicas refuse it if that is too long ago (writes/delayed-writes.ts). */
+export interface WriteOrigin {
+  /** By this node's wall clock. */
+  readonly beganMicros: number
+  /** Whether it copies older data that was read at that time. */
+  readonly isCopy: boolean
 }
 
 export interface Coordinator {

@@ -21,6 +21,8 @@ export const FAILURE = {
   corrupt: 0x103,
   /** Too much work is waiting on the replica. Nothing was done, and the request may be retried later. */
   overloaded: 0x104,
+  /** The write began before its table's purge mark (writes/delayed-writes.ts). Nothing was applied. */
+  tooLate: 0x105,
   /** The mutation was applied, but too few replicas of a synchronous view acknowledged it in time. */
   viewTimeout: 0x110,
 } as const
@@ -29,7 +31,7 @@ export const FAILURE = {
 export function clientFailureCode(code: number): number {
   if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.truncated)
     return FAILURE.incompatibleSchema
-  if (code === FAILURE.overloaded || code === FAILURE.viewTimeout) return FAILURE.timeout
+  if (code === FAILURE.overloaded || code === FAILURE.viewTimeout || code === FAILURE.tooLate) return FAILURE.timeout
   return code < 0x100 ? code : FAILURE.unknown
 }
 
@@ -66,6 +68,10 @@ export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: strin
 /** Whether the store rejected a write because it has no room at present. Nothing was changed. */
 export function isOverload(error: unknown): boolean {
   return error instanceof Error && (error.name === "MemtablesFullError" || error.name === "CompactionBehindError")
+}
+
+export function isTooLate(error: unknown): boolean {
+  return error instanceof Refusal && error.code === FAILURE.tooLate
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { RequestError } from "../../cql/errors.ts"
-import type { Completion } from "./coordinator.ts"
+import type { Completion, WriteOrigin } from "./coordinator.ts"
 
 /**
  * Combines several operations into one Completion, which is called after all have finished, with the first error if
@@ -20,6 +20,9 @@ export class GroupCompletion implements Completion {
   }
   get replicaLimit(): number | undefined {
     return this.#whole.replicaLimit
+  }
+  get origin(): WriteOrigin | undefined {
+    return this.#whole.origin
   }
 
   done(error: RequestError | null): void {

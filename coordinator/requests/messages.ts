@@ -74,6 +74,7 @@ export const VERB = {
   metadata: 65,
   hello: 66,
   clock: 67,
+  viewsSettled: 72,
 } as const
 
 /**

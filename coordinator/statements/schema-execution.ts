@@ -13,6 +13,7 @@ import {
   type Snapshot,
   StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
+import { withPurgeMarks } from "../../data/purge-mark.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
@@ -85,7 +86,7 @@ export async function executeSchema(
         attempt--
         continue
       }
-      const epoch = await metadata.propose(schemaChange(metadata, snapshot, outcome, owner))
+      const epoch = await metadata.propose(schemaChange(deps, snapshot, outcome, owner))
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
       if (!all) addWarning(reply, "The schema change is committed, but not every live node has applied it yet")
       // Replicas that have not applied the drop could still serve reads, and accept writes that will be lost.
@@ -169,13 +170,16 @@ function transformSchema(
 
 /** Builds the metadata log entry that replaces the schema of `snapshot` with that of `outcome`. */
 function schemaChange(
-  metadata: ClusterMetadata,
+  { metadata, clock }: SchemaExecutionDeps,
   snapshot: Snapshot,
   outcome: SchemaOutcome,
   owner: string | null,
 ): Change {
   const isUpgraded = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
-  const schema = isUpgraded ? withUpgradedTables(snapshot.schemaDescriptor, outcome.next) : outcome.next
+  const before = snapshot.schemaDescriptor
+  const upgraded = isUpgraded ? withUpgradedTables(before, outcome.next) : outcome.next
+  const hasMarks = metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+  const schema = hasMarks ? withPurgeMarks(before, upgraded, Math.floor(clock.nowMicros() / 1e6)) : upgraded
   return {
     kind: "schema",
     expected: snapshot.schemaEpoch,

@@ -212,6 +212,7 @@ export class ReadRun implements Completion {
 
   #fail(error: RequestError): void {
     const reply = this.reply as ReadReply
+    this.#coordinator.explainRead(error, this.table)
     this.session?.finish(error)
     this.#release()
     if (this.warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...this.warnings]

@@ -65,6 +65,8 @@ export interface ViewManagerOptions {
   readonly buildFile: CheckpointFile
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
+  /** See IndexSweeperOptions. */
+  readonly clockLagSeconds?: () => number
 }
 
 export class ViewManager {
@@ -150,7 +152,7 @@ export class ViewManager {
     })
     this.synchronous = new SynchronousViews({ clock, store, outbox: this.#outbox, dirty: this.dirty, quorums })
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
-    this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
+    this.#indexSweeper = new IndexSweeper({ ...options, sizes })
   }
 
   /**

@@ -67,7 +67,7 @@ export class LocalWrites {
    * as for LocalStore.apply; it may also reject with MetadataUnavailableError.
    */
   apply(mutation: Buffer, createdEpoch: Epoch, source: ApplySource, timeoutMs = 0): MaybePromise<boolean> {
-    const { truncationBarrier, metadata, store, derive, changes } = this.#deps
+    const { truncationBarrier, metadata, store, derive, changes, purging } = this.#deps
     if (truncationBarrier.epoch !== 0 && tablesOf(mutation).some((table) => truncationBarrier.has(table)))
       return this.#applyLater(Buffer.from(mutation), createdEpoch, source, timeoutMs)
     const snapshot = metadata.current()
@@ -78,6 +78,7 @@ export class LocalWrites {
         : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, createdEpoch, snapshot))
     if (stillValid === null) return false
     if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
+    if (source !== "read_repair") purging?.arriving(stillValid)
     // Streamed and imported rows are not changes, so CDC does not record them.
     const captured =
       changes?.isOn === true && source !== "stream" && source !== "import" ? changes.record(stillValid) : undefined

@@ -8,7 +8,7 @@ import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE } from "../requests/failure.ts"
+import { FAILURE, isTooLate } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, CREATED_NOW } from "./local-writes.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
@@ -37,6 +37,8 @@ export class SingleReplicaWrites {
     const timeoutMs = timeLeftMs(this.#deps.clock, completion.deadlineMs, 0)
     let applied: MaybePromise<boolean>
     try {
+      const { origin } = completion
+      if (origin !== undefined) this.#deps.purging?.admit(mutation, this.#view.self, origin.beganMicros, origin.isCopy)
       applied = this.#local.applyAt(
         consistency,
         mutation,
@@ -76,6 +78,7 @@ export class SingleReplicaWrites {
   }
 
   #fail(error: unknown, consistency: Consistency, writeType: WriteType, completion: Completion): void {
+    if (isTooLate(error)) return completion.done(new WriteTimeoutError(consistency, 0, 1, writeType))
     const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
     completion.done(requestErrorOf(error) ?? new WriteFailureError(consistency, 0, 1, [failure], writeType))
   }

@@ -1,6 +1,6 @@
 // Stores a hint for a replica that missed a write. A delivery to a single node, such as a hint or a read repair, is
 // never hinted, because its caller handles the failure. Neither is a write to a view, because only base replicas
-// produce view rows.
+// produce view rows, nor any other copy of old data, which a hint would make look new.
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -9,10 +9,10 @@ import type { WriteRecord } from "./write-record.ts"
 
 /** Returns true if a hint was stored. */
 export function storeHint(deps: CoordinatorDeps, cluster: ClusterView, record: WriteRecord, node: NodeId): boolean {
-  if (record.isDelivery) return false
+  if (record.isDelivery || record.isCopy) return false
   const { schema } = cluster.snapshot()
   const mutation = record.mutation()
   for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false
   record.trace?.event(`Writing a hint for /${cluster.addressOf(node)}`)
-  return deps.hints.add(node, mutation, record.createdEpoch, record.writtenAtSeconds)
+  return deps.hints.add(node, mutation, record.createdEpoch, record.beganMicros / 1e6)
 }

@@ -5,6 +5,10 @@
 //   0       u32  needed    the metadata epoch that the replica needs: the last change of the tables or the range
 //   4       u32  created   the epoch at which the mutation was created
 //   8       mutation       mutation.ts
+//   then    i64  began     when the write began, in microseconds by the sender's clock (delayed-writes.ts)
+//           u8   isCopy    1 if it copies data that was read at that time
+//
+// Releases below FEATURE_LEVEL.purgeProof neither send nor read the fields after the mutation.
 //
 // An epoch is a position in the log of schema and membership changes. The replica discards updates that were created
 // before their table's last TRUNCATE. The envelope's epoch is the one at which the sender looked up the range's owners.
@@ -12,14 +16,19 @@
 //
 // The envelope's flags hold the consistency level at which synchronous views must have the mutation. With 0 (ANY), the
 // replica does not wait for them. From FEATURE_LEVEL.purgeProof, the top bit marks the rows of `nodetool import`.
-import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import type { ByteWriter } from "../../data/bytes.ts"
+import type { Consistency } from "../../cql/errors.ts"
+import { readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
 import type { Epoch } from "../../data/schema.ts"
+import { highOf, lowOf } from "../../data/timestamp.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { PurgeChecks } from "../requests/coordinator-deps.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
+import type { WriteRecord } from "./write-record.ts"
 
 export const WRITE_HEAD_SIZE = 8
-export const IMPORT_FLAG = 0x80
+const IMPORT_FLAG = 0x80
+const ORIGIN_SIZE = 9
 
 /** Maps each write verb to the source that is passed to the store. */
 export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySource>([
@@ -30,20 +39,28 @@ export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySo
   [VERB.paxosCommit, "replica"],
 ])
 
-/** Starts a write message. The caller appends the mutation. */
-export function beginWrite(
+/** Builds the message that sends the record's mutation. */
+export function encodeWrite(
   router: MessageRouter,
-  verb: number,
-  requestId: number,
+  record: WriteRecord,
   needed: Epoch,
-  createdEpoch: Epoch,
   timeoutMs: number,
-  flags: number = CONSISTENCY.any,
-): ByteWriter {
-  const out = router.begin(verb, flags, requestId, timeoutMs)
+  viewLevel: Consistency,
+): void {
+  const out = router.begin(record.verb, viewLevel | (record.isImport ? IMPORT_FLAG : 0), record.requestId, timeoutMs)
   out.uint32(needed)
-  out.uint32(createdEpoch)
-  return out
+  out.uint32(record.createdEpoch)
+  out.copy(record.bytes, 0, record.size)
+  out.timestamp(highOf(record.beganMicros), lowOf(record.beganMicros))
+  out.uint8(record.isCopy ? 1 : 0)
+}
+
+/** Throws Refusal if the message's write began too long ago. */
+export function checkOrigin({ from, bytes, at }: Message, mutation: Buffer, purging: PurgeChecks): void {
+  const origin = at + WRITE_HEAD_SIZE + readUint32(mutation, 0)
+  if (origin + ORIGIN_SIZE > bytes.length) return
+  const beganMicros = readInt32(bytes, origin) * 2 ** 32 + readUint32(bytes, origin + 4)
+  purging.admit(mutation, from, beganMicros, bytes[origin + 8] === 1)
 }
 
 export function createdEpochOf({ bytes, at }: Message): Epoch {

@@ -43,7 +43,7 @@ import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, isOverload, localRejection } from "../requests/failure.ts"
+import { FAILURE, isOverload, isTooLate, localRejection } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
@@ -55,7 +55,7 @@ import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
-import { IMPORT_FLAG, SOURCES, beginWrite } from "./write-message.ts"
+import { SOURCES, encodeWrite } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
 import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
@@ -108,23 +108,6 @@ export class WritePath {
   }
 
   /**
-   * Like `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a logged batch or a Paxos
-   * commit. Any new hints keep that age, so that the mutation cannot outlive a tombstone that covers it.
-   */
-  replay(
-    keyspace: string,
-    mutation: Buffer,
-    consistency: Consistency,
-    writeType: WriteType,
-    completion: Completion,
-    createdEpoch: Epoch,
-    writtenAtSeconds: number,
-  ): void {
-    validateForWrite(consistency)
-    this.#writeOne(keyspace, mutation, consistency, writeType, completion, createdEpoch, false, writtenAtSeconds)
-  }
-
-  /**
    * Sends a mutation created at epoch `createdEpoch` to one node, as a message of type `verb`. Completes when the node
    * has applied every part that a TRUNCATE or DROP has not invalidated. A failure stores no hint and is reported as
    * WriteTimeoutError or WriteFailureError, or as UndeliverableError if it is permanent.
@@ -164,7 +147,6 @@ export class WritePath {
     completion: Completion,
     readEpoch: Epoch,
     isRefusable: boolean,
-    writtenAtSeconds?: number,
   ): void {
     const view = this.#view
     const snapshot = view.snapshot()
@@ -197,9 +179,6 @@ export class WritePath {
     const record = this.#records.take(keyspace, mutation, consistency, writeType, completion)
     record.isRenewable = readEpoch === 0
     record.isRefusable = isRefusable
-    record.writtenAtSeconds = writtenAtSeconds
-    // The deadline may be hours away, and a hint that is stored then must not count as new.
-    if (completion.deadlineMs !== undefined) record.writtenAtSeconds ??= Math.floor(this.#deps.clock.nowMicros() / 1e6)
     record.createdEpoch = readEpoch === 0 ? snapshot.epoch : readEpoch
     this.#requests.add(record, this.#deps.timeouts.writeMs, completion.deadlineMs)
     this.#attempt(record, snapshot, placement)
@@ -315,15 +294,7 @@ export class WritePath {
         continue
       }
       if (!begun) {
-        beginWrite(
-          router,
-          record.verb,
-          record.requestId,
-          epoch,
-          record.createdEpoch,
-          this.#timeoutMs(record),
-          viewLevel(record) | (record.isImport ? IMPORT_FLAG : 0),
-        ).copy(record.bytes, 0, record.size)
+        encodeWrite(router, record, epoch, this.#timeoutMs(record), viewLevel(record))
         begun = true
       }
       if (router.send(node)) continue
@@ -360,13 +331,9 @@ export class WritePath {
         : "client"
     let applied: MaybePromise<boolean>
     try {
-      applied = this.#local.applyAt(
-        viewLevel(record),
-        record.mutation(),
-        record.createdEpoch,
-        source,
-        this.#timeoutMs(record),
-      )
+      const mutation = record.mutation()
+      this.#deps.purging?.admit(mutation, this.#view.self, record.beganMicros, record.isCopy)
+      applied = this.#local.applyAt(viewLevel(record), mutation, record.createdEpoch, source, this.#timeoutMs(record))
     } catch (error) {
       this.#failHere(id, error)
       return
@@ -388,6 +355,7 @@ export class WritePath {
   }
 
   #failHere(id: number, error: unknown): void {
+    if (isTooLate(error)) return this.#onResponse(id, this.#view.self, false, FAILURE.tooLate)
     const refused = localRejection(error, this.#deps.reportBug, "a write that this node coordinates")
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return

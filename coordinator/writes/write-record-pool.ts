@@ -45,6 +45,8 @@ export class WriteRecordPool {
     record.writeType = writeType
     record.completion = completion
     record.isImport = completion.isImport === true
+    record.beganMicros = completion.origin?.beganMicros ?? this.#deps.clock.nowMicros()
+    record.isCopy = completion.origin?.isCopy === true
     record.trace = this.#deps.router.tracing.trace
     record.keep(mutation)
     return record

@@ -61,8 +61,9 @@ export class WriteRecord implements InFlight {
    * invalidates it on every replica and in hints.
    */
   createdEpoch: Epoch = 0
-  /** When the mutation was first written, which determines the age of its hints. Undefined means now. */
-  writtenAtSeconds: number | undefined = undefined
+  /** The write's WriteOrigin. It also determines the age of its hints. */
+  beganMicros = 0
+  isCopy = false
   /**
    * Whether the mutation is independent of any read, so that a retry may advance `createdEpoch` to the current epoch.
    */
@@ -93,7 +94,6 @@ export class WriteRecord implements InFlight {
     this.clearResponses()
     this.completion = null
     this.trace = null
-    this.writtenAtSeconds = undefined
     this.isDelivery = false
     this.isRefusable = false
   }

@@ -16,6 +16,7 @@ import { MIN_TOKEN, equalTokens, formatToken, parseToken } from "../../data/toke
 import type { NodeDescriptor, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { ClockSkew } from "../members/clock-skew.ts"
 import { waitForMove } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
@@ -37,6 +38,8 @@ export interface MemberParts {
   readonly clock: Clock
   readonly clockSkew?: Pick<ClockSkew, "skewMs" | "isSkewed">
   isAlive(node: number): boolean
+  /** The tombstones that this node keeps beyond gc_grace_seconds, by cause. */
+  heldTombstones?(): readonly HeldBytes[]
   /** The Raft voters of the metadata log, which order schema and topology changes. */
   voters(): readonly number[]
   /** The size of a node's SSTables in bytes, or null if it is not known. */

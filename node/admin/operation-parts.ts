@@ -33,6 +33,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       voters: () => metadata.voters,
       mover: parts.mover,
       clockSkew: parts.clockSkew,
+      heldTombstones: () => parts.purging.held.report(),
       drain: () => drainNode(parts),
       mode: () => modeOf(parts),
     },

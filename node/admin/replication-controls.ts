@@ -1,5 +1,5 @@
-// Admin operations (control.ts) for heartbeats (nodetool's gossip commands), hinted handoff, batchlog replay and
-// reloading the schema.
+// Admin operations (control.ts) for heartbeats (nodetool's gossip commands), hinted handoff, batchlog replay,
+// confirming the clock and reloading the schema.
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
@@ -39,6 +39,7 @@ export const REPLICATION_CONTROLS: Controls = {
       ]
     }),
   }),
+  confirmclock: async ({ purging }) => ({ jumpSeconds: await purging.clockJumps.confirm() }),
   replaybatchlog: ({ coordinator }) => coordinator.batchReplay.replay(),
   getbatchlogreplaythrottle: ({ coordinator }) => ({
     kibibytesPerSecond: coordinator.batchReplay.bytesPerSecond / 1024,

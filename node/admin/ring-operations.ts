@@ -34,7 +34,11 @@ type RingOperation = (parts: RingParts, parameters: URLSearchParams) => RingResp
 
 export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
   status: ({ members }, parameters) =>
-    Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
+    Promise.resolve({
+      members: membersOf(members, parameters.get("keyspace")),
+      self: members.hostId,
+      heldTombstones: members.heldTombstones?.() ?? [],
+    }),
   voters: ({ members }) => ({ voters: votersOf(members) }),
   ring: ({ members, system }, parameters) => ({
     members: membersOf(members, parameters.get("keyspace")),

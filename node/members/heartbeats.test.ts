@@ -40,7 +40,6 @@ class Bench {
       down: (node) => this.heard.push(`${node} down`),
       onHeartbeat: () => undefined,
       onPeerTime: () => undefined,
-      storesAgain: () => undefined,
       admits: () => true,
       isAdmitted: () => true,
       stamp: () => ({ run: 1, age: 0, term: 0, timeline: 0 }),

@@ -53,7 +53,6 @@ export interface HeartbeatEvents {
   down(node: number): void
   onHeartbeat(node: number, epoch: number, raftHeartbeat: RaftHeartbeat): void
   onPeerTime(node: number, wallMicros: number): void
-  storesAgain(node: number): void
   /** Checks a heartbeat's sender (peer-checks.ts). A heartbeat that is not admitted has no effect. */
   admits(message: Message, stamp: PeerStamp): boolean
   isAdmitted(node: number): boolean
@@ -142,7 +141,7 @@ export class Heartbeats implements Liveness {
     if (payload.remaining >= 8) events.onPeerTime(from, readMicros(payload))
     this.noteDisk(from, disk)
     if ((flags & CANNOT_STORE) !== 0) this.#notStoring.add(from)
-    else if (this.#notStoring.delete(from)) events.storesAgain(from)
+    else this.#notStoring.delete(from)
     this.updateLiveness(from)
     this.quiescence.onHeartbeat(from, (flags & IDLE) !== 0)
   }

@@ -24,8 +24,6 @@ export interface PeerJudgeOptions {
   readonly ages: PeerAges
   readonly staleAtUpgrade: StaleAtUpgrade
   readonly log: Log
-  /** Called when a peer is admitted although its disk is an old copy. */
-  rolledBack(node: number): void
 }
 
 export class PeerJudge {
@@ -58,11 +56,9 @@ export class PeerJudge {
 
   /** Called when a peer with --on-stale-data keep is admitted, so that its later starts do not need the option. */
   keep(node: number, hello: Hello): void {
-    const { ages, staleAtUpgrade, rolledBack } = this.#options
+    const { ages, staleAtUpgrade } = this.#options
     staleAtUpgrade.forget(node)
-    if (!this.#isOld(hello, node)) return
-    rolledBack(node)
-    ages.forget(node)
+    if (this.#isOld(hello, node)) ages.forget(node)
   }
 
   /** Whether the node owns tokens, and an earlier release may have purged tombstones that it missed. */

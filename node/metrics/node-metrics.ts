@@ -1,6 +1,7 @@
 // The metrics that a node exports on /metrics. Names and labels follow cassandra-exporter (for example
 // cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
 // belvedere_.
+import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import { type LatencyHistogram, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
@@ -33,6 +34,8 @@ export interface MetricsParts {
   /** A peer's clock minus this node's clock, or null if it has not been measured. */
   skewMs(node: number): number | null
   absentSeconds(node: number): number
+  readonly heldTombstones: readonly HeldBytes[]
+  readonly refusedDelayedWrites: number
 }
 
 /** A table with its metric labels and storage statistics. */
@@ -141,7 +144,14 @@ function nodeFamilies({
   ]
 }
 
-function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): Family[] {
+function clusterFamilies({
+  system,
+  phi,
+  skewMs,
+  absentSeconds,
+  heldTombstones,
+  refusedDelayedWrites,
+}: MetricsParts): Family[] {
   const snapshot = system.snapshot()
   const others = [...snapshot.nodes.values()].filter(({ node }) => node !== system.self)
   const labelled = others.map((node) => ({
@@ -180,6 +190,18 @@ function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): 
       type: "gauge",
       help: "How long this node has seen the peer as down, or 0 if it is up.",
       samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
+    },
+    {
+      name: "belvedere_held_tombstone_bytes",
+      type: "gauge",
+      help: "Estimated bytes of tombstones kept beyond gc_grace_seconds, by the node that they wait for.",
+      samples: heldTombstones.map(({ endpoint, reason, bytes }) => ({ labels: { endpoint, reason }, value: bytes })),
+    },
+    {
+      name: "belvedere_delayed_writes_refused_total",
+      type: "counter",
+      help: "Writes refused because they began before their table's purge mark.",
+      samples: one(refusedDelayedWrites),
     },
     {
       name: "belvedere_metadata_epoch",

@@ -227,6 +227,8 @@ function startAdmin(
           unexpectedExceptions: parts.bugs.count,
           pendingHintBytes: pendingHintBytes(parts),
           phi: (node) => parts.heartbeats.phi(node),
+          heldTombstones: parts.purging.held.report(),
+          refusedDelayedWrites: parts.purging.delayedWrites.refused,
           skewMs: (node) => parts.clockSkew.skewMs(node),
           absentSeconds: (node) => parts.heartbeats.downSeconds(node),
         }),

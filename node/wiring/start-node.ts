@@ -249,7 +249,7 @@ async function untilPeersSeen({ ports: { clock }, metadata, heartbeats, self }: 
 }
 
 function peerChanged(
-  { log, metadata, protocol, hints, views, scrubber, purgeGuard }: NodeParts,
+  { log, metadata, protocol, hints, views, scrubber }: NodeParts,
   node: number,
   change: "UP" | "DOWN",
 ): void {
@@ -259,7 +259,6 @@ function peerChanged(
   if (peer.tokens.length > 0)
     protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
   if (change === "UP") {
-    purgeGuard?.nodeUp(node)
     hints.nodeUp(node)
     views.nodeUp(node)
     scrubber.nodeUp()

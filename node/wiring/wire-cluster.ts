@@ -1,10 +1,8 @@
 // Wires a node's message router, membership, and metadata service, which holds the schema and topology and replicates
 // them with Raft.
 import { dialectNamed } from "../../data/dialect.ts"
-import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import { truncateThenPersist } from "../../coordinator/cluster/schema-follower.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
-import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
 import { MessageRouter } from "../../coordinator/requests/messages.ts"
 import { WaitingRequests } from "../../coordinator/requests/waiting-requests.ts"
 import type { ViewManager } from "../../coordinator/views/view-manager.ts"
@@ -35,8 +33,6 @@ export interface ClusterParts extends MemberParts {
 interface LaterParts {
   readonly store: NodeStore
   readonly views: ViewManager
-  readonly repairRecords: RepairRecords
-  readonly purgeGuard: PurgeGuard | null
 }
 
 export function wireCluster(
@@ -79,9 +75,7 @@ export function wireCluster(
     router,
     metadata,
     peerChanged,
-    storesAgain: (node) => wired().purgeGuard?.nodeUp(node),
     hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
-    rolledBack: (node) => wired().purgeGuard?.nodeUp(node),
   })
   return { ...members, self, router, metadata, truncationBarrier, waiting }
 }

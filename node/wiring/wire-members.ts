@@ -43,11 +43,7 @@ export interface MemberDeps {
   readonly router: MessageRouter
   readonly metadata: MetadataService
   peerChanged(node: number, change: "UP" | "DOWN"): void
-  /** Called when a peer that was rejecting writes can store them again. */
-  storesAgain(node: number): void
   hasWork(): boolean
-  /** Called when a peer is admitted although its disk is an old copy (--on-stale-data keep). */
-  rolledBack(node: number): void
 }
 
 export interface MemberParts {
@@ -95,7 +91,6 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const heartbeats: Heartbeats = new Heartbeats(router, clock, peers, {
     up: (node) => changed(node, true),
     down: (node) => changed(node, false),
-    storesAgain: deps.storesAgain,
     onHeartbeat: (node, epoch, raftHeartbeat) => metadata.heartbeat(node, epoch, raftHeartbeat),
     onPeerTime: (node, micros) => clockSkew.onHeartbeat(node, micros),
     admits: (message, stamp) => peerChecks.admitsHeartbeat(message, stamp),
@@ -133,7 +128,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
  * each other's data.
  */
 function wireAdmission(deps: MemberDeps, wired: () => MemberParts): AdmissionParts {
-  const { config, log, router, metadata, rolledBack } = deps
+  const { config, log, router, metadata } = deps
   const { clock, disk, random } = deps.ports
   const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
   const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
@@ -149,7 +144,7 @@ function wireAdmission(deps: MemberDeps, wired: () => MemberParts): AdmissionPar
     voters: metadata.voters.length,
     isKept: config.onStaleData === "keep",
   })
-  const peerJudge = new PeerJudge({ metadata, ages: peerAges, staleAtUpgrade, log, rolledBack })
+  const peerJudge = new PeerJudge({ metadata, ages: peerAges, staleAtUpgrade, log })
   const admission = new Admission({
     hostId: deps.identity.hostId,
     run: diskAge.run.id,

@@ -115,6 +115,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
     cluster.clockSkew.report()
+    storage.purging.tick()
     void cluster.peerAges.save((node) => nodes.has(node))
     void cluster.storeHealth.tick(storage.store)
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null

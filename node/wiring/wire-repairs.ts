@@ -18,7 +18,10 @@ export interface RepairingParts {
   readonly repairSchedule: RepairSchedule | null
 }
 
-export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesOf" | "writesSettled"> {
+export interface WireRepairsOptions extends Omit<
+  DigestExchangeOptions,
+  "writesOf" | "writesSettled" | "oldestUnfinishedSeconds"
+> {
   readonly store: TimedStore
   readonly records: RepairRecords
   readonly coordinator: NodeCoordinator
@@ -34,6 +37,7 @@ export function wireRepairs(options: WireRepairsOptions): RepairingParts {
     ...options,
     writesOf: (table, range) => store.writesIn(table, range),
     writesSettled: () => store.writesSettled(),
+    oldestUnfinishedSeconds: (table, range) => coordinator.unfinishedUpdates.oldestSeconds(table, range),
   })
   const repairs = new Repairs({
     ...options,

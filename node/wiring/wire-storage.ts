@@ -1,6 +1,5 @@
 // Opens a node's store, and wires the parts that follow its writes: the view manager, hints and the change data capture
 // log.
-import { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
 import type { RateLimiter } from "../../coordinator/requests/backlog-rate-limiter.ts"
 import { followSchema, storedTables } from "../../coordinator/cluster/schema-follower.ts"
 import { StorageGuardrails } from "../../coordinator/guardrails/storage-guardrails.ts"
@@ -10,7 +9,6 @@ import { TimedStore } from "../../coordinator/requests/timed-store.ts"
 import { refreshedAt } from "../../coordinator/views/state/view-state.ts"
 import { ViewManager } from "../../coordinator/views/view-manager.ts"
 import type { CompactionRecord, LocalStore, StoreEvents } from "../../data/local-store.ts"
-import type { TableId } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { storeSizes } from "../../storage/tables/store-options.ts"
 import { ChangeLog } from "../cdc/change-log.ts"
@@ -23,7 +21,7 @@ import { historyMutation } from "../system-tables/compaction-history.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
-import { purgeableByTombstoneGc } from "../../data/scylla-options.ts"
+import { type PurgingParts, wirePurging } from "./wire-purging.ts"
 
 export interface StorageParts {
   readonly failures: FailurePolicy
@@ -36,15 +34,11 @@ export interface StorageParts {
   readonly rateLimiter: RateLimiter
   readonly guardrails: StorageGuardrails
   readonly repairRecords: RepairRecords
-  /**
-   * Holds back tombstone purging until data is repaired. Null if automatic repair is off, since nothing would release
-   * the hold.
-   */
-  readonly purgeGuard: PurgeGuard | null
+  readonly purging: PurgingParts
 }
 
 /** The parts that the store reports to or consults, starting with the replay of its commit log. */
-type StoreListeners = Pick<StorageParts, "failures" | "views" | "repairRecords" | "purgeGuard" | "guardrails">
+type StoreListeners = Pick<StorageParts, "failures" | "views" | "purging" | "guardrails">
 
 export async function wireStorage(
   base: Base,
@@ -55,7 +49,13 @@ export async function wireStorage(
   const { self, router, metadata, truncationBarrier, storeHealth } = cluster
   const { ports, config, log } = base
   const { clock, disk } = ports
-  const views = wireViewManager(base, cluster, rateLimiter, () => local)
+  const views: ViewManager = wireViewManager(
+    base,
+    cluster,
+    rateLimiter,
+    () => local,
+    () => purging.clockJumps.lagSeconds,
+  )
   const repairRecords = new RepairRecords({
     self,
     router,
@@ -63,19 +63,10 @@ export async function wireStorage(
     clock,
     ...repairsFile(disk, config.dataDirectory, log),
   })
-  const purgeGuard =
-    config.autoRepair === false
-      ? null
-      : new PurgeGuard({
-          metadata,
-          liveness: { isAlive: cluster.isPresent },
-          clock,
-          records: repairRecords,
-          isAway: (node) => cluster.peerJudge.isAway(node),
-        })
+  const purging = wirePurging(base, cluster, views, () => store)
   const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
   let isOpen = false
-  const listeners = { failures, views, repairRecords, purgeGuard, guardrails }
+  const listeners = { failures, views, purging, guardrails }
   const store: NodeStore = await openNodeStore(base, cluster, listeners, {
     compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
     logFailed: (error) => {
@@ -99,7 +90,7 @@ export async function wireStorage(
     dataDirectory: config.dataDirectory,
     settings: config.storage,
   })
-  return { failures, store, changes, local, views, hints, rateLimiter, guardrails, repairRecords, purgeGuard }
+  return { failures, store, changes, local, views, hints, rateLimiter, guardrails, repairRecords, purging }
 }
 
 /** `ownEvents` are the handlers that use the store itself, which exists only once the promise resolves. */
@@ -109,7 +100,7 @@ function openNodeStore(
   listeners: StoreListeners,
   ownEvents: Required<Pick<StoreEvents, "compacted" | "logFailed">>,
 ): Promise<NodeStore> {
-  const { failures, views, repairRecords, purgeGuard, guardrails } = listeners
+  const { failures, views, purging, guardrails } = listeners
   const { metadata } = cluster
   const { ports, config, log, identity } = base
   const { clock, disk, jobs } = ports
@@ -132,17 +123,11 @@ function openNodeStore(
       /** An obligation is a pending view update that is recorded in the commit log. */
       obligation: (bytes, position) => views.obligation(bytes, position),
       pendingViewTokens: (table) => views.pendingTokens(table),
-      repairedBefore: (table) => repairRecords.repairedBefore(table),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) =>
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
-      purgeableBefore: (table) =>
-        Math.min(
-          purgeGuard?.purgeableBefore(table) ?? Infinity,
-          purgeableByClocks(base, cluster, table),
-          purgeableByMode(cluster, repairRecords, table),
-        ),
+      ...purging.events,
       failed: failures.backgroundFailed,
       diskFailed: failures.diskFailed,
       ...ownEvents,
@@ -155,6 +140,7 @@ function wireViewManager(
   cluster: ClusterParts,
   rateLimiter: RateLimiter,
   store: () => LocalStore,
+  clockLagSeconds: () => number,
 ): ViewManager {
   const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
   const { ports, config, log, identity, bugs } = base
@@ -173,6 +159,7 @@ function wireViewManager(
     truncationBarrier,
     waiting,
     store,
+    clockLagSeconds,
     log: (line) => log.info(line),
     reportBug: bugs.report,
     sizes: base.sizes,
@@ -204,32 +191,6 @@ function wireHints(
   })
   hints.isEnabled = config.storage.hintedHandoffEnabled
   return hints
-}
-
-/**
- * Returns the time before which the table's tombstones may be purged, counted by the slowest clock in the cluster, so
- * that a fast clock does not shorten gc_grace_seconds. The time is in seconds since 1970. Infinity means that the
- * clocks impose no extra limit.
- */
-function purgeableByClocks(
-  { ports: { clock } }: Base,
-  { metadata, purgeLagSeconds }: ClusterParts,
-  id: TableId,
-): number {
-  const lagSeconds = purgeLagSeconds()
-  const table = metadata.current().schema.tableById(id)
-  if (lagSeconds === 0 || table === null) return Infinity
-  return Math.max(0, Math.floor(clock.nowMicros() / 1e6) - lagSeconds - table.options.gcGraceSeconds)
-}
-
-/** Like `purgeableByClocks`, for the limit that the table's `tombstone_gc` option sets. */
-function purgeableByMode({ metadata }: ClusterParts, records: RepairRecords, id: TableId): number {
-  const snapshot = metadata.current()
-  const table = snapshot.schema.tableById(id)
-  if (table?.kind !== "table") return Infinity
-  return purgeableByTombstoneGc(table.options.scylla, () =>
-    snapshot.replication(table.keyspace).factor > 1 ? records.repairedBefore(id) : Infinity,
-  )
 }
 
 function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros: number): void {

@@ -14,8 +14,6 @@ export interface CommonOptions {
   readonly tombstoneIntervalSeconds: number
   /** Run that compaction even if other SSTables may hold the same partitions. */
   readonly uncheckedTombstoneCompaction: boolean
-  /** Purge only data that was deleted or expired before the table's last complete repair began. */
-  readonly onlyPurgeRepairedTombstones: boolean
 }
 
 export interface SizeTieredOptions {
@@ -86,7 +84,6 @@ export function parseCompactionOptions(texts: Texts): CompactionOptions {
     tombstoneThreshold: number(texts, "tombstone_threshold", 0.2),
     tombstoneIntervalSeconds: number(texts, "tombstone_compaction_interval", 86_400),
     uncheckedTombstoneCompaction: flag(texts, "unchecked_tombstone_compaction", false),
-    onlyPurgeRepairedTombstones: flag(texts, "only_purge_repaired_tombstones", false),
   }
   const strategy = (texts["class"] ?? "SizeTieredCompactionStrategy").replace(PACKAGE, "")
   switch (strategy) {

@@ -181,18 +181,16 @@ describe.each(DEAD)("%s", (_, dead) => {
   })
 })
 
-test("only_purge_repaired_tombstones purges only tombstones from before the last repair", async () => {
-  const table = tableWith({
-    gcGraceSeconds: 0,
-    compaction: strategyOf("SizeTiered", { only_purge_repaired_tombstones: "true" }),
-  })
-  let repairedBefore = 0
-  const rig = await new StoreRig([table], { events: { repairedBefore: () => repairedBefore } }).open()
+test("only tombstones from before `purgeableBefore` are purged", async () => {
+  let provenBefore = 0
+  const rig = await new StoreRig([tableWith({ gcGraceSeconds: 0 })], {
+    events: { purgeableBefore: () => provenBefore },
+  }).open()
   for (const second of [100, 200])
     rig.write(itemMutation(`k${second}`, 5, { kind: "cell", clustering: 1, column: COLUMN.a, second }))
   await rig.flush()
   const left: number[] = []
-  for (repairedBefore of [0, 100, 101, 201]) left.push((await compacted(rig)).length)
+  for (provenBefore of [0, 100, 101, 201]) left.push((await compacted(rig)).length)
   expect(left.map((count) => count / (left[0] as number))).toEqual([1, 1, 0.5, 0])
 })
 

@@ -13,7 +13,7 @@ export function chooseRetractions(
   options: CompactionOptions,
   { nowSeconds, retractionsBefore }: ChoiceContext,
 ): Choice | null {
-  if (retractionsBefore === null || options.onlyPurgeRepairedTombstones) return null
+  if (retractionsBefore === null) return null
   const isWorthwhile = (inputs: readonly SSTableInfo[], from = -Infinity): boolean =>
     retractionRatio(inputs, from, retractionsBefore) > options.tombstoneThreshold
   const isIdle = sstables.every(({ busy }) => !busy)

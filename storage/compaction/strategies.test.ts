@@ -430,9 +430,6 @@ describe("tombstones", () => {
       kind: "drop",
       inputs: [1],
     })
-    expect(
-      chooseCompaction([old], optionsOf("SizeTiered", { only_purge_repaired_tombstones: "true" }), CONTEXT),
-    ).toBeNull()
   })
 
   test("an SSTable with many droppable tombstones is rewritten alone, once it is old enough", () => {

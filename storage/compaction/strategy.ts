@@ -82,9 +82,8 @@ function chooseExpired(
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
-  // Skip views (only they have `retractionsBefore`), whose stored rows have cells that never expire. Also skip tables
-  // that may purge only repaired data, because this check does not know what was repaired.
-  if (context.retractionsBefore !== null || options.onlyPurgeRepairedTombstones) return null
+  // Skip views (only they have `retractionsBefore`), whose stored rows have cells that never expire.
+  if (context.retractionsBefore !== null) return null
   const isExpired = ({ lasting, maxLocalDeletionTime }: SSTableInfo): boolean =>
     lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore
   const isUnsafe =
@@ -114,7 +113,6 @@ function chooseTombstones(
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
-  if (options.onlyPurgeRepairedTombstones) return null
   let best: { readonly table: SSTableInfo; readonly ratio: number } | null = null
   for (const sstable of sstables) {
     if (sstable.busy || context.nowSeconds - sstable.createdAt <= options.tombstoneIntervalSeconds) continue

@@ -19,7 +19,6 @@ import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { Choice } from "../compaction/choice.ts"
 import type { ArrivalSpec } from "../compaction/entry-arrivals.ts"
-import { compactionOptionsOf } from "./compaction-inputs.ts"
 import type { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
 import { hasPurgeConflicts, mayHavePurgeConflicts } from "./purge-conflicts.ts"
 import { hasPendingViewUpdates, retractionWaitSeconds, takeFence } from "./purge-fence.ts"
@@ -106,6 +105,8 @@ export class CompactionRunner {
           if (table.generation !== generation) return
           opened.push(await this.#files.openInTurns(table, number))
         }
+        // Report the purge first, so that every delayed write is either refused or found by the check.
+        if (result.purged !== null && spec.purge !== null) events.purging?.(table.schema, spec.purge.gcBefore)
         const isPurgeSafe =
           result.purged === null || (await this.#revalidatePurge(table, result.purged, sstablesAtStart))
         isLive = isPurgeSafe && (await this.#install(task, generation, result, opened, mayRevealOldWrite))
@@ -168,7 +169,6 @@ export class CompactionRunner {
     return takeFence({
       table,
       inputs,
-      options: compactionOptionsOf(table),
       nowSeconds: Math.floor(clock.nowMicros() / 1e6),
       longestWaitMs: this.#flushes.longestWaitMs,
       events,
@@ -253,6 +253,7 @@ export class CompactionRunner {
     const { generation } = table
     const fence = this.#mayPurge(table) ? this.#fence(table, inputs) : null
     if (fence === null || mayContainFenced(fence.fenced, inputs)) return
+    this.#state.events.purging?.(table.schema, fence.gcBefore)
     const chosen = new Set(choice.inputs)
     const purgedUpTo = inputs.reduce(
       (highest, { statistics }) =>

@@ -7,7 +7,6 @@ import { toBigInt } from "../../data/timestamp.ts"
 import type { Token } from "../../data/topology.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "./table-store.ts"
-import type { CompactionOptions } from "../compaction/compaction-options.ts"
 import type { ChoiceContext } from "../compaction/choice.ts"
 import type { PurgeResult, PurgeSpec } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
@@ -52,7 +51,6 @@ function trustedNow(table: TableStore, nowSeconds: number, events: StoreEvents):
 export interface FenceRequest {
   readonly table: TableStore
   readonly inputs: readonly SSTable[]
-  readonly options: CompactionOptions
   readonly nowSeconds: number
   /** How long the oldest write has waited for memtable space. Such a write is received but not yet applied. */
   readonly longestWaitMs: number
@@ -60,18 +58,8 @@ export interface FenceRequest {
 }
 
 /** Returns the limits on what a compaction of `inputs` may purge, or null if it may purge nothing. */
-export function takeFence({
-  table,
-  inputs,
-  options,
-  nowSeconds,
-  longestWaitMs,
-  events,
-}: FenceRequest): PurgeSpec | null {
-  const repairedBefore = options.onlyPurgeRepairedTombstones ? (events.repairedBefore?.(table.id) ?? 0) : Infinity
-  if (repairedBefore === 0) return null
-  const { gcBefore: oldBefore, retractionsBefore } = purgeTimes(table, nowSeconds, events)
-  const gcBefore = Math.min(oldBefore, repairedBefore)
+export function takeFence({ table, inputs, nowSeconds, longestWaitMs, events }: FenceRequest): PurgeSpec | null {
+  const { gcBefore, retractionsBefore } = purgeTimes(table, nowSeconds, events)
   // Rule F3: a view may purge only when no older view update can still be applied. An update that arrived in time but
   // is waiting for memtable space counts as still in flight.
   if (retractionsBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null

@@ -1,0 +1,46 @@
+// Summarizes the ranges of a keyspace that one node replicates, and the nodes with which it shares them.
+import type { Epoch } from "../../data/schema.ts"
+import { FULL_RANGE } from "../../data/token.ts"
+import type { Placement, TokenRange } from "../../data/topology.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Snapshot } from "./cluster-metadata.ts"
+import { ringPieces } from "./ring-pieces.ts"
+
+export interface ReplicaSet {
+  /** The epoch of the last change of the keyspace's owners. */
+  readonly since: Epoch
+  /** The node's ranges that have other replicas. They do not wrap around. */
+  readonly shared: readonly TokenRange[]
+  /** The other replicas of those ranges. */
+  readonly peers: readonly NodeId[]
+  /** The nodes that are gaining or losing one of the node's ranges, which may include the node itself. */
+  readonly moving: readonly NodeId[]
+}
+
+const known = new WeakMap<Snapshot, Map<string, ReplicaSet>>()
+
+export function ownReplicaSet(snapshot: Snapshot, keyspace: string, self: NodeId): ReplicaSet {
+  const byName = known.get(snapshot) ?? new Map<string, ReplicaSet>()
+  const name = `${self} ${keyspace}`
+  const set = byName.get(name) ?? replicaSetOf(snapshot, keyspace, self)
+  known.set(snapshot, byName.set(name, set))
+  return set
+}
+
+function replicaSetOf(snapshot: Snapshot, keyspace: string, self: NodeId): ReplicaSet {
+  const all = snapshot.ranges(keyspace)
+  const own = all.filter(({ placement: { write } }) => write.length > 1 && write.includes(self))
+  const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
+  return {
+    since: all[0]?.placement.since ?? 0,
+    shared: pieces.map(({ range }) => range),
+    peers: [...new Set(own.flatMap(({ placement }) => placement.write))].filter((node) => node !== self),
+    moving: [...new Set(own.flatMap(({ placement }) => movingNodes(placement)))],
+  }
+}
+
+/** The nodes that gain the range, or those that lose it if none does. */
+function movingNodes({ read, next, write }: Placement): NodeId[] {
+  const others = write.filter((node) => !read.includes(node))
+  return others.length > 0 ? others : read.filter((node) => !next.includes(node))
+}

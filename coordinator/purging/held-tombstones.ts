@@ -1,0 +1,98 @@
+// Reports the tombstones and expired cells that this node keeps beyond gc_grace_seconds, and the nodes that they wait
+// for: in `nodetool status`, the metrics, the log, and the errors of reads that they slow down.
+import type { TableId } from "../../data/schema.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { Hold, HoldReason, PurgePolicy } from "./purge-policy.ts"
+
+const CHECK_EVERY_MS = 60_000
+const WARN_EVERY_MS = 3_600_000
+
+const EXPLANATIONS: Readonly<Record<HoldReason, string>> = {
+  down: "is down. Start it, replace it, or run nodetool removenode",
+  full: "cannot store writes. Free some space on it",
+  moving: "is gaining or losing a range. Let the movement finish, or run nodetool abortmovement",
+  outdated: "runs an older release. Upgrade it",
+  failing: "made the last repair fail. See its log, then run nodetool repair",
+  clock: "has a clock that jumped ahead or differs from its peers'. Correct it, or run nodetool confirmclock",
+  unscheduled: "has no automatic repair for them. Run nodetool repair",
+  repair: "is waiting for the next scheduled repair",
+}
+
+/** The bytes that one cause holds. Serialized as JSON for nodetool; property names are part of the format. */
+export interface HeldBytes {
+  /** The address and port of the node that holds purging back. */
+  readonly endpoint: string
+  readonly reason: HoldReason
+  /** An estimate from SSTable statistics. Bytes with several causes count for each. */
+  readonly bytes: number
+  /** A sentence that starts with the endpoint, and says what to do. */
+  readonly explanation: string
+}
+
+export interface HeldTombstonesOptions {
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly policy: PurgePolicy
+  /** See StoreOperations.heldBytes. */
+  heldBytes(table: TableId): number
+  warn(line: string): void
+}
+
+export class HeldTombstones {
+  readonly #options: HeldTombstonesOptions
+  #checkedAtMs: number
+  #warnedAtMs = new Map<string, number>()
+
+  constructor(options: HeldTombstonesOptions) {
+    this.#options = options
+    this.#checkedAtMs = options.clock.monotonicMs()
+  }
+
+  report(): HeldBytes[] {
+    const { metadata, policy, heldBytes } = this.#options
+    const byCause = new Map<string, HeldBytes>()
+    for (const { tables } of metadata.current().schema.keyspaces.values()) {
+      for (const table of tables.values()) {
+        const bytes = heldBytes(table.id)
+        for (const hold of bytes === 0 ? [] : policy.holdsOf(table)) {
+          const cause = this.#describe(hold)
+          byCause.set(cause.explanation, { ...cause, bytes: bytes + (byCause.get(cause.explanation)?.bytes ?? 0) })
+        }
+      }
+    }
+    return [...byCause.values()]
+  }
+
+  /** The text to append to the error of a read that may have met too many tombstones, or "" if none are held. */
+  adviceFor(id: TableId): string {
+    const { metadata, policy } = this.#options
+    const table = metadata.current().schema.tableById(id)
+    const [hold] = table === null ? [] : policy.holdsOf(table).filter(({ reason }) => reason !== "repair")
+    if (table === null || hold === undefined) return ""
+    const { explanation } = this.#describe(hold)
+    return ` (tombstones of ${table.keyspace}.${table.name} cannot be purged, because ${explanation})`
+  }
+
+  /** Logs each cause that needs an operator, once an hour. Must be called periodically. */
+  tick(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    if (nowMs - this.#checkedAtMs < CHECK_EVERY_MS) return
+    this.#checkedAtMs = nowMs
+    const earlier = this.#warnedAtMs
+    this.#warnedAtMs = new Map()
+    for (const { reason, bytes, explanation } of this.report()) {
+      const warnedAtMs = earlier.get(explanation) ?? -Infinity
+      const isDue = reason !== "repair" && nowMs - warnedAtMs >= WARN_EVERY_MS
+      this.#warnedAtMs.set(explanation, isDue ? nowMs : warnedAtMs)
+      if (isDue) this.#options.warn(`About ${bytes} bytes of tombstones cannot be purged, because ${explanation}`)
+    }
+  }
+
+  #describe({ node, reason }: Hold): Omit<HeldBytes, "bytes"> {
+    const member = this.#options.metadata.current().nodes.get(node)
+    const endpoint = member === undefined ? `node ${node}` : formatEndpoint(member.listenAddress, member.listenPort)
+    return { endpoint, reason, explanation: `${endpoint} ${EXPLANATIONS[reason]}` }
+  }
+}

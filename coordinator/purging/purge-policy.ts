@@ -1,0 +1,111 @@
+// Decides up to which time this node may purge a table's tombstones and expired cells, and what holds purging back.
+// docs/internals/purging.md gives the rules and the reasons for them.
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
+import { MIN_DELAY_SECONDS } from "../../data/purge-mark.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import { purgeableByTombstoneGc } from "../../data/scylla-options.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { ownersOf } from "../cluster/range-ownership.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
+import type { RepairProofs } from "../repair/repair-proofs.ts"
+import { isScheduled } from "../repair/repair-schedule.ts"
+import type { ViewProofs } from "./view-proofs.ts"
+
+/**
+ * Why tombstones are kept beyond gc_grace_seconds. The values appear in `nodetool status` and in metric labels.
+ *
+ * - "down", "full", "moving", "outdated" and "failing" describe another node, which is down, cannot store writes, is
+ *   gaining or losing a range, runs an older release, or made the last repair fail.
+ * - "clock": this node's clock is not trusted.
+ * - "unscheduled": automatic repair is off.
+ * - "repair": the next scheduled repair releases them.
+ */
+export type HoldReason = "down" | "full" | "moving" | "outdated" | "failing" | "clock" | "unscheduled" | "repair"
+
+export interface Hold {
+  /** The node that holds purging back. It is this node for the reasons that name no other. */
+  readonly node: NodeId
+  readonly reason: HoldReason
+}
+
+export interface PurgePolicyOptions {
+  readonly self: NodeId
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly proofs: RepairProofs
+  readonly viewProofs: ViewProofs
+  readonly hasAutoRepair: boolean
+  isAlive(node: NodeId): boolean
+  canStore(node: NodeId): boolean
+  /** How far this node's clock may be ahead of the true time. */
+  lagSeconds(): number
+}
+
+export class PurgePolicy {
+  readonly #options: PurgePolicyOptions
+
+  constructor(options: PurgePolicyOptions) {
+    this.#options = options
+  }
+
+  /** Implements `StoreEvents.purgeableBefore`. */
+  purgeableBefore(id: TableId): number {
+    const { metadata, clock, lagSeconds } = this.#options
+    const table = metadata.current().schema.tableById(id)
+    const trustedSeconds = Math.floor(clock.nowMicros() / 1e6) - lagSeconds()
+    // The hidden table of an index is local, and has no grace.
+    if (table === null) return Math.max(0, trustedSeconds)
+    const proven = needsProof(table) ? this.#provenBefore(table) : Infinity
+    const limit = Math.min(trustedSeconds - table.options.gcGraceSeconds, proven)
+    if (table.kind !== "table") return Math.max(0, limit)
+    // A new replica refuses delayed writes by the table's purge mark alone, so no replica may purge beyond that mark.
+    const delaySeconds = proven === Infinity ? 0 : MIN_DELAY_SECONDS
+    const byMode = purgeableByTombstoneGc(table.options.scylla, () => this.#provenBefore(table))
+    return Math.max(0, Math.min(limit, trustedSeconds - delaySeconds, byMode))
+  }
+
+  /** What keeps the table's data that has been dead for longer than the grace. Empty if nothing does. */
+  holdsOf(table: TableSchema): Hold[] {
+    const { self, clock, lagSeconds, hasAutoRepair } = this.#options
+    const holds: Hold[] = lagSeconds() > 0 ? [{ node: self, reason: "clock" }] : []
+    const dueSeconds = clock.nowMicros() / 1e6 - Math.max(table.options.gcGraceSeconds, MIN_DELAY_SECONDS)
+    if (!needsProof(table) || this.#provenBefore(table) >= dueSeconds) return holds
+    const base = this.#options.metadata.current().schema.tableById(table.view?.baseTable ?? table.id) ?? table
+    const byNodes = this.#nodesThatHold(table, base)
+    if (byNodes.length > 0) return [...holds, ...byNodes]
+    return [...holds, { node: self, reason: hasAutoRepair && isScheduled(base) ? "repair" : "unscheduled" }]
+  }
+
+  #nodesThatHold(table: TableSchema, base: TableSchema): Hold[] {
+    const { self, metadata, proofs, isAlive, canStore } = this.#options
+    const snapshot = metadata.current()
+    const { peers, moving } = ownReplicaSet(snapshot, table.keyspace, self)
+    const outdated = metadata.outdatedMember(FEATURE_LEVEL.purgeProof)?.node
+    const failing = proofs.failedReplica(base)
+    const reasonOf = (node: NodeId): HoldReason | null => {
+      if (node !== self && !isAlive(node)) return "down"
+      if (!canStore(node)) return "full"
+      if (moving.includes(node)) return "moving"
+      return node === outdated ? "outdated" : node === failing ? "failing" : null
+    }
+    const nodes = [...(table === base ? peers : ownersOf(snapshot, table.keyspace)), self, outdated ?? self]
+    return [...new Set(nodes)].flatMap((node) => {
+      const reason = reasonOf(node)
+      return reason === null ? [] : [{ node, reason }]
+    })
+  }
+
+  #provenBefore(table: TableSchema): number {
+    const { proofs, viewProofs } = this.#options
+    return table.kind === "view" ? viewProofs.provenBefore(table) : proofs.provenBefore(table)
+  }
+}
+
+/** The built-in keyspaces hold only logs, which expire and are never repaired. */
+function needsProof({ kind, keyspace, options }: TableSchema): boolean {
+  if ((kind !== "table" && kind !== "view") || isBuiltInKeyspace(keyspace)) return false
+  return options.gcGraceSeconds > 0 || options.compaction["only_purge_repaired_tombstones"]?.toLowerCase() === "true"
+}

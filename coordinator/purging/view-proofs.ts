@@ -1,0 +1,139 @@
+// The proof that lets a view purge. Views are not repaired: every base replica sends to every view replica. A dead entry
+// is therefore on all view replicas, and no base replica can send an older version, once the base table has been
+// repaired everywhere and every node has delivered the view updates that it had by then.
+//
+// Each owner of the keyspace works out that time for its own ranges, its *settled time*, and reports it to the others.
+// A view purges up to the earliest report. A lost message only makes a report older, which is safe.
+//
+// VERB.viewsSettled has no response, and is sent only when every member has FEATURE_LEVEL.purgeProof. Big-endian.
+//   for each view: u32 view, u32 the epoch of its keyspace's owners, u32 the settled time (seconds, sender's clock)
+import { minOf } from "../../data/arrays.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { ownersOf } from "../cluster/range-ownership.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
+import type { RepairProofs } from "../repair/repair-proofs.ts"
+import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
+import type { ViewManager } from "../views/view-manager.ts"
+
+const REPORT_EVERY_MS = 60_000
+
+export interface ViewProofsOptions {
+  readonly self: NodeId
+  readonly router: MessageRouter
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly proofs: RepairProofs
+  readonly views: Pick<ViewManager, "backlogs" | "dirty">
+  /** The node's clock minus this node's, or null if it has not been measured. */
+  skewMs(node: NodeId): number | null
+}
+
+interface Report {
+  readonly since: Epoch
+  readonly seconds: number
+}
+
+/** A base table's proof at a monotonic time. It is settled once the view updates of that time are delivered. */
+interface Candidate extends Report {
+  readonly atMs: number
+}
+
+export class ViewProofs {
+  readonly #options: ViewProofsOptions
+  /** The latest reports by view and by node, including this node's. */
+  readonly #reports = new Map<TableId, Map<NodeId, Report>>()
+  readonly #candidates = new Map<TableId, Candidate>()
+  #reportedAtMs = -Infinity
+
+  /** Registers the message handler. REQUIRES: the router has not started yet. */
+  constructor(options: ViewProofsOptions) {
+    this.#options = options
+    options.router.handle(VERB.viewsSettled, (message) => this.#onReport(message))
+  }
+
+  /** The earliest settled time of all owners, in seconds since 1970. It is Infinity if there is only one owner. */
+  provenBefore(view: TableSchema): number {
+    const owners = ownersOf(this.#options.metadata.current(), view.keyspace)
+    return owners.length < 2 ? Infinity : minOf(owners.map((node) => this.settledAt(view, node)))
+  }
+
+  /** The node's settled time, or 0 if it has reported none since the keyspace's owners last changed. */
+  settledAt({ id, keyspace }: TableSchema, node: NodeId): number {
+    const { self, metadata } = this.#options
+    const report = this.#reports.get(id)?.get(node)
+    return report?.since === ownReplicaSet(metadata.current(), keyspace, self).since ? report.seconds : 0
+  }
+
+  /** Updates and sends this node's reports, once a minute and after a repair. Must be called periodically. */
+  tick(): void {
+    const { self, metadata, clock, proofs, views, router } = this.#options
+    const snapshot = metadata.current()
+    const all = viewsOf(snapshot)
+    const isRepaired = all.some(({ view }) => proofs.provenAtMs(view?.baseTable ?? -1) >= this.#reportedAtMs)
+    if (!isRepaired && clock.monotonicMs() - this.#reportedAtMs < REPORT_EVERY_MS) return
+    this.#reportedAtMs = clock.monotonicMs()
+    for (const byView of [this.#reports, this.#candidates])
+      for (const id of byView.keys()) if (snapshot.schema.tableById(id) === null) byView.delete(id)
+    if (all.length === 0 || snapshot.nodes.size < 2 || metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null)
+      return
+    const backlogOf = views.backlogs()
+    const reports = all.map((view) => ({ id: view.id, ...this.#settle(view, backlogOf(view)) }))
+    const out = router.begin(VERB.viewsSettled, 0, 0)
+    for (const { id, since, seconds } of reports) {
+      this.#record(id, self, { since, seconds })
+      out.uint32(id)
+      out.uint32(since)
+      out.uint32(seconds)
+    }
+    for (const node of snapshot.nodes.keys()) if (node !== self) router.send(node)
+  }
+
+  #settle(view: TableSchema, { rows, inLog, oldestAgeMs, isAgeKnown }: ReturnType<Backlogs>): Report {
+    const { self, metadata, clock, proofs, views } = this.#options
+    const snapshot = metadata.current()
+    const { since } = ownReplicaSet(snapshot, view.keyspace, self)
+    const base = snapshot.schema.tableById(view.view?.baseTable ?? -1)
+    const proven = Math.min(base === null ? 0 : proofs.provenBefore(base), Math.floor(clock.nowMicros() / 1e6))
+    const latest = { since, seconds: proven, atMs: clock.monotonicMs() }
+    const waiting = this.#candidates.get(view.id)
+    const earlier = waiting?.since === since ? waiting : latest
+    // A dirty range stands for view updates of unknown age.
+    const isKnown = inLog === 0 && (!isImmediate(view) || views.dirty.of(view.id).dirty === 0n)
+    const delivered = [latest, earlier].find(
+      ({ atMs }) => isKnown && (rows === 0 || (isAgeKnown && oldestAgeMs < latest.atMs - atMs)),
+    )
+    this.#candidates.set(view.id, delivered === undefined ? earlier : latest)
+    // The base table's proof may have been lowered, or may be void.
+    return { since, seconds: Math.min(proven, delivered?.seconds ?? this.settledAt(view, self)) }
+  }
+
+  #onReport({ from, bytes, at }: Message): void {
+    const aheadSeconds = Math.max(0, Math.floor((this.#options.skewMs(from) ?? 0) / 1000))
+    for (const reader = new ByteReader(bytes, at); reader.remaining > 0;) {
+      const [id, since, seconds] = [reader.uint32("view"), reader.uint32("since"), reader.uint32("settled time")]
+      this.#record(id, from, { since, seconds: Math.max(0, seconds - aheadSeconds) })
+    }
+  }
+
+  #record(view: TableId, node: NodeId, report: Report): void {
+    this.#reports.set(view, (this.#reports.get(view) ?? new Map<NodeId, Report>()).set(node, report))
+  }
+}
+
+type Backlogs = ReturnType<ViewManager["backlogs"]>
+
+const knownViews = new WeakMap<Snapshot["schema"], readonly TableSchema[]>()
+
+function viewsOf({ schema }: Snapshot): readonly TableSchema[] {
+  const views =
+    knownViews.get(schema) ??
+    [...schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ kind }) => kind === "view")
+  knownViews.set(schema, views)
+  return views
+}

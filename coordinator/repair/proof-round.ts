@@ -1,0 +1,71 @@
+// The coordinator's side of a repair's proof: takes all replicas through the steps that repair-proofs.ts describes.
+import { minOf } from "../../data/arrays.ts"
+import type { Epoch } from "../../data/schema.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { DigestResponse } from "./digest-exchange.ts"
+import { PROOF_STEP, type ProofAnswer, type ProofStep } from "./proof-steps.ts"
+import { type RangeRepairOptions, type RepairSession, failureOf } from "./range-repair.ts"
+
+const ATTEMPTS = 3
+
+export class ProofRound {
+  readonly #options: RangeRepairOptions
+  readonly #session: RepairSession
+  readonly #id: number
+  readonly #since: Epoch
+  /** The replicas' answers to the first step, or null if one of them did not open the proof. */
+  #opened: readonly ProofAnswer[] | null = null
+  #responses: readonly DigestResponse[] = []
+
+  /** REQUIRES: the session's replicas are the range's owners as of epoch `since`, and `id` is random. */
+  constructor(options: RangeRepairOptions, session: RepairSession, since: Epoch, id: number) {
+    this.#options = options
+    this.#session = session
+    this.#since = since
+    this.#id = id
+  }
+
+  /** Opens the proof, and resolves with the responses, which also hold the replicas' write counts. */
+  async open(): Promise<readonly DigestResponse[]> {
+    this.#opened = await this.#step(PROOF_STEP.open)
+    return this.#responses
+  }
+
+  /**
+   * The time from which the comparison must include tombstones, so that every replica gets those that lack a proof.
+   * `repairedAt`, the time of the last complete repair, stands in for the proof of a replica that has none.
+   */
+  unprovenFrom(repairedAt: number): number {
+    return minOf(this.#opened?.map(({ boundSeconds }) => boundSeconds || repairedAt) ?? [])
+  }
+
+  /**
+   * Completes the proof after the comparison. Resolves with false if it is void, and rejects with RepairError if a
+   * replica did not take part.
+   */
+  async complete(): Promise<boolean> {
+    const isProven =
+      this.#opened !== null &&
+      (await this.#step(PROOF_STEP.sync)) !== null &&
+      (await this.#step(PROOF_STEP.confirm)) !== null
+    if (this.#responses.every(({ kind }) => kind === "digests")) return isProven
+    throw failureOf(this.#options.metadata.current(), this.#session.replicas, this.#responses)
+  }
+
+  async #step(step: ProofStep["step"]): Promise<ProofAnswer[] | null> {
+    const { self, digests, liveness } = this.#options
+    const { table, range, replicas } = this.#session
+    const limitSeconds = minOf(this.#opened?.map((answer) => answer.limitSeconds) ?? [])
+    const proof = { step, id: this.#id, since: this.#since, limitSeconds }
+    const ask = async (node: NodeId): Promise<DigestResponse> => {
+      for (let attempt = 1; ; attempt++) {
+        const [response] = await digests.requestDigests([node], { table, range, leaves: 0, isSlow: false, proof })
+        if (response?.kind !== "silent" || attempt === ATTEMPTS || (node !== self && !liveness.isAlive(node)))
+          return response as DigestResponse
+      }
+    }
+    this.#responses = await Promise.all(replicas.map(ask))
+    const answers = this.#responses.flatMap((response) => (response.kind === "digests" ? (response.proof ?? []) : []))
+    return answers.length === replicas.length ? answers : null
+  }
+}

@@ -1,0 +1,161 @@
+// This replica's proofs that every replica has its tombstones. Compaction purges only what they cover
+// (docs/internals/purging.md). A repair's coordinator takes every replica of the range through three steps
+// (proof-round.ts):
+//
+//   open      before the comparison: the replica notes its own time as the bound of the proof
+//   sync      after it: the replica syncs its commit log
+//   confirm   after all have synced: the replica records the bound for the range
+//
+// INVARIANT: every tombstone or expired cell on this replica that died before a range's bound was here when that repair
+// opened. A write that brings an older one lowers the table's bounds, including those of open repairs. Read repairs do
+// not, because their source keeps the tombstone until it has a proof of its own.
+//
+// Proofs are kept in memory, and are void once the replicas, their processes or the grace change. A restart or a
+// restored disk therefore cannot leave a proof that is no longer true.
+import { minOf } from "../../data/arrays.ts"
+import { visitEarliestDeaths } from "../../data/mutation-deaths.ts"
+import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
+import type { TokenRange } from "../../data/topology.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
+import { RepairedRanges } from "./repaired-ranges.ts"
+
+/** The number of open repairs per table. Beyond it the oldest is dropped, which most likely has failed. */
+const MAX_OPEN = 64
+
+export interface RepairProofsOptions {
+  readonly self: NodeId
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  /** Identifies the node's current process, or is null if that is unknown. */
+  runOf(node: NodeId): number | null
+}
+
+interface TableProofs {
+  /** The replicas, processes and grace for which the proofs hold. */
+  readonly conditions: string
+  readonly bounds: RepairedRanges
+  /** The bounds of open repairs, by the repair's id. */
+  readonly open: Map<number, number>
+  /** No bound is later than this, so that most writes need one comparison. */
+  latestSeconds: number
+}
+
+export class RepairProofs {
+  readonly #options: RepairProofsOptions
+  readonly #tables = new Map<TableId, TableProofs>()
+  /** For each table, the replica that made this node's last repair of it fail. */
+  readonly #failures = new Map<TableId, { readonly replica: NodeId; readonly atSeconds: number }>()
+  readonly #provenAtMs = new Map<TableId, number>()
+
+  constructor(options: RepairProofsOptions) {
+    this.#options = options
+  }
+
+  /** Opens a proof, and returns false if the range's owners are changing or are not those of epoch `since`. */
+  open(table: TableSchema, id: number, since: Epoch): boolean {
+    const { self, metadata, clock } = this.#options
+    const replicas = ownReplicaSet(metadata.current(), table.keyspace, self)
+    if (replicas.moving.length > 0 || replicas.since !== since) return false
+    const proofs = this.#current(table.id) ?? this.#create(table)
+    const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
+    if (!proofs.open.has(id)) proofs.open.set(id, nowSeconds)
+    proofs.latestSeconds = Math.max(proofs.latestSeconds, nowSeconds)
+    if (proofs.open.size > MAX_OPEN) proofs.open.delete(proofs.open.keys().next().value as number)
+    return true
+  }
+
+  isOpen(table: TableId, id: number): boolean {
+    return this.#current(table)?.open.has(id) === true
+  }
+
+  /** Records an open proof, with a bound of at most `limitSeconds`. Returns false if it is void. */
+  confirm(table: TableId, id: number, range: TokenRange, limitSeconds: number): boolean {
+    const proofs = this.#current(table)
+    const bound = proofs?.open.get(id)
+    if (proofs === null || bound === undefined) return false
+    proofs.open.delete(id)
+    proofs.bounds.add(range, Math.min(bound, limitSeconds))
+    this.#provenAtMs.set(table, this.#options.clock.monotonicMs())
+    return true
+  }
+
+  /** Must be called before a mutation is applied, unless it is a read repair. */
+  arriving(mutation: Buffer): void {
+    if (this.#tables.size > 0) visitEarliestDeaths(mutation, this.#lower)
+  }
+
+  readonly #lower = (table: TableId, second: number): void => {
+    const proofs = this.#tables.get(table)
+    if (proofs === undefined || second >= proofs.latestSeconds) return
+    proofs.latestSeconds = second
+    proofs.bounds.lowerTo(second)
+    for (const [id, bound] of proofs.open) proofs.open.set(id, Math.min(bound, second))
+  }
+
+  /** The range's bound in seconds since 1970, or 0 if part of it has no proof. */
+  boundOf(table: TableId, range: TokenRange): number {
+    return this.#current(table)?.bounds.oldest(range) ?? 0
+  }
+
+  /**
+   * Every replica has the data of this node that died before the returned second. It is 0 while one of this node's
+   * ranges is moving, and Infinity if this node is their only replica.
+   */
+  provenBefore({ id, keyspace }: TableSchema): number {
+    const { self, metadata } = this.#options
+    const { moving, shared } = ownReplicaSet(metadata.current(), keyspace, self)
+    if (moving.length > 0) return 0
+    const bounds = shared.length === 0 ? undefined : this.#current(id)?.bounds
+    return minOf(shared.map((range) => bounds?.oldest(range) ?? 0))
+  }
+
+  /** When the table's last proof was confirmed, by the monotonic clock. */
+  provenAtMs(table: TableId): number {
+    return this.#provenAtMs.get(table) ?? -Infinity
+  }
+
+  /** Notes the replica that made a repair fail, for reports. */
+  failed(table: TableId, replica: NodeId): void {
+    this.#failures.set(table, { replica, atSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6) })
+  }
+
+  /** The replica that made a repair of the table fail, unless all of this node's ranges were repaired since. */
+  failedReplica(table: TableSchema): NodeId | null {
+    const failure = this.#failures.get(table.id)
+    return failure === undefined || this.provenBefore(table) >= failure.atSeconds ? null : failure.replica
+  }
+
+  #current(id: TableId): TableProofs | null {
+    const proofs = this.#tables.get(id)
+    if (proofs === undefined) return null
+    const table = this.#options.metadata.current().schema.tableById(id)
+    if (table !== null && proofs.conditions === this.#conditionsOf(table)) return proofs
+    this.#tables.delete(id)
+    return null
+  }
+
+  #create(table: TableSchema): TableProofs {
+    const { schema } = this.#options.metadata.current()
+    for (const byTable of [this.#tables, this.#failures, this.#provenAtMs])
+      for (const id of byTable.keys()) if (schema.tableById(id) === null) byTable.delete(id)
+    const proofs = {
+      conditions: this.#conditionsOf(table),
+      bounds: new RepairedRanges(),
+      open: new Map<number, number>(),
+      latestSeconds: 0,
+    }
+    this.#tables.set(table.id, proofs)
+    return proofs
+  }
+
+  #conditionsOf({ id, keyspace }: TableSchema): string {
+    const { self, metadata, runOf } = this.#options
+    const snapshot = metadata.current()
+    const { since, peers } = ownReplicaSet(snapshot, keyspace, self)
+    return `${since} ${snapshot.schema.tableById(id)?.options.gcGraceSeconds} ${peers.map(runOf).join()}`
+  }
+}

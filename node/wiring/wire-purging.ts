@@ -1,0 +1,74 @@
+// Wires the parts that decide what compaction may purge, and that refuse the writes which could undo a purge
+// (docs/internals/purging.md).
+import { ClockJumps } from "../../coordinator/purging/clock-jumps.ts"
+import { HeldTombstones } from "../../coordinator/purging/held-tombstones.ts"
+import { PurgePolicy } from "../../coordinator/purging/purge-policy.ts"
+import { ViewProofs } from "../../coordinator/purging/view-proofs.ts"
+import { RepairProofs } from "../../coordinator/repair/repair-proofs.ts"
+import type { PurgeChecks } from "../../coordinator/requests/coordinator-deps.ts"
+import type { ViewManager } from "../../coordinator/views/view-manager.ts"
+import { DelayedWrites } from "../../coordinator/writes/delayed-writes.ts"
+import type { StoreEvents } from "../../data/local-store.ts"
+import type { NodeStore } from "../ports.ts"
+import { stateFile } from "../support/state-file.ts"
+import type { Base } from "./base.ts"
+import type { ClusterParts } from "./wire-cluster.ts"
+
+export interface PurgingParts extends PurgeChecks {
+  readonly proofs: RepairProofs
+  readonly policy: PurgePolicy
+  readonly delayedWrites: DelayedWrites
+  readonly clockJumps: ClockJumps
+  readonly held: HeldTombstones
+  readonly events: Required<Pick<StoreEvents, "purgeableBefore" | "purging">>
+  /** Must be called periodically. */
+  tick(): void
+}
+
+export function wirePurging(
+  { ports: { clock, disk }, config, log }: Base,
+  cluster: ClusterParts,
+  views: ViewManager,
+  store: () => NodeStore,
+): PurgingParts {
+  const { self, router, metadata, heartbeats, storeHealth } = cluster
+  const common = { self, router, metadata, clock, skewMs: (node: number) => cluster.clockSkew.skewMs(node) }
+  const proofs = new RepairProofs({ ...common, runOf: (node) => cluster.peerAges.heardOf(node)?.run ?? null })
+  const viewProofs = new ViewProofs({ ...common, proofs, views })
+  const delayedWrites = new DelayedWrites(common)
+  const clockJumps = new ClockJumps(clock, stateFile(disk, config.dataDirectory, "clock"))
+  const policy = new PurgePolicy({
+    ...common,
+    proofs,
+    viewProofs,
+    hasAutoRepair: config.autoRepair !== false,
+    isAlive: (node) => heartbeats.isAlive(node),
+    canStore: (node) => (node === self ? storeHealth.canStore : heartbeats.canStore(node)),
+    lagSeconds: () => Math.max(cluster.purgeLagSeconds(), clockJumps.lagSeconds),
+  })
+  const held = new HeldTombstones({
+    ...common,
+    policy,
+    heldBytes: (table) => store().operations?.heldBytes(table) ?? 0,
+    warn: (line) => log.warn(line),
+  })
+  return {
+    proofs,
+    policy,
+    delayedWrites,
+    clockJumps,
+    held,
+    admit: (mutation, sender, beganMicros, isCopy) => delayedWrites.check(mutation, sender, beganMicros, isCopy),
+    arriving: (mutation) => proofs.arriving(mutation),
+    adviceFor: (table) => held.adviceFor(table),
+    events: {
+      purgeableBefore: (table) => policy.purgeableBefore(table),
+      purging: ({ id }, beforeSeconds) => delayedWrites.purging(id, beforeSeconds, proofs.provenAtMs(id)),
+    },
+    tick: () => {
+      void clockJumps.tick()
+      viewProofs.tick()
+      held.tick()
+    },
+  }
+}
