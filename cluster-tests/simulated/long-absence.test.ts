@@ -1,6 +1,7 @@
 // Tests that a node may be absent for any length of time, unless an earlier release has purged tombstones without it.
 // @module-tag bulk
 import { describe, expect, test, vi } from "vitest"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { parseHello } from "../../node/members/hello.ts"
 import { memberResponse } from "../../node/members/member-request.ts"
@@ -105,6 +106,22 @@ describe("after an upgrade", () => {
     await cluster.wait(start(3, { onStaleData: "replace" }))
     await untilMembers(cluster, 3)
     expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
+  })
+
+  test("a stale node of a release without hellos, which serves regardless of a verdict, is shut out", async () => {
+    const { cluster, start, log } = await upgraded(10)
+    for (const { parts } of cluster.running) {
+      const { peerChecks, peerJudge } = parts
+      const admits = peerChecks.admitsHeartbeat.bind(peerChecks)
+      vi.spyOn(peerJudge, "judge").mockReturnValue(null)
+      vi.spyOn(peerChecks, "admitsHeartbeat").mockImplementation((message, stamp) =>
+        admits(message, message.from === 3 ? { ...stamp, level: FEATURE_LEVEL.none } : stamp),
+      )
+    }
+    await cluster.wait(start(3))
+    await cluster.sleep(5000)
+    expect([1, 2].map((node) => cluster.node(node).liveness.isAlive(3))).toEqual([false, false])
+    expect(log).toContainEqual(expect.stringMatching(/^1: 10\.0\.0\.3:7000 is rejected: .*Upgrade it/))
   })
 
   test("a stale node of an earlier release is rejected, and is not told that it may replace itself", async () => {

@@ -24,6 +24,9 @@ import type { PeerJudge } from "./peer-judge.ts"
 const WANTS_REPLY = 1
 const MAX_HELD_BYTES = 1 << 20
 const MAX_HELD_TICKS = 2
+/** A release without hellos serves on when it is told that it is "away", so its peers must shut it out. */
+const AWAY_WITHOUT_HELLO =
+  "it was absent for so long that deletions which it missed may have been purged. Upgrade it, and follow its advice"
 
 export interface PeerChecksOptions {
   readonly router: MessageRouter
@@ -37,7 +40,7 @@ export interface PeerChecksOptions {
   admittedUnchecked(node: number): void
   /** A previously admitted peer is no longer admitted. */
   refused(node: number): void
-  /** A peer's release is too old for the schema. Called once, until the peer has been upgraded. */
+  /** A peer's release is too old for the schema, or to act on a verdict. Called once, until the peer has been upgraded. */
   tooOld(node: number, reason: string): void
 }
 
@@ -116,8 +119,9 @@ export class PeerChecks {
   }
 
   #rejectIfTooOld(node: number, level: number): boolean {
-    const { metadata, tooOld } = this.#options
-    const reason = whyTooOld(metadata.state().schema, level)
+    const { metadata, judge, tooOld } = this.#options
+    const isAway = level === FEATURE_LEVEL.none && judge.isAway(node)
+    const reason = isAway ? AWAY_WITHOUT_HELLO : whyTooOld(metadata.state().schema, level)
     if (reason === null) {
       this.#tooOld.delete(node)
       return false
