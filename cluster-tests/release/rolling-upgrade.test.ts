@@ -38,7 +38,9 @@ async function createShortcutReads(client: Client): Promise<() => Promise<void>>
   const insert = "INSERT INTO ks.jobs (id, status, team, tags) VALUES (?, ?, ?, {1, 2})"
   for (const [status, length] of Object.entries({ new: 600, done: 598 })) {
     const rows = Array.from({ length }, (_, id) => [id, status, id % 300])
-    await Promise.all(rows.map((row) => client.execute(insert, row, { prepare: true, consistency })))
+    // A few at a time, so that no write times out on a busy machine.
+    while (rows.length > 0)
+      await Promise.all(rows.splice(0, 20).map((row) => client.execute(insert, row, { prepare: true, consistency })))
   }
   const expected = {
     "SELECT id FROM ks.queue WHERE status = 'new' LIMIT 10": [598, 599],
@@ -108,7 +110,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
   )
-  // The earlier release ignores the condition; once all nodes are upgraded, the view is rebuilt.
+  // Release 2aff1fc ignores the condition; once all nodes are upgraded, the view is rebuilt.
   await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL " +
@@ -117,6 +119,8 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
   await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
   const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
+  const sentBefore = await sent()
+  if (EARLIER === "2aff1fc") expect(sentBefore).toBe(2)
   const checkShortcutReads = await createShortcutReads(client)
 
   const failures: string[] = []
@@ -134,7 +138,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     }
   })
   for (const index of [0, 1, 2]) {
-    expect(await sent()).toBe(2)
+    expect(await sent()).toBe(sentBefore)
     await nodetool(index, "drain")
     await stop(nodes[index]!)
     await start(index, LAUNCHER)
