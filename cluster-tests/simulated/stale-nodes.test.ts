@@ -122,6 +122,12 @@ test("--on-stale-data replace that was left in a service file moves nothing", as
   expect(setAside(cluster, 3)).toEqual([expect.stringMatching(/^superseded-/)])
 })
 
+test("--on-stale-data replace does not overwrite files that it has moved aside before", async () => {
+  const { cluster, start } = await withOldCopy()
+  cluster.simulation.disk(3).makeDirectory(`node3/superseded-${cluster.state.nodes[2]!.hostId}`)
+  await expect(cluster.wait(start(3, REPLACE))).rejects.toThrow(/superseded-.* already exists/)
+})
+
 test("--on-stale-data replace moves nothing once the node has served", async () => {
   const { cluster, start } = await withOldCopy()
   cluster.partition([1, 2], [3])
@@ -294,7 +300,7 @@ test("tombstones are kept for a replica whose disk is full for longer than gc_gr
   cluster.simulation.disk(3).capacityBytes = null
   await cluster.sleep(130_000)
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual([])
-  expect(cluster.node(1).parts.isPresent(3)).toBe(true)
+  expect(cluster.node(1).liveness.canStore(3)).toBe(true)
 })
 
 test("an idle node notices that its disk has room again", async () => {
@@ -302,8 +308,8 @@ test("an idle node notices that its disk has room again", async () => {
   await fillDisk(cluster, 3)
   for (const node of [1, 2]) await cluster.wait(cluster.node(node).hints.truncate(null))
   await cluster.sleep(20_000)
-  expect(cluster.node(1).parts.isPresent(3)).toBe(false)
+  expect(cluster.node(1).liveness.canStore(3)).toBe(false)
   cluster.simulation.disk(3).capacityBytes = null
   await cluster.sleep(20_000)
-  expect(cluster.node(1).parts.isPresent(3)).toBe(true)
+  expect(cluster.node(1).liveness.canStore(3)).toBe(true)
 })

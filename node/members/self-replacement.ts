@@ -17,7 +17,7 @@ import {
   syncDirectory,
   writeStateFile,
 } from "../support/state-file.ts"
-import { type Membership, readMembership } from "./membership.ts"
+import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"
 
 const NOTE = "superseded"
@@ -41,8 +41,9 @@ export class SupersededError extends Error {
 
 /** Step 1: writes the note, and rejects with SupersededError once it is durable. */
 export async function supersede(disk: Disk, directory: string, note: Note): Promise<never> {
-  await writeStateFile(disk, directory, NOTE, note)
   const aside = asideOf(directory, note)
+  if (disk.exists(aside)) throw new JoinRefusedError(`The stale files cannot be moved aside: ${aside} already exists`)
+  await writeStateFile(disk, directory, NOTE, note)
   throw new SupersededError(
     `The data directory is stale, and the node streams its data from the others. Its old files are kept in ${aside}`,
   )

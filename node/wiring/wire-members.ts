@@ -56,8 +56,6 @@ export interface MemberParts {
   readonly admission: Admission
   readonly clockSkew: ClockSkew
   ownHello(): Hello
-  /** Whether the node is up and can store writes. */
-  isPresent(node: number): boolean
   /**
    * Returns the node's last known FEATURE_LEVEL (which kinds of metadata its release understands), or null if it is
    * unknown.
@@ -78,8 +76,6 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const peers = (): number[] => [...metadata.current().nodes.keys()].filter((node) => node !== self)
   const wired = (): MemberParts => parts
   const storeHealth = new StoreHealth()
-  const isPresent = (node: number): boolean =>
-    node === self ? storeHealth.canStore : heartbeats.isAlive(node) && heartbeats.canStore(node)
   const startedMs = clock.monotonicMs()
   const admitting = wireAdmission(deps, wired)
   const { diskAge, peerAges, peerChecks } = admitting
@@ -113,7 +109,6 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const parts: MemberParts = {
     ...admitting,
     storeHealth,
-    isPresent,
     heartbeats,
     clockSkew,
     featureLevelOf,
