@@ -68,10 +68,17 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
     wrong: "willOwn(node)",
   },
   {
-    name: "full-disk-counts-as-present",
-    symptom: /a deleted row is back/,
-    file: "node/members/store-health.ts",
-    right: "this.#refusedAt = { ...position }",
+    name: "purge-without-proof",
+    symptom: /a tombstone was purged too early/,
+    file: "coordinator/purging/purge-policy.ts",
+    right: "const proven = needsProof(table) ? this.#provenBefore(table) : Infinity",
+    wrong: "const proven = Infinity",
+  },
+  {
+    name: "pending-replica-ignored",
+    symptom: /a tombstone was purged too early/,
+    file: "coordinator/cluster/replica-set.ts",
+    right: "own.flatMap(({ placement }) => movingNodes(placement))",
     wrong: "",
   },
 ]

@@ -25,6 +25,9 @@ import { drawSizes } from "../cluster/shrunken-sizes.ts"
 /** The commit log segment size. It is small so that a full disk soon rejects writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
 
+/** Small enough for `Traffic.writeBulk` to fill. */
+const CDC_SPACE_BYTES = 4 * SEGMENT_BYTES
+
 export class Machine {
   readonly id: number
   readonly name: string
@@ -59,6 +62,8 @@ export interface FleetEvents {
   logged(actor: string, line: string): void
   /** Called with an error that indicates a bug in a node. */
   failed(error: unknown): void
+  /** Wraps the port through which a process of the machine opens its store. */
+  watchStore(machine: Machine, open: NodePorts["openStore"]): NodePorts["openStore"]
 }
 
 export class Fleet {
@@ -69,6 +74,7 @@ export class Fleet {
   readonly #events: FleetEvents
   readonly #all: Machine[] = []
   #newest: NodeParts["metadata"] | null = null
+  #isolatedDataCenter: string | null = null
 
   constructor(plan: Plan, events: FleetEvents) {
     this.#plan = plan
@@ -128,6 +134,13 @@ export class Fleet {
     return machine
   }
 
+  /** Adds a machine that is placed like `original`, but is not meant to become a member. */
+  addOutsider({ dataCenter, rack }: Machine): Machine {
+    const machine = new Machine(this.#all.length + 1, dataCenter, rack)
+    this.#all.push(machine)
+    return machine
+  }
+
   /** Switches the machine off permanently. */
   retire(machine: Machine): void {
     this.kill(machine)
@@ -176,6 +189,12 @@ export class Fleet {
     if (machine.isCutOff === isCutOff) return
     machine.isCutOff = isCutOff
     this.#updateLinks(machine)
+  }
+
+  /** Cuts all links between the data centre and the others, or restores them if it is null. */
+  isolate(dataCenter: string | null): void {
+    this.#isolatedDataCenter = dataCenter
+    for (const machine of this.machines) this.#updateLinks(machine)
   }
 
   setClockError(machine: Machine, errorMs: number): void {
@@ -227,7 +246,8 @@ export class Fleet {
   #updateLinks(machine: Machine): void {
     const { hub } = this.cluster.simulation
     for (const other of this.machines.filter((each) => each !== machine)) {
-      const isCut = machine.isCutOff || other.isCutOff
+      const isolated = [machine, other].filter(({ dataCenter }) => dataCenter === this.#isolatedDataCenter)
+      const isCut = machine.isCutOff || other.isCutOff || isolated.length === 1
       if (isCut === hub.isCut(machine.id, other.id)) continue
       hub.cutOneWay(machine.id, other.id, isCut)
       hub.cutOneWay(other.id, machine.id, isCut)
@@ -240,6 +260,7 @@ export class Fleet {
     const storage = {
       ...DEFAULT_STORAGE_SETTINGS,
       commitlogSegmentSizeBytes: SEGMENT_BYTES,
+      cdcTotalSpaceBytes: CDC_SPACE_BYTES,
       ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
     }
     // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
@@ -256,6 +277,7 @@ export class Fleet {
     return {
       ...ports,
       exit: end,
+      openStore: this.#events.watchStore(machine, ports.openStore),
       openNetwork: (identity, member, dialect) => {
         machine.hostId = identity.hostId
         return ports.openNetwork(identity, member, dialect)

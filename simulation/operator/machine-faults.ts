@@ -5,11 +5,8 @@ import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
-/**
- * Fault durations on both sides of three limits: the hint window (3 hours), the longest time that a node may be away
- * and still return with its data (9 days), and gc_grace_seconds (10 days).
- */
-const DURATIONS_MS = [0, 4 * HOUR_MS, 2 * DAY_MS, 8 * DAY_MS, 11 * DAY_MS, 13 * DAY_MS]
+/** Fault durations on both sides of the hint window (3 hours) and the default gc_grace_seconds (10 days). */
+export const DURATIONS_MS = [0, 4 * HOUR_MS, 2 * DAY_MS, 11 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS]
 const CLOCK_ERRORS_MS = [-DAY_MS, -60_000, 60_000, HOUR_MS, DAY_MS]
 
 /** Kills a node or cuts it off from the network, and lets time pass. */
@@ -121,11 +118,11 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   return true
 }
 
-function chooseMachine({ healthy, random }: Operator): Machine | null {
+export function chooseMachine({ healthy, random }: Operator): Machine | null {
   return healthy.length < 2 ? null : pick(random, healthy)
 }
 
 /** Draws the number of further operations that a fault lasts for. */
-function drawFaultLifetime({ world, random }: Operator): number {
+export function drawFaultLifetime({ world, random }: Operator): number {
   return world.plan.overlaps ? random.below(2) : 0
 }

@@ -22,6 +22,11 @@ export const OPERATION_KINDS = [
   "wrong-clock",
   "outage",
   "slow-link",
+  "copy-elsewhere",
+  "full-cdc",
+  "grace",
+  "paused-join",
+  "cut-off-data-center",
 ] as const
 export type OperationKind = (typeof OPERATION_KINDS)[number]
 

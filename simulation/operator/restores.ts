@@ -107,8 +107,9 @@ function copyDisk({ world }: Operator, machine: Machine): DiskCopy {
   return copyDirectory(world.fleet.diskOf(machine), machine.name)
 }
 
-function restoreDisk({ world: { fleet } }: Operator, machine: Machine, copy: DiskCopy): void {
+function restoreDisk({ world: { fleet, purgeCheck } }: Operator, machine: Machine, copy: DiskCopy): void {
   fleet.kill(machine)
   machine.isOn = false
+  purgeCheck.forget(machine)
   restoreDirectory(fleet.diskOf(machine), machine.name, copy)
 }

@@ -6,7 +6,7 @@ import type { Operator } from "./operator.ts"
 import { type Factors, replicationText } from "./supervisor.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
-const MAX_MACHINES = 6
+export const MAX_MACHINES = 6
 
 export async function addNode(operator: Operator): Promise<boolean> {
   const { fleet } = operator.world
@@ -156,7 +156,7 @@ async function loseDataCenter(operator: Operator, name: string): Promise<boolean
 }
 
 /** Returns a data centre that has fewer of `machines` than its replication factor, or null if there is none. */
-function underReplicatedDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
+export function underReplicatedDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
   for (const [name, factor] of Object.entries(operator.factors)) {
     const isSimple = name === "replication_factor"
     const { length } = machines.filter(({ dataCenter }) => isSimple || dataCenter === name)
@@ -192,7 +192,7 @@ async function destroyMachine(operator: Operator): Promise<Machine | null> {
   return machine
 }
 
-function startNew({ world }: Operator, dataCenter: string): Machine {
+export function startNew({ world }: Operator, dataCenter: string): Machine {
   const machine = world.fleet.add(dataCenter)
   world.note(`add ${machine.name} in ${dataCenter}, ${machine.rack}`)
   world.fleet.start(machine)

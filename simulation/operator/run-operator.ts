@@ -8,12 +8,14 @@ import type { SimulationResult } from "../scenario/simulate.ts"
 import { oneIn, pick } from "./draws.ts"
 import type { Extension } from "./extension.ts"
 import { checkConvergence, checkTables, readSerially } from "./final-check.ts"
+import { changeGrace, cutOffDataCenter, fillChangeLog, pauseJoin } from "./long-faults.ts"
 import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
 import { Operator } from "./operator.ts"
 import type { OperationKind, Plan } from "./plan.ts"
 import { restoreAll, restoreOne } from "./restores.ts"
 import * as ring from "./ring-operations.ts"
 import { changeSchema } from "./schema-changes.ts"
+import { startCopiesElsewhere } from "./stray-copies.ts"
 import { replicationText } from "./supervisor.ts"
 import { SCHEMA } from "./traffic.ts"
 import { DAY_MS, HOUR_MS, World, timeText } from "./world.ts"
@@ -34,6 +36,11 @@ const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise
   "wrong-clock": setWrongClock,
   outage,
   "slow-link": slowLink,
+  "copy-elsewhere": startCopiesElsewhere,
+  "full-cdc": fillChangeLog,
+  grace: changeGrace,
+  "paused-join": pauseJoin,
+  "cut-off-data-center": cutOffDataCenter,
 }
 const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
 const PAUSES_MS = [0, 0, 0, 0, HOUR_MS, DAY_MS, 3 * DAY_MS, 5 * DAY_MS]
@@ -117,7 +124,9 @@ async function begin({ world, world: { fleet, plan } }: Operator): Promise<void>
   const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
   const replication = replicationText(factors)
   world.note(`start ${plan.nodes} nodes with replication ${replication}${plan.keepsHints ? "" : ", without hints"}`)
-  for (const text of [`CREATE KEYSPACE ks WITH replication = ${replication}`, ...SCHEMA]) {
+  const captured = plan.kinds.includes("full-cdc") ? ["registers", "locks", "bulk"] : []
+  const changes = captured.map((table) => `ALTER TABLE ks.${table} WITH cdc = true`)
+  for (const text of [`CREATE KEYSPACE ks WITH replication = ${replication}`, ...SCHEMA, ...changes]) {
     const { error } = await world.ask(pick(fleet.cluster.simulation.random, machines), text)
     if (error !== "") world.fail(`${error} for ${text}`)
   }

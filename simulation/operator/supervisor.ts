@@ -4,7 +4,8 @@
 //
 //   situation                                   action
 //   a machine that is on has no process         start it
-//   a node is rejected for stale data           start it with --on-stale-data: keep after a full restore, else replace
+//   a node is rejected for stale data           start it with --on-stale-data: keep after a full restore, else replace.
+//                                               If its disk was not restored, the run fails
 //   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
 //   a member has no machine                     removenode
 //   half of the Raft voters are lost            forcerecovery
@@ -29,6 +30,8 @@ export class Supervisor {
   readonly leaving = new Map<Machine, Record<string, string> | null>()
   /** The host ids whose disks were restored together. No better data exists, so these nodes keep their stale data. */
   readonly restored = new Set<string>()
+  /** The machines whose CDC log is not being consumed. */
+  readonly stoppedConsumers = new Set<Machine>()
   /** The replication factors of an outstanding ALTER KEYSPACE, or null if there is none. */
   wantedFactors: Factors | null = null
   /**
@@ -38,7 +41,6 @@ export class Supervisor {
   isLastResort = false
   readonly #world: World
   readonly #random: Random
-  readonly #lostHosts = new Set<string>()
   readonly #wereLeaving = new Set<Machine>()
   readonly #notBeforeMs = new Map<string, number>()
   #altering: Promise<void> | null = null
@@ -52,7 +54,7 @@ export class Supervisor {
 
   /** Members whose data is gone, and that are not yet removed or replaced. */
   get lostMembers(): NodeDescriptor[] {
-    return [...this.#world.fleet.snapshot.nodes.values()].filter(({ hostId }) => this.#lostHosts.has(hostId))
+    return [...this.#world.fleet.snapshot.nodes.values()].filter(({ hostId }) => this.#world.lostHosts.has(hostId))
   }
 
   /**
@@ -102,6 +104,7 @@ export class Supervisor {
     fleet.checkForBugs()
     this.#noteQuorum()
     for (const machine of fleet.machines.filter(({ isOn }) => isOn)) this.#keepRunning(machine)
+    if (this.#world.plan.kinds.includes("full-cdc")) this.#consumeChanges()
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
     if (coordinators.length === 0) return
     // forcerecovery can lose data, so it runs only after waiting has not helped.
@@ -131,7 +134,7 @@ export class Supervisor {
   /** Records that the machine's replicas disappear without a successor, although its disk is intact. */
   loseCopy(machine: Machine): void {
     this.loseData(machine)
-    this.#lostHosts.delete(machine.hostId)
+    this.#world.lostHosts.delete(machine.hostId)
   }
 
   /** Call this when the cluster is settled. If every range has all its replicas, earlier disk losses stop counting. */
@@ -155,7 +158,7 @@ export class Supervisor {
     } = this.#world
     const member = [...snapshot.nodes.values()].find((node) => node.hostId === hostId)
     if (member === undefined) return
-    this.#lostHosts.add(hostId)
+    this.#world.lostHosts.add(hostId)
     model.loseDisk(hostId, ({ k }) => placementOf(snapshot, k).write.includes(member.node), quorumSize)
   }
 
@@ -170,6 +173,16 @@ export class Supervisor {
     if (nowMs < (this.#notBeforeMs.get(what) ?? 0)) return false
     this.#notBeforeMs.set(what, nowMs + RETRY_MS)
     return true
+  }
+
+  /** Removes the CDC segments that a consumer may remove, which are all but the newest. */
+  #consumeChanges(): void {
+    const { fleet } = this.#world
+    for (const machine of fleet.machines.filter((each) => !this.stoppedConsumers.has(each))) {
+      const [disk, folder] = [fleet.diskOf(machine), `${machine.name}/cdc_raw`]
+      for (const name of disk.exists(folder) ? disk.list(folder).sort().slice(0, -1) : [])
+        disk.remove(`${folder}/${name}`)
+    }
   }
 
   /** Returns the members that have no machine and are not being replaced. */
@@ -201,6 +214,8 @@ export class Supervisor {
         machine.options = { ...machine.options, onStaleData: undefined }
         return
       }
+      if (!this.restored.has(machine.hostId) && !world.lostHosts.has(machine.hostId))
+        return world.fail(`${machine.name} is rejected although its disk is intact: ${reason}`)
       const onStaleData = this.restored.has(machine.hostId) && reason.includes("old copy") ? "keep" : "replace"
       world.note(`  ${machine.name} is rejected: start it with --on-stale-data ${onStaleData}`)
       if (onStaleData === "replace") this.loseData(machine)
@@ -226,7 +241,7 @@ export class Supervisor {
     const survivors = coordinators.filter((machine) => {
       const { voters } = fleet.partsOf(machine).metadata
       return (
-        !this.#lostHosts.has(machine.hostId) &&
+        !this.#world.lostHosts.has(machine.hostId) &&
         lost.filter(({ node }) => voters.includes(node)).length * 2 >= voters.length
       )
     })

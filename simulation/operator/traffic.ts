@@ -78,19 +78,37 @@ export class Traffic {
     await this.#world.sleep(ms)
   }
 
-  /** Uses up the commit log space that the nodes have preallocated, so that a full disk rejects writes. */
-  async writeBulk(): Promise<void> {
+  /**
+   * Uses up the commit log space that the nodes have preallocated, so that a full disk rejects writes. It also fills a
+   * CDC log that is not consumed. `between` runs between the rounds of writes.
+   */
+  async writeBulk(between = (): void => undefined): Promise<void> {
     for (let bytes = SEGMENT_BYTES / 4; bytes >= 16; bytes /= 4) {
       // The filler is a deletion of a long key that no client reads or writes.
       const text = (k: number): string => `DELETE FROM ks.bulk WHERE k = ${k} AND c = '${"x".repeat(bytes)}'`
       for (let k = 0; k < (bytes > 1024 ? 24 : 8); k++) this.#launch((machine) => this.#world.ask(machine, text(k)))
       await this.#world.sleep(20)
+      between()
     }
   }
 
   /** Writes a new value to the row, through any node. */
   async write(row: RowModel): Promise<void> {
     await this.#launch((machine) => this.#withRows(machine, [row], () => this.#insert(machine, row)))
+  }
+
+  /**
+   * Inserts, overwrites and deletes rows of ks.registers through random nodes, one at a time and without reading.
+   * REQUIRES: the clients are stopped.
+   */
+  async writeRegisters(consistency: Consistency): Promise<void> {
+    const world = this.#world
+    for (let left = 12; left > 0 && world.fleet.serving.length > 0; left--) {
+      const [machine, row] = [pick(this.#random, world.fleet.serving), this.#chooseRow("registers")]
+      const value = row.acknowledged === null || oneIn(this.#random, 3) ? world.model.nextValue() : null
+      const text = value === null ? this.#deletion(row) : insertion(row, value)
+      await this.#withRows(machine, [row], () => this.#write(machine, [row], { value }, text, consistency))
+    }
   }
 
   /** Adds to every counter once. REQUIRES: the machine is serving. */
@@ -230,10 +248,16 @@ export class Traffic {
     if (isApplied) ended("done", world.nowMs)
   }
 
-  async #write(machine: Machine, rows: readonly RowModel[], write: Write, text: string): Promise<StatementResult> {
+  async #write(
+    machine: Machine,
+    rows: readonly RowModel[],
+    write: Write,
+    text: string,
+    consistency?: Consistency,
+  ): Promise<StatementResult> {
     const world = this.#world
     const ends = rows.map((row) => row.begin(write, world.nowMs))
-    const answer = await world.ask(machine, text)
+    const answer = await world.ask(machine, text, consistency)
     const { outcome, error } = answer
     // An invalid request is tolerated for a new table, because a lagging node may not know the table yet.
     if (outcome === "invalid" && !world.model.extraTables.has(rows[0]?.table ?? "")) world.fail(`${error} for ${text}`)

@@ -18,6 +18,7 @@ import { History } from "../scenario/history.ts"
 import { Fleet, type Machine } from "./fleet.ts"
 import { Model, type Outcome, type RowModel, type Value } from "./model.ts"
 import type { Plan } from "./plan.ts"
+import { PurgeCheck } from "./purge-check.ts"
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
@@ -36,6 +37,9 @@ export class World {
   readonly plan: Plan
   readonly fleet: Fleet
   readonly model = new Model()
+  readonly purgeCheck: PurgeCheck = new PurgeCheck(this)
+  /** The host ids whose data the operator has destroyed or given up. */
+  readonly lostHosts = new Set<string>()
   readonly history: History
   /** The operator's actions, one per line. */
   readonly operations: string[] = []
@@ -47,6 +51,7 @@ export class World {
     this.fleet = new Fleet(plan, {
       logged: (actor, line) => this.history.note(actor, line),
       failed: (error) => this.fail(error instanceof Error ? String(error.stack) : String(error)),
+      watchStore: (machine, open) => this.purgeCheck.watch(machine, open),
     })
     this.history = new History(() => this.nowMs)
   }
