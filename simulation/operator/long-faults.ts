@@ -52,11 +52,10 @@ export async function pauseJoin(operator: Operator): Promise<boolean> {
   const { fleet } = world
   if (fleet.machines.length >= MAX_MACHINES) return false
   const machine = startNew(operator, pick(random, fleet.machines).dataCenter)
-  const isStreaming = (): boolean =>
-    fleet.snapshot.move !== null && [...fleet.snapshot.nodes.values()].some(({ hostId }) => hostId === machine.hostId)
+  const hasCheckpoint = (): boolean => fleet.diskOf(machine).exists(`${machine.name}/copied`)
   // A stream of these small tables takes milliseconds, which is less than the supervisor's interval.
-  for (let left = 2000; left > 0 && !isStreaming(); left--) await world.sleep(2)
-  await world.sleep(random.below(pick(random, [20, 100, 300])))
+  for (let left = 2000; left > 0 && !hasCheckpoint(); left--) await world.sleep(2)
+  await world.sleep(random.below(pick(random, [30, 300, 600])))
   world.note(`  kill ${machine.name}${fleet.snapshot.move === null ? "" : ` in step ${fleet.snapshot.move.step}`}`)
   fleet.kill(machine)
   machine.isOn = false

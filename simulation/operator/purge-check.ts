@@ -16,7 +16,8 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
 import type { Machine } from "./fleet.ts"
-import { type World, numberOf, placementOf } from "./world.ts"
+import { numberOf, placementOf } from "./numbers.ts"
+import type { World } from "./world.ts"
 
 /** A table's partitions on one node, by their key. */
 type Contents = ReadonlyMap<number, ResponsePartition>

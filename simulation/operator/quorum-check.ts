@@ -19,7 +19,8 @@ import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
 import type { Value } from "./model.ts"
 import { TABLES } from "./traffic.ts"
-import { type World, numberOf, placementOf } from "./world.ts"
+import { numberOf, placementOf } from "./numbers.ts"
+import type { World } from "./world.ts"
 
 export interface FoundRow {
   /** The partition key, then the clustering columns. */

@@ -17,7 +17,8 @@ import { forceRecovery } from "../../node/admin/force-recovery.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
-import { type World, placementOf } from "./world.ts"
+import { placementOf } from "./numbers.ts"
+import type { World } from "./world.ts"
 
 /** Replication factors by data centre, or under the key "replication_factor" for SimpleStrategy. */
 export type Factors = Readonly<Record<string, number>>

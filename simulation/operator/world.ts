@@ -10,13 +10,10 @@ import {
   UnavailableError,
   consistencyName,
 } from "../../cql/errors.ts"
-import { tokenOf } from "../../data/token.ts"
-import type { Placement } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
-import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { History } from "../scenario/history.ts"
 import { Fleet, type Machine } from "./fleet.ts"
 import { Model, type Outcome, type RowModel, type Value } from "./model.ts"
+import { numberOf } from "./numbers.ts"
 import type { Plan } from "./plan.ts"
 import { PurgeCheck } from "./purge-check.ts"
 
@@ -145,19 +142,6 @@ export class World {
       return { outcome: isRefused ? "refused" : isInvalid ? "invalid" : "unknown", rows: [], error: String(error) }
     }
   }
-}
-
-/** Decodes a serialized boolean, int or counter as an unsigned number. */
-export function numberOf(bytes: Uint8Array | null): Value {
-  return bytes === null ? null : bytes.reduce((sum, byte) => sum * 256 + byte, 0)
-}
-
-/** The replicas of the partition with this int as its key. */
-export function placementOf(snapshot: Snapshot, key: number): Placement {
-  const bytes = Buffer.alloc(4)
-  bytes.writeInt32BE(key)
-  const { high, low } = tokenOf(bytes)
-  return snapshot.placement("ks", high, low)
 }
 
 export function timeText(ms: number): string {

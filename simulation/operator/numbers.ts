@@ -1,0 +1,19 @@
+// The keys and values of the operator workload (run-operator.ts) are all numbers. These functions decode and place them.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { tokenOf } from "../../data/token.ts"
+import type { Placement } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Value } from "./model.ts"
+
+/** Decodes a serialized boolean, int or counter as an unsigned number. */
+export function numberOf(bytes: Uint8Array | null): Value {
+  return bytes === null ? null : bytes.reduce((sum, byte) => sum * 256 + byte, 0)
+}
+
+/** The replicas of the partition with this int as its key. */
+export function placementOf(snapshot: Snapshot, key: number): Placement {
+  const bytes = Buffer.alloc(4)
+  bytes.writeInt32BE(key)
+  const { high, low } = tokenOf(bytes)
+  return snapshot.placement("ks", high, low)
+}
