@@ -249,6 +249,11 @@ export class NodeCoordinator implements Coordinator {
     return isIncompleteHere(this.#groupReads.deps, table)
   }
 
+  /** The time by which tombstones are purged, in seconds since 1970. It is not ahead of any peer's clock. */
+  purgeClockSeconds(): number {
+    return this.#groupReads.deps.purging?.trustedSeconds() ?? Math.floor(this.#clock.nowMicros() / 1e6)
+  }
+
   /** Adds the cause to a read's error if the table's tombstones cannot be purged. */
   explainRead(error: RequestError, table: TableId): void {
     if (error instanceof ReadTimeoutError || error instanceof ReadFailureError)

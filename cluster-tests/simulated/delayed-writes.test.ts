@@ -1,5 +1,6 @@
 // Tests that a write which was delayed past the purge of its tombstone is refused, whichever way it travelled.
 import { expect, test, vi } from "vitest"
+import { PaxosPage } from "../../coordinator/paxos/paxos-table.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
@@ -128,6 +129,71 @@ test("a conditional update that a later round may still finish keeps its tombsto
   cluster.heal()
   await cluster.sleep(3000)
   await purge(cluster)
+})
+
+test("an unfinished conditional update that expired under a lowered grace stays expired after it is raised", async () => {
+  const { cluster } = await startOperated({ configure: () => ({ autoRepair: false, ...WITHOUT_HINTS }) })
+  const links = [2, 3].map((node) => delay(cluster, node, VERB.write))
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1) IF NOT EXISTS", CONSISTENCY.one)
+  await cluster.sleep(3000)
+  for (const link of links) link.stop()
+  await deleteAll(cluster)
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 14400")
+  await pass(cluster, 15_000)
+  await purge(cluster)
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 864000")
+  cluster.partition([1], [2, 3])
+  await cluster.sleep(6000)
+  expect(await run(cluster, 2, "SELECT k FROM ks.t WHERE k = 1", CONSISTENCY.serial)).toEqual([])
+})
+
+test("only the first proof of a table with a short grace scans the Paxos state of other tables", async () => {
+  const { cluster } = await startShortGrace()
+  await run(cluster, 1, "CREATE TABLE ks.other (k int PRIMARY KEY)")
+  await run(cluster, 1, "INSERT INTO ks.other (k) VALUES (1) IF NOT EXISTS")
+  const scanned = vi.spyOn(PaxosPage.prototype, "row")
+  const counts: number[] = []
+  for (const k of [1, 2]) {
+    await run(cluster, 1, `INSERT INTO ks.t (k) VALUES (${k}) IF NOT EXISTS`)
+    await repair(cluster)
+    counts.push(scanned.mock.calls.length)
+  }
+  scanned.mockRestore()
+  expect(counts).toEqual([6, 6])
+})
+
+test("a hint from a coordinator whose clock stood still while it was away cannot undo a purge", async () => {
+  const { cluster, start } = await startShortGrace()
+  await cluster.wait(start(4, { joinRing: false }))
+  cluster.kill(3)
+  await cluster.sleep(6000)
+  await run(cluster, 4, "INSERT INTO ks.t (k, v) VALUES (1, 1)")
+  cluster.partition([4], [1, 2, 3])
+  await cluster.wait(start(3))
+  await deleteAll(cluster)
+  await pass(cluster, 3600)
+  await purge(cluster)
+  cluster.node(4).process.clock.skewMicros = -3600e6
+  cluster.heal()
+  await cluster.sleep(30_000)
+  expect(cluster.node(3).parts.purging.delayedWrites.refused).toBeGreaterThan(0)
+  expect(await survivors(cluster)).toEqual([])
+})
+
+test("a grace that is raised through a node with a fast clock does not shorten the life of later hints", async () => {
+  const { cluster, start } = await startShortGrace()
+  const { clock } = cluster.node(2).process
+  clock.skewMicros = 86_400e6
+  await cluster.sleep(6000)
+  await run(cluster, 2, "ALTER TABLE ks.t WITH gc_grace_seconds = 864000")
+  clock.skewMicros = 0
+  cluster.kill(3)
+  await cluster.sleep(6000)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)")
+  await pass(cluster, 300)
+  await cluster.wait(start(3))
+  await cluster.sleep(15_000)
+  expect(await holders(cluster)).toEqual([1, 2, 3])
 })
 
 test("old timestamps and a slow clock do not make a write late", async () => {

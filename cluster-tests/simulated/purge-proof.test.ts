@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import { statusText } from "../../cli/nodetool/member-commands.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
-import { startOperated } from "./disk-copies.ts"
+import { copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, run, untilMembers } from "./members.ts"
 import { KEYS, compact, deleteAll, holders, holds, insertAll, pass, repair, survivors } from "./purging.ts"
 
@@ -151,6 +151,54 @@ test("a replica that loses power after a repair still has the tombstones", async
   expect(await holders(cluster)).toEqual([])
   await cluster.wait(start(3))
   expect(await survivors(cluster)).toEqual([])
+})
+
+test("a node that is restarted every day still purges, although its ranges are due on different days", async () => {
+  const { cluster, start } = await startOperated()
+  await deleteAll(cluster)
+  await pass(cluster, 3700)
+  await pass(cluster, 1.25 * DAY)
+  await operate(cluster, 1, "repair", { keyspace: "ks", "primary-range": "" })
+  await cluster.sleep(5000)
+  for (let day = 0; day < 11; day++) {
+    await cluster.wait(start(3))
+    await pass(cluster, DAY, 2)
+    await compact(cluster)
+  }
+  expect(await holders(cluster)).toEqual([])
+})
+
+test("a peer that is kept with an old copy of its disk voids the proofs that counted it", async () => {
+  const { cluster, start } = await startOperated({ configure: () => MANUAL })
+  await insertAll(cluster)
+  const copy = copyDisk(cluster, 3)
+  await deleteAll(cluster)
+  await pass(cluster, 11 * DAY, 3)
+  await repair(cluster)
+  restoreDisk(cluster, 3, copy)
+  await cluster.wait(start(3, { onStaleData: "keep" }))
+  await compact(cluster)
+  expect(await survivors(cluster)).toEqual([])
+})
+
+test("scheduled repair renews the proof of a ring with 1,280 ranges", { tags: ["bulk"] }, async () => {
+  const { cluster } = await startOperated({ nodes: 5, configure: () => ({ tokensPerNode: 256 }) })
+  await pass(cluster, 3700)
+  await cluster.sleep(10_000)
+  await deleteAll(cluster)
+  await pass(cluster, 12 * DAY, 4)
+  await compact(cluster)
+  expect(await holders(cluster)).toEqual([])
+})
+
+test("a peer whose clock is behind is named", async () => {
+  const { cluster } = await startOperated()
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 600")
+  await deleteAll(cluster)
+  cluster.node(3).process.clock.skewMicros = -3600e6
+  await pass(cluster, 1200, 2)
+  await compact(cluster)
+  expect(await holds(cluster)).toContain("10.0.0.3:7000 skew")
 })
 
 test("removing the absent node releases purging", async () => {

@@ -25,7 +25,7 @@ import type { Epoch, TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import type { Completion, Coordinator } from "../requests/coordinator.ts"
+import { type Completion, type Coordinator, ORIGIN } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, reportUnexpected } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
@@ -117,7 +117,7 @@ export class BatchLog {
     const written: Completion = {
       replicaLimit,
       deadlineMs,
-      origin: { beganMicros: this.#deps.clock.nowMicros(), isCopy: false },
+      origin: { beganMicros: this.#deps.clock.nowMicros(), kind: ORIGIN.request },
       done: (error) => {
         this.#open.delete(name)
         // After a failure or a partial write the row stays in the batch log, so that replay completes the batch.

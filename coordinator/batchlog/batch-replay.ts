@@ -19,7 +19,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
+import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
@@ -184,7 +184,7 @@ export class BatchReplay {
       mutation,
       (table) => !isTruncatedOrDropped(table, epoch, snapshot) && ageMs < this.#replayWindowMs(table),
     )
-    const origin = { beganMicros: this.#tracker.writtenAtMicros(id), isCopy: false }
+    const origin = { beganMicros: this.#tracker.writtenAtMicros(id), kind: ORIGIN.stored }
     const keyspace = stillValid === null ? undefined : snapshot.schema.tableById(firstTable(stillValid))?.keyspace
     if (stillValid === null || keyspace === undefined) return "done"
     if (this.#writes.unavailable(keyspace, stillValid, CONSISTENCY.quorum) === null) {

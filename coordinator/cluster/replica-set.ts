@@ -9,6 +9,8 @@ import { ringPieces } from "./ring-pieces.ts"
 export interface ReplicaSet {
   /** The epoch of the last change of the keyspace's owners. */
   readonly since: Epoch
+  /** The number of ranges in the whole ring. */
+  readonly ringRanges: number
   /** The node's ranges that have other replicas. They do not wrap around. */
   readonly shared: readonly TokenRange[]
   /** The other replicas of those ranges. */
@@ -33,6 +35,7 @@ function replicaSetOf(snapshot: Snapshot, keyspace: string, self: NodeId): Repli
   const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
   return {
     since: all[0]?.placement.since ?? 0,
+    ringRanges: all.length,
     shared: pieces.map(({ range }) => range),
     peers: [...new Set(own.flatMap(({ placement }) => placement.write))].filter((node) => node !== self),
     moving: [...new Set(own.flatMap(({ placement }) => movingNodes(placement)))],

@@ -25,7 +25,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { RateLimiter } from "../requests/backlog-rate-limiter.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import { type Completion, ORIGIN } from "../requests/coordinator.ts"
 import { UndeliverableError } from "../requests/failure.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import { type HintRecord, decodeHint } from "./hint-file.ts"
@@ -179,7 +179,7 @@ export class HintDelivery {
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
     return new Promise((resolve) => {
-      const origin = { beganMicros: hint.writtenAtSeconds * 1_000_000, isCopy: false }
+      const origin = { beganMicros: hint.writtenAtSeconds * 1_000_000, kind: ORIGIN.stored }
       deliver(keyspace, mutation, hint.createdEpoch, to, { origin, done: (error) => resolve(outcomeOf(error)) })
     })
   }

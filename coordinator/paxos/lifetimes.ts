@@ -4,7 +4,7 @@
 // afterwards, and that tombstone may be purged gc_grace_seconds later. An update's age therefore always counts from its
 // first ballot, however often it is accepted, copied or committed again. Ballots hold no data and may live longer.
 import type { TableSchema } from "../../data/schema.ts"
-import type { WriteOrigin } from "../requests/coordinator.ts"
+import { ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
 import type { Proposal } from "./acceptor.ts"
 import type { Ballot } from "./ballot.ts"
 
@@ -31,15 +31,19 @@ export function proposedAtSeconds({ lineage, ballot }: Proposal): number {
 
 /** The time after which acceptors forget the update and remember only its ballot. */
 export function updateExpirySeconds(table: TableSchema, proposal: Proposal): number {
-  return proposedAtSeconds(proposal) + stateTtlSeconds(table)
+  const proposedAt = proposedAtSeconds(proposal)
+  return proposedAt + (isBeforeRaise(table, proposedAt) ? MIN_TTL_SECONDS : stateTtlSeconds(table))
 }
 
 /** The time after which a committed update is not written again, because a tombstone that covers it may be purged. */
 export function replayExpirySeconds(table: TableSchema, proposal: Proposal): number {
   const proposedAt = proposedAtSeconds(proposal)
-  // If the grace was raised, the update may have expired under the earlier one.
-  const { purgeMark = -Infinity } = table.descriptor
-  return proposedAt < purgeMark ? proposedAt : proposedAt + (table.options.gcGraceSeconds || MIN_REPLAY_SECONDS)
+  return proposedAt + (isBeforeRaise(table, proposedAt) ? 0 : table.options.gcGraceSeconds || MIN_REPLAY_SECONDS)
+}
+
+/** Whether an update was already older than the grace when that was last raised. The longer grace does not apply to it. */
+function isBeforeRaise({ descriptor: { purgeMark = -Infinity } }: TableSchema, proposedAt: number): boolean {
+  return proposedAt < purgeMark
 }
 
 /**
@@ -49,8 +53,9 @@ export function replayExpirySeconds(table: TableSchema, proposal: Proposal): num
 export function originOf(table: TableSchema, proposal: Proposal): WriteOrigin {
   const { ballot, lineage } = proposal
   const firstMicros = lineage[0] ?? ballot.micros
-  const isCopy = ballot.micros > firstMicros && ballot.micros / 1e6 >= replayExpirySeconds(table, proposal)
-  return { beganMicros: isCopy ? ballot.micros : firstMicros, isCopy }
+  return ballot.micros > firstMicros && ballot.micros / 1e6 >= replayExpirySeconds(table, proposal)
+    ? { beganMicros: ballot.micros, kind: ORIGIN.copy }
+    : { beganMicros: firstMicros, kind: ORIGIN.request }
 }
 
 /**

@@ -246,7 +246,7 @@ export class PaxosReplica {
           return andThen(
             tracing.run(trace, () => store.apply(mutation, "replica", null)),
             (position) => {
-              if (state.accepted !== before.accepted) this.unfinished.accepted(table.id)
+              if (state.accepted !== before.accepted) this.unfinished.accepted(table.id, key)
               this.#written = store.lastPosition()
               store.onDurable(position, () => resolve(answer), "urgent")
             },

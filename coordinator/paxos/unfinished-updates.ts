@@ -3,74 +3,132 @@
 //
 // This matters only for a table whose grace is shorter than the lifetime of Paxos state. In any other table, the update
 // expires before a later tombstone can be purged.
+//
+// One scan of system.paxos finds the table's unfinished updates after a start or a range movement. From then on, only
+// those partitions and the ones with newly accepted proposals are read.
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import type { Schema, TableId, TableSchema } from "../../data/schema.ts"
-import { int64Text } from "../../data/timestamp.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import type { Epoch, Schema, TableId, TableSchema } from "../../data/schema.ts"
+import { FULL_RANGE, tokenOf } from "../../data/token.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { AcceptorState } from "./acceptor.ts"
 import { proposedAtSeconds, stateTtlSeconds } from "./lifetimes.ts"
-import { PaxosPage, paxosTable } from "./paxos-table.ts"
+import { PaxosPage, loadState, paxosTable } from "./paxos-table.ts"
 
-/** Bounds the remembered ranges of a table, whose boundaries shift as it grows. */
-const MAX_RANGES = 4096
+/** Beyond this many bytes of keys for a table, they are dropped, and the next repair scans again. */
+const MAX_KEY_BYTES = 16 << 20
+const KEY_OVERHEAD_BYTES = 64
+
+/** The partitions of one table that may have an unfinished update. */
+interface Candidates {
+  /** The epoch of the keyspace's owners. Streaming stores proposals without reporting them. */
+  readonly since: Epoch
+  /** Partition keys as latin1 text. */
+  keys: Set<string>
+  bytes: number
+  /** The scan, followed by each check in turn. It resolves with the result of the last. */
+  work: Promise<number>
+}
 
 export class UnfinishedUpdates {
   readonly #deps: CoordinatorDeps
-  /** For each table, the ranges that were found to have none since its last accepted proposal. */
-  readonly #finished = new Map<TableId, Set<string>>()
+  readonly #tables = new Map<TableId, Candidates>()
 
   constructor(deps: CoordinatorDeps) {
     this.#deps = deps
   }
 
   /** Called when this node has stored an accepted proposal. */
-  accepted(table: TableId): void {
-    this.#finished.delete(table)
+  accepted(table: TableId, key: Buffer): void {
+    const candidates = this.#tables.get(table)
+    if (candidates === undefined) return
+    add(candidates, key)
+    if (candidates.bytes > MAX_KEY_BYTES) this.#tables.delete(table)
   }
 
-  /** When the oldest unfinished update in the range was first proposed, or Infinity. Rejects with a disk error. */
-  async oldestSeconds(table: TableSchema, range: TokenRange): Promise<number> {
-    if (stateTtlSeconds(table) <= table.options.gcGraceSeconds) return Infinity
+  /** When the table's oldest unfinished update was first proposed, or Infinity. Rejects with a disk error. */
+  async oldestSeconds(table: TableSchema): Promise<number> {
+    const snapshot = this.#deps.metadata.current()
+    for (const id of this.#tables.keys()) if (!mayOutliveGrace(snapshot.schema.tableById(id))) this.#tables.delete(id)
+    if (!mayOutliveGrace(table)) return Infinity
+    const { since } = ownReplicaSet(snapshot, table.keyspace, this.#deps.self)
+    const known = this.#tables.get(table.id)
+    const candidates = known?.since === since ? known : this.#start(table, since)
+    candidates.work = candidates.work.then(() => this.#check(table, candidates))
+    try {
+      return await candidates.work
+    } catch (error) {
+      this.#tables.delete(table.id)
+      throw error
+    }
+  }
+
+  #start(table: TableSchema, since: Epoch): Candidates {
+    const candidates: Candidates = { since, keys: new Set(), bytes: 0, work: Promise.resolve(Infinity) }
+    this.#tables.set(table.id, candidates)
+    candidates.work = this.#scan(table, candidates).then(() => Infinity)
+    return candidates
+  }
+
+  async #scan(table: TableSchema, candidates: Candidates): Promise<void> {
     const { store, metadata, clock, sizes } = this.#deps
-    const { schema, ringEpoch, schemaEpoch } = metadata.current()
-    const { start, end } = range
-    // Streaming also stores proposals, and comes with a change of the ring or of the replication.
-    const name = `${ringEpoch} ${schemaEpoch} ${int64Text(start.high, start.low)} ${int64Text(end.high, end.low)}`
-    const finished = this.#finished.get(table.id) ?? new Set<string>()
-    if (finished.has(name)) return Infinity
-    if (finished.size >= MAX_RANGES) finished.clear()
-    this.#finished.set(table.id, finished)
-    const limit = sizes.paxosPageRows
-    let oldest = Infinity
+    const { schema } = metadata.current()
+    const [target, limit] = [{ kind: "range", range: FULL_RANGE } as const, sizes.paxosPageRows]
     for (let after: ReadCommand["after"] = null; ;) {
       const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
-      const page: OldestAccepted = new OldestAccepted(schema, table, nowSeconds)
-      const target = { kind: "range", range } as const
+      const page: AcceptedKeys = new AcceptedKeys(schema, table, nowSeconds, candidates)
       const command = { table: paxosTable(schema), nowSeconds, target, limit, after }
       await store.read({ ...command, slices: null, reversed: false, perPartitionLimit: NO_LIMIT }, page)
-      oldest = Math.min(oldest, page.oldestSeconds)
-      if (page.live < limit) break
+      if (page.live < limit) return
       after = page.last
       await clock.sleep(0)
     }
-    if (oldest === Infinity) finished.add(name)
+  }
+
+  /** Reads the candidates' states, and keeps only those that are still unfinished. */
+  async #check(table: TableSchema, candidates: Candidates): Promise<number> {
+    const { self, store, metadata, clock, sizes } = this.#deps
+    const { keys } = candidates
+    Object.assign(candidates, { keys: new Set(), bytes: 0 })
+    let [oldest, count] = [Infinity, 0]
+    for (const text of keys) {
+      const [snapshot, key] = [metadata.current(), Buffer.from(text, "latin1")]
+      const { high, low } = tokenOf(key)
+      if (!snapshot.placement(table.keyspace, high, low).write.includes(self)) continue
+      const [paxos, nowSeconds] = [paxosTable(snapshot.schema), Math.floor(clock.nowMicros() / 1e6)]
+      const { accepted } = await loadState(store, paxos, table, key, nowSeconds, snapshot.truncationEpoch(table.id))
+      if (accepted !== null && accepted.update.length > 0) {
+        oldest = Math.min(oldest, proposedAtSeconds(accepted))
+        add(candidates, key)
+      }
+      if (++count % sizes.paxosPageRows === 0) await clock.sleep(0)
+    }
     return oldest
   }
 }
 
-class OldestAccepted extends PaxosPage {
-  oldestSeconds = Infinity
-  readonly #table: TableSchema
+function mayOutliveGrace(table: TableSchema | null): boolean {
+  return table !== null && stateTtlSeconds(table) > table.options.gcGraceSeconds
+}
 
-  constructor(schema: Schema, table: TableSchema, nowSeconds: number) {
+function add(candidates: Candidates, key: Buffer): void {
+  const { size } = candidates.keys
+  if (candidates.keys.add(key.toString("latin1")).size > size) candidates.bytes += key.length + KEY_OVERHEAD_BYTES
+}
+
+class AcceptedKeys extends PaxosPage {
+  readonly #table: TableId
+  readonly #candidates: Candidates
+
+  constructor(schema: Schema, table: TableSchema, nowSeconds: number, candidates: Candidates) {
     super(schema, table.keyspace, nowSeconds)
-    this.#table = table
+    this.#table = table.id
+    this.#candidates = candidates
   }
 
-  protected mutationOf({ accepted }: AcceptorState, { id }: TableSchema): null {
-    if (id === this.#table.id && accepted !== null && accepted.update.length > 0)
-      this.oldestSeconds = Math.min(this.oldestSeconds, proposedAtSeconds(accepted))
+  protected mutationOf({ accepted }: AcceptorState, { id }: TableSchema, key: Buffer): null {
+    if (id === this.#table && accepted !== null) add(this.#candidates, key)
     return null
   }
 }

@@ -8,6 +8,8 @@ import type { Hold, HoldReason, PurgePolicy } from "./purge-policy.ts"
 
 const CHECK_EVERY_MS = 60_000
 const WARN_EVERY_MS = 3_600_000
+/** Waiting for a scheduled repair is normal, so it is logged only after this long. */
+const REPAIR_WAIT_MS = 86_400_000
 
 const EXPLANATIONS: Readonly<Record<HoldReason, string>> = {
   down: "is down. Start it, replace it, or run nodetool removenode",
@@ -15,7 +17,8 @@ const EXPLANATIONS: Readonly<Record<HoldReason, string>> = {
   moving: "is gaining or losing a range. Let the movement finish, or run nodetool abortmovement",
   outdated: "runs an older release. Upgrade it",
   failing: "made the last repair fail. See its log, then run nodetool repair",
-  clock: "has a clock that jumped ahead or differs from its peers'. Correct it, or run nodetool confirmclock",
+  skew: "has a clock that is minutes behind this node's. Correct the one that is wrong",
+  clock: "has a clock that jumped ahead. Correct it, or run nodetool confirmclock",
   unscheduled: "has no automatic repair for them. Run nodetool repair",
   repair: "is waiting for the next scheduled repair",
 }
@@ -43,7 +46,7 @@ export interface HeldTombstonesOptions {
 export class HeldTombstones {
   readonly #options: HeldTombstonesOptions
   #checkedAtMs: number
-  #warnedAtMs = new Map<string, number>()
+  #warnAtMs = new Map<string, number>()
 
   constructor(options: HeldTombstonesOptions) {
     this.#options = options
@@ -75,17 +78,17 @@ export class HeldTombstones {
     return ` (tombstones of ${table.keyspace}.${table.name} cannot be purged, because ${explanation})`
   }
 
-  /** Logs each cause that needs an operator, once an hour. Must be called periodically. */
+  /** Logs each cause once an hour. Must be called periodically. */
   tick(): void {
     const nowMs = this.#options.clock.monotonicMs()
     if (nowMs - this.#checkedAtMs < CHECK_EVERY_MS) return
     this.#checkedAtMs = nowMs
-    const earlier = this.#warnedAtMs
-    this.#warnedAtMs = new Map()
+    const earlier = this.#warnAtMs
+    this.#warnAtMs = new Map()
     for (const { reason, bytes, explanation } of this.report()) {
-      const warnedAtMs = earlier.get(explanation) ?? -Infinity
-      const isDue = reason !== "repair" && nowMs - warnedAtMs >= WARN_EVERY_MS
-      this.#warnedAtMs.set(explanation, isDue ? nowMs : warnedAtMs)
+      const dueMs = earlier.get(explanation) ?? nowMs + (reason === "repair" ? REPAIR_WAIT_MS : 0)
+      const isDue = nowMs >= dueMs
+      this.#warnAtMs.set(explanation, isDue ? nowMs + WARN_EVERY_MS : dueMs)
       if (isDue) this.#options.warn(`About ${bytes} bytes of tombstones cannot be purged, because ${explanation}`)
     }
   }

@@ -10,6 +10,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
+import { CLOCK_ERROR_SECONDS } from "../repair/digest-exchange.ts"
 import type { RepairProofs } from "../repair/repair-proofs.ts"
 import { isScheduled } from "../repair/repair-schedule.ts"
 import type { ViewProofs } from "./view-proofs.ts"
@@ -19,11 +20,21 @@ import type { ViewProofs } from "./view-proofs.ts"
  *
  * - "down", "full", "moving", "outdated" and "failing" describe another node, which is down, cannot store writes, is
  *   gaining or losing a range, runs an older release, or made the last repair fail.
- * - "clock": this node's clock is not trusted.
+ * - "skew": another node's clock is minutes behind this node's.
+ * - "clock": this node's clock has jumped ahead.
  * - "unscheduled": automatic repair is off.
  * - "repair": the next scheduled repair releases them.
  */
-export type HoldReason = "down" | "full" | "moving" | "outdated" | "failing" | "clock" | "unscheduled" | "repair"
+export type HoldReason =
+  | "down"
+  | "full"
+  | "moving"
+  | "outdated"
+  | "failing"
+  | "skew"
+  | "clock"
+  | "unscheduled"
+  | "repair"
 
 export interface Hold {
   /** The node that holds purging back. It is this node for the reasons that name no other. */
@@ -40,8 +51,12 @@ export interface PurgePolicyOptions {
   readonly hasAutoRepair: boolean
   isAlive(node: NodeId): boolean
   canStore(node: NodeId): boolean
-  /** How far this node's clock may be ahead of the true time. */
-  lagSeconds(): number
+  /** How far this node's clock has jumped ahead (clock-jumps.ts). */
+  jumpSeconds(): number
+  /** How far it is ahead of the slowest peer's, or Infinity while no clock has been compared. */
+  leadSeconds(): number
+  /** The node's clock minus this node's, or null if it has not been measured. */
+  skewMs(node: NodeId): number | null
 }
 
 export class PurgePolicy {
@@ -51,11 +66,19 @@ export class PurgePolicy {
     this.#options = options
   }
 
+  /** The time of the slowest clock in the cluster, without any jump that is not confirmed. */
+  trustedSeconds(): number {
+    const { clock, jumpSeconds, leadSeconds } = this.#options
+    const lead = leadSeconds()
+    return Math.floor(clock.nowMicros() / 1e6) - Math.max(jumpSeconds(), lead === Infinity ? 0 : lead)
+  }
+
   /** Implements `StoreEvents.purgeableBefore`. */
   purgeableBefore(id: TableId): number {
-    const { metadata, clock, lagSeconds } = this.#options
+    const { metadata, leadSeconds } = this.#options
+    if (leadSeconds() === Infinity) return 0
     const table = metadata.current().schema.tableById(id)
-    const trustedSeconds = Math.floor(clock.nowMicros() / 1e6) - lagSeconds()
+    const trustedSeconds = this.trustedSeconds()
     // The hidden table of an index is local, and has no grace.
     if (table === null) return Math.max(0, trustedSeconds)
     const proven = needsProof(table) ? this.#provenBefore(table) : Infinity
@@ -69,14 +92,24 @@ export class PurgePolicy {
 
   /** What keeps the table's data that has been dead for longer than the grace. Empty if nothing does. */
   holdsOf(table: TableSchema): Hold[] {
-    const { self, clock, lagSeconds, hasAutoRepair } = this.#options
-    const holds: Hold[] = lagSeconds() > 0 ? [{ node: self, reason: "clock" }] : []
+    const { self, clock, hasAutoRepair } = this.#options
+    const holds = this.#clocksThatHold()
     const dueSeconds = clock.nowMicros() / 1e6 - Math.max(table.options.gcGraceSeconds, MIN_DELAY_SECONDS)
     if (!needsProof(table) || this.#provenBefore(table) >= dueSeconds) return holds
     const base = this.#options.metadata.current().schema.tableById(table.view?.baseTable ?? table.id) ?? table
     const byNodes = this.#nodesThatHold(table, base)
     if (byNodes.length > 0) return [...holds, ...byNodes]
     return [...holds, { node: self, reason: hasAutoRepair && isScheduled(base) ? "repair" : "unscheduled" }]
+  }
+
+  #clocksThatHold(): Hold[] {
+    const { self, metadata, jumpSeconds, leadSeconds, skewMs } = this.#options
+    if (jumpSeconds() > 0) return [{ node: self, reason: "clock" }]
+    if (leadSeconds() === 0) return []
+    const slow = [...metadata.current().nodes.keys()].filter(
+      (node) => (skewMs(node) ?? 0) < -1000 * CLOCK_ERROR_SECONDS,
+    )
+    return slow.map((node) => ({ node, reason: "skew" }))
   }
 
   #nodesThatHold(table: TableSchema, base: TableSchema): Hold[] {

@@ -15,7 +15,7 @@ import { disjointRangeTombstones, strongerDeletion } from "../../data/range-tomb
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
-import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
+import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { readSettled } from "./disputed-entries.ts"
 import type { Exchanges } from "./exchanges.ts"
@@ -110,7 +110,7 @@ export class ReadReconciler {
     consistency: Consistency,
     trace: Trace | null,
   ): Promise<MergeResult> {
-    const origin = { beganMicros: this.#deps.clock.nowMicros(), isCopy: true }
+    const origin = { beganMicros: this.#deps.clock.nowMicros(), kind: ORIGIN.copy }
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
       const merged = mergeResponses(

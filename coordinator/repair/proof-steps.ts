@@ -32,8 +32,8 @@ export interface ProofStepDeps {
   readonly store: LocalStore
   /** Resolves when all writes started so far have been applied or rejected. */
   writesSettled(): Promise<void>
-  /** When this node's oldest unfinished conditional update in the range was first proposed, or Infinity. */
-  oldestUnfinishedSeconds(table: TableSchema, range: TokenRange): Promise<number>
+  /** When this node's oldest unfinished conditional update of the table was first proposed, or Infinity. */
+  oldestUnfinishedSeconds(table: TableSchema): Promise<number>
 }
 
 /** Carries out a step. Resolves with null if the proof is void on this replica. */
@@ -46,7 +46,7 @@ export async function takeStep(
   const boundSeconds = proofs.boundOf(table.id, range)
   if (step === PROOF_STEP.open) {
     if (!proofs.open(table, id, since)) return null
-    return { boundSeconds, limitSeconds: await oldestUnfinishedSeconds(table, range) }
+    return { boundSeconds, limitSeconds: await oldestUnfinishedSeconds(table) }
   }
   if (step === PROOF_STEP.confirm)
     return proofs.confirm(table.id, id, range, limitSeconds) ? { boundSeconds, limitSeconds } : null

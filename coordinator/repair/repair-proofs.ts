@@ -10,8 +10,8 @@
 // opened. A write that brings an older one lowers the table's bounds, including those of open repairs. Read repairs do
 // not, because their source keeps the tombstone until it has a proof of its own.
 //
-// Proofs are kept in memory, and are void once the replicas, their processes or the grace change. A restart or a
-// restored disk therefore cannot leave a proof that is no longer true.
+// Proofs are void once the replicas or the grace change, or a peer's disk is rolled back. They are kept in memory, so
+// that neither a crash nor a rollback of this node's own disk can leave a proof that is no longer true.
 import { minOf } from "../../data/arrays.ts"
 import { visitEarliestDeaths } from "../../data/mutation-deaths.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
@@ -30,18 +30,21 @@ export interface RepairProofsOptions {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
   readonly clock: Clock
-  /** Identifies the node's current process, or is null if that is unknown. */
-  runOf(node: NodeId): number | null
+  /** A counter that changes whenever a peer is admitted with an old copy of its disk. */
+  rollbacks(): number
 }
 
 interface TableProofs {
-  /** The replicas, processes and grace for which the proofs hold. */
+  /** The replicas, disks and grace for which the proofs hold. */
   readonly conditions: string
   readonly bounds: RepairedRanges
   /** The bounds of open repairs, by the repair's id. */
   readonly open: Map<number, number>
   /** No bound is later than this, so that most writes need one comparison. */
   latestSeconds: number
+  /** The earliest bound of this node's ranges, or null if it must be computed again. */
+  earliestSeconds: number | null
+  readonly ringRanges: number
 }
 
 export class RepairProofs {
@@ -78,7 +81,8 @@ export class RepairProofs {
     const bound = proofs?.open.get(id)
     if (proofs === null || bound === undefined) return false
     proofs.open.delete(id)
-    proofs.bounds.add(range, Math.min(bound, limitSeconds))
+    proofs.bounds.add(range, Math.min(bound, limitSeconds), proofs.ringRanges)
+    proofs.earliestSeconds = null
     this.#provenAtMs.set(table, this.#options.clock.monotonicMs())
     return true
   }
@@ -92,6 +96,7 @@ export class RepairProofs {
     const proofs = this.#tables.get(table)
     if (proofs === undefined || second >= proofs.latestSeconds) return
     proofs.latestSeconds = second
+    proofs.earliestSeconds = null
     proofs.bounds.lowerTo(second)
     for (const [id, bound] of proofs.open) proofs.open.set(id, Math.min(bound, second))
   }
@@ -109,8 +114,9 @@ export class RepairProofs {
     const { self, metadata } = this.#options
     const { moving, shared } = ownReplicaSet(metadata.current(), keyspace, self)
     if (moving.length > 0) return 0
-    const bounds = shared.length === 0 ? undefined : this.#current(id)?.bounds
-    return minOf(shared.map((range) => bounds?.oldest(range) ?? 0))
+    if (shared.length === 0) return Infinity
+    const proofs = this.#current(id)
+    return proofs === null ? 0 : (proofs.earliestSeconds ??= minOf(shared.map((range) => proofs.bounds.oldest(range))))
   }
 
   /** When the table's last proof was confirmed, by the monotonic clock. */
@@ -139,7 +145,8 @@ export class RepairProofs {
   }
 
   #create(table: TableSchema): TableProofs {
-    const { schema } = this.#options.metadata.current()
+    const snapshot = this.#options.metadata.current()
+    const { schema } = snapshot
     for (const byTable of [this.#tables, this.#failures, this.#provenAtMs])
       for (const id of byTable.keys()) if (schema.tableById(id) === null) byTable.delete(id)
     const proofs = {
@@ -147,15 +154,17 @@ export class RepairProofs {
       bounds: new RepairedRanges(),
       open: new Map<number, number>(),
       latestSeconds: 0,
+      earliestSeconds: null,
+      ringRanges: ownReplicaSet(snapshot, table.keyspace, this.#options.self).ringRanges,
     }
     this.#tables.set(table.id, proofs)
     return proofs
   }
 
   #conditionsOf({ id, keyspace }: TableSchema): string {
-    const { self, metadata, runOf } = this.#options
+    const { self, metadata, rollbacks } = this.#options
     const snapshot = metadata.current()
-    const { since, peers } = ownReplicaSet(snapshot, keyspace, self)
-    return `${since} ${snapshot.schema.tableById(id)?.options.gcGraceSeconds} ${peers.map(runOf).join()}`
+    const { since } = ownReplicaSet(snapshot, keyspace, self)
+    return `${since} ${snapshot.schema.tableById(id)?.options.gcGraceSeconds} ${rollbacks()}`
   }
 }

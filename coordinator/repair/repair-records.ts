@@ -15,6 +15,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { CLOCK_ERROR_SECONDS } from "./digest-exchange.ts"
 import { type RepairedPart, RepairedRanges } from "./repaired-ranges.ts"
@@ -89,7 +90,9 @@ export class RepairRecords {
     let ranges = this.#tables.get(table)
     if (ranges === undefined) this.#tables.set(table, (ranges = new RepairedRanges()))
     ranges.forgetAfter(this.#latestSeconds())
-    ranges.add(range, at)
+    const { self, metadata } = this.#options
+    const keyspace = metadata.current().schema.tableById(table)?.keyspace ?? ""
+    ranges.add(range, at, ownReplicaSet(metadata.current(), keyspace, self).ringRanges)
     this.#saveSoon()
   }
 

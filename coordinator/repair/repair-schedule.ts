@@ -10,7 +10,9 @@
 // 2. The other replicas take over half an interval later, since the first may be up and yet unable to repair.
 // 3. A range is due immediately after a member has left or a replica has returned from a long absence
 //    (replica-changes.ts).
-// 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
+// 4. A range is also due if this node holds tombstones for lack of a proof, once it has run for an hour with the same
+//    owners. Otherwise a node that is restarted often might never have proofs for all its ranges at once.
+// 5. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
 // Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped. A table's `auto_repair` option can
@@ -23,6 +25,9 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
+import type { RepairProofs } from "./repair-proofs.ts"
 import { RepairError, type RepairSession, notAlive } from "./range-repair.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import { RepairedRanges } from "./repaired-ranges.ts"
@@ -37,6 +42,9 @@ const TAKEOVER = "takeover"
 export interface RepairScheduleOptions extends ReplicaChangesOptions {
   readonly repairs: Repairs
   readonly records: RepairRecords
+  readonly proofs: RepairProofs
+  /** Whether this node keeps tombstones of the table or view beyond gc_grace_seconds. */
+  hasHeldTombstones(table: TableId): boolean
   readonly log: (line: string) => void
   /** Overrides the repair interval in tests, and removes the delay before the first repair. */
   readonly everySeconds?: number | undefined
@@ -59,13 +67,16 @@ export class RepairSchedule {
   readonly #unrecorded = new Map<TableId, Map<string, RepairedRanges>>()
   /** The messages logged for each table since its last complete repair, so that they are not repeated. */
   readonly #logged = new Map<number, Set<string>>()
-  #ringEpoch = 0
+  #ringEpoch: number
+  #ringSinceMs: number
   #timer: Timer | null = null
   #isStopped = false
 
   constructor(options: RepairScheduleOptions) {
     this.#options = options
     this.#startedMs = options.clock.monotonicMs()
+    this.#ringEpoch = options.metadata.current().ringEpoch
+    this.#ringSinceMs = this.#startedMs
     this.#changes = new ReplicaChanges(options)
   }
 
@@ -97,6 +108,7 @@ export class RepairSchedule {
     this.#changes.update()
     for (const id of this.#unrecorded.keys())
       if (snapshot.schema.tableById(id) === null || snapshot.ringEpoch !== this.#ringEpoch) this.#unrecorded.delete(id)
+    if (snapshot.ringEpoch !== this.#ringEpoch) this.#ringSinceMs = this.#options.clock.monotonicMs()
     this.#ringEpoch = snapshot.ringEpoch
     const tables = scheduledTables(snapshot)
     const isFirstLiveReplica = ({ replicas }: RepairSession): boolean =>
@@ -165,6 +177,7 @@ export class RepairSchedule {
     const { table, range } = session
     const at = records.repairedAt(table.id, range)
     if (this.#hasReturned(session) || (isFirst && at < this.#secondsOf(this.#changes.lossAtMs))) return true
+    if (this.#needsProof(session)) return true
     const interval = this.#intervalSeconds(table)
     const delay = isFirst ? 0 : interval / 2
     if (at === 0) {
@@ -176,6 +189,16 @@ export class RepairSchedule {
       this.#logOnce(table, "has not completed within half of gc_grace_seconds, and tombstones are kept until it does")
     }
     return age >= interval + delay
+  }
+
+  #needsProof({ table, range }: RepairSession): boolean {
+    const { clock, metadata, proofs, hasHeldTombstones } = this.#options
+    return (
+      clock.monotonicMs() - this.#ringSinceMs >= FIRST_AFTER_SECONDS * 1000 &&
+      proofs.boundOf(table.id, range) === 0 &&
+      metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null &&
+      [table, ...table.views].some(({ id }) => hasHeldTombstones(id))
+    )
   }
 
   /**
@@ -203,7 +226,8 @@ export class RepairSchedule {
   #noteUnrecorded({ table, range }: RepairSession, name: string, begunMs: number): void {
     const byName = this.#unrecorded.get(table.id) ?? new Map<string, RepairedRanges>()
     const ranges = byName.get(name) ?? new RepairedRanges()
-    ranges.add(range, Math.ceil(begunMs - this.#startedMs))
+    const { ringRanges } = ownReplicaSet(this.#options.metadata.current(), table.keyspace, this.#options.self)
+    ranges.add(range, Math.ceil(begunMs - this.#startedMs), ringRanges)
     this.#unrecorded.set(table.id, byName.set(name, ranges))
   }
 

@@ -1,13 +1,13 @@
 // The last repair time of each part of the token ring, for one table. The parts are disjoint ranges in token order, and
 // adjacent parts with the same time are merged.
 //
-// INVARIANT: there are at most MAX_PARTS parts. Beyond that, the two adjacent parts that are closest in time are merged
+// INVARIANT: there are at most SPARE_PARTS parts more than two for each range of the ring. Beyond that, the two adjacent parts that are closest in time are merged
 // and take the earlier time, so a range never looks more recently repaired than it is.
 import { int64Text, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 
-const MAX_PARTS = 256
+const SPARE_PARTS = 256
 
 /** The range (start, end], with tokens in decimal. Serialized as JSON; property names are part of the format. */
 export interface RepairedPart {
@@ -35,10 +35,10 @@ export class RepairedRanges {
   }
 
   /**
-   * Records a repair of the range. Parts that already have a later time keep it. REQUIRES: the range does not wrap
-   * around.
+   * Records a repair of the range. Parts that already have a later time keep it. `ringRanges` is the number of ranges in
+   * the ring, each of which is repaired at a time of its own. REQUIRES: the range does not wrap around.
    */
-  add(range: TokenRange, at: number): void {
+  add(range: TokenRange, at: number, ringRanges = 0): void {
     const { start, end } = partOf(range, at)
     const parts: Part[] = []
     /** The start of the portion of the range that has not been added to `parts` yet. */
@@ -57,7 +57,7 @@ export class RepairedRanges {
       append(parts, part.start > end ? part.start : end, part.end, part.at)
     }
     append(parts, from, end, at)
-    while (parts.length > MAX_PARTS && joinClosest(parts));
+    while (parts.length > SPARE_PARTS + 2 * ringRanges && joinClosest(parts));
     this.#parts = parts
   }
 
@@ -80,14 +80,24 @@ export class RepairedRanges {
     const { start, end } = partOf(range, 0)
     let reached = start
     let oldest = Infinity
-    for (const part of this.#parts) {
-      if (part.end <= reached) continue
+    for (let index = this.#firstEndingAfter(start); index < this.#parts.length; index++) {
+      const part = this.#parts[index] as Part
       if (part.start > reached) return 0
       oldest = Math.min(oldest, part.at)
       reached = part.end
       if (reached >= end) return oldest
     }
     return 0
+  }
+
+  #firstEndingAfter(token: bigint): number {
+    let [from, to] = [0, this.#parts.length]
+    while (from < to) {
+      const middle = (from + to) >>> 1
+      if ((this.#parts[middle] as Part).end <= token) from = middle + 1
+      else to = middle
+    }
+    return from
   }
 }
 

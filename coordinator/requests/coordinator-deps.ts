@@ -12,6 +12,7 @@ import type { MaybePromise } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { TruncationBarrier } from "../cluster/truncation-barrier.ts"
+import type { OriginKind } from "./coordinator.ts"
 import type { MessageRouter } from "./messages.ts"
 import type { WaitingRequests } from "./waiting-requests.ts"
 
@@ -78,9 +79,11 @@ export interface ViewWaits {
 /** The checks that keep purged data from returning (docs/internals/purging.md). */
 export interface PurgeChecks {
   /** See DelayedWrites.check. */
-  admit(mutation: Buffer, sender: NodeId, beganMicros: number, isCopy: boolean): void
+  admit(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind): void
   /** See RepairProofs.arriving. */
   arriving(mutation: Buffer): void
+  /** See PurgePolicy.trustedSeconds. */
+  trustedSeconds(): number
   /** See HeldTombstones.adviceFor. */
   adviceFor(table: TableId): string
 }

@@ -31,9 +31,18 @@ export interface Completion {
 export interface WriteOrigin {
   /** By this node's wall clock. */
   readonly beganMicros: number
-  /** Whether it copies older data that was read at that time. */
-  readonly isCopy: boolean
+  readonly kind: OriginKind
 }
+
+/**
+ * What happened at that time. The values are sent between nodes.
+ *
+ * - request: a request began that is still running.
+ * - stored: the write was stored for later, as a hint or in the batch log.
+ * - copy: older data was read, which the write copies.
+ */
+export const ORIGIN = { request: 0, copy: 1, stored: 2 } as const
+export type OriginKind = (typeof ORIGIN)[keyof typeof ORIGIN]
 
 export interface Coordinator {
   /**

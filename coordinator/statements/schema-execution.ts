@@ -34,7 +34,10 @@ export interface SchemaExecutionDeps {
   readonly access: Access | null
   /** Absent if no guardrails are configured. */
   readonly guardrails?: GuardrailSettings
-  readonly coordinator: Pick<NodeCoordinator, "quorumUnavailable" | "isAppliedByQuorums" | "timeouts">
+  readonly coordinator: Pick<
+    NodeCoordinator,
+    "quorumUnavailable" | "isAppliedByQuorums" | "purgeClockSeconds" | "timeouts"
+  >
 }
 
 /** How long a DDL response waits for live nodes to apply the change. */
@@ -170,7 +173,7 @@ function transformSchema(
 
 /** Builds the metadata log entry that replaces the schema of `snapshot` with that of `outcome`. */
 function schemaChange(
-  { metadata, clock }: SchemaExecutionDeps,
+  { metadata, coordinator }: SchemaExecutionDeps,
   snapshot: Snapshot,
   outcome: SchemaOutcome,
   owner: string | null,
@@ -179,7 +182,7 @@ function schemaChange(
   const before = snapshot.schemaDescriptor
   const upgraded = isUpgraded ? withUpgradedTables(before, outcome.next) : outcome.next
   const hasMarks = metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
-  const schema = hasMarks ? withPurgeMarks(before, upgraded, Math.floor(clock.nowMicros() / 1e6)) : upgraded
+  const schema = hasMarks ? withPurgeMarks(before, upgraded, coordinator.purgeClockSeconds()) : upgraded
   return {
     kind: "schema",
     expected: snapshot.schemaEpoch,

@@ -11,6 +11,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { ORIGIN, type OriginKind } from "../requests/coordinator.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 
 const TOO_LATE = new Refusal(FAILURE.tooLate)
@@ -49,10 +50,13 @@ export class DelayedWrites {
   }
 
   /** Throws Refusal if the write is too late for any of its tables. `beganMicros` is by the clock of `sender`. */
-  check(mutation: Buffer, sender: NodeId, beganMicros: number, isCopy: boolean): void {
+  check(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind): void {
     const { clock, metadata, skewMs } = this.#options
     const nowMicros = clock.nowMicros()
-    const ageMs = (nowMicros - beganMicros) / 1000 + (skewMs(sender) ?? 0)
+    const aheadMs = skewMs(sender) ?? 0
+    // A clock that is behind may have stood still since it dated a stored write, so it does not make that write younger.
+    const ageMs = (nowMicros - beganMicros) / 1000 + (kind === ORIGIN.stored ? Math.max(0, aheadMs) : aheadMs)
+    const isCopy = kind === ORIGIN.copy
     // The shortest grace that refuses anything is one second.
     if (ageMs < 1000 && !isCopy) return
     const { schema } = metadata.current()

@@ -38,7 +38,7 @@ export class SingleReplicaWrites {
     let applied: MaybePromise<boolean>
     try {
       const { origin } = completion
-      if (origin !== undefined) this.#deps.purging?.admit(mutation, this.#view.self, origin.beganMicros, origin.isCopy)
+      if (origin !== undefined) this.#deps.purging?.admit(mutation, this.#view.self, origin.beganMicros, origin.kind)
       applied = this.#local.applyAt(
         consistency,
         mutation,

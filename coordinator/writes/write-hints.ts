@@ -4,12 +4,13 @@
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
+import { ORIGIN } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { WriteRecord } from "./write-record.ts"
 
 /** Returns true if a hint was stored. */
 export function storeHint(deps: CoordinatorDeps, cluster: ClusterView, record: WriteRecord, node: NodeId): boolean {
-  if (record.isDelivery || record.isCopy) return false
+  if (record.isDelivery || record.originKind === ORIGIN.copy) return false
   const { schema } = cluster.snapshot()
   const mutation = record.mutation()
   for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false

@@ -6,7 +6,7 @@
 //   4       u32  created   the epoch at which the mutation was created
 //   8       mutation       mutation.ts
 //   then    i64  began     when the write began, in microseconds by the sender's clock (delayed-writes.ts)
-//           u8   isCopy    1 if it copies data that was read at that time
+//           u8   kind      see ORIGIN in requests/coordinator.ts
 //
 // Releases below FEATURE_LEVEL.purgeProof neither send nor read the fields after the mutation.
 //
@@ -22,6 +22,7 @@ import type { ApplySource } from "../../data/local-store.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import type { Buffer } from "../../runtime/pure.ts"
+import type { OriginKind } from "../requests/coordinator.ts"
 import type { PurgeChecks } from "../requests/coordinator-deps.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import type { WriteRecord } from "./write-record.ts"
@@ -52,7 +53,7 @@ export function encodeWrite(
   out.uint32(record.createdEpoch)
   out.copy(record.bytes, 0, record.size)
   out.timestamp(highOf(record.beganMicros), lowOf(record.beganMicros))
-  out.uint8(record.isCopy ? 1 : 0)
+  out.uint8(record.originKind)
 }
 
 /** Throws Refusal if the message's write began too long ago. */
@@ -60,7 +61,7 @@ export function checkOrigin({ from, bytes, at }: Message, mutation: Buffer, purg
   const origin = at + WRITE_HEAD_SIZE + readUint32(mutation, 0)
   if (origin + ORIGIN_SIZE > bytes.length) return
   const beganMicros = readInt32(bytes, origin) * 2 ** 32 + readUint32(bytes, origin + 4)
-  purging.admit(mutation, from, beganMicros, bytes[origin + 8] === 1)
+  purging.admit(mutation, from, beganMicros, bytes[origin + 8] as OriginKind)
 }
 
 export function createdEpochOf({ bytes, at }: Message): Epoch {

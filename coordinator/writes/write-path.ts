@@ -332,7 +332,7 @@ export class WritePath {
     let applied: MaybePromise<boolean>
     try {
       const mutation = record.mutation()
-      this.#deps.purging?.admit(mutation, this.#view.self, record.beganMicros, record.isCopy)
+      this.#deps.purging?.admit(mutation, this.#view.self, record.beganMicros, record.originKind)
       applied = this.#local.applyAt(viewLevel(record), mutation, record.createdEpoch, source, this.#timeoutMs(record))
     } catch (error) {
       this.#failHere(id, error)

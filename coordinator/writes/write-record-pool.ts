@@ -2,7 +2,7 @@
 import type { Consistency, WriteType } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import { type Completion, ORIGIN } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { VERB } from "../requests/messages.ts"
 import type { UnansweredWrites } from "./unanswered-writes.ts"
@@ -46,7 +46,7 @@ export class WriteRecordPool {
     record.completion = completion
     record.isImport = completion.isImport === true
     record.beganMicros = completion.origin?.beganMicros ?? this.#deps.clock.nowMicros()
-    record.isCopy = completion.origin?.isCopy === true
+    record.originKind = completion.origin?.kind ?? ORIGIN.request
     record.trace = this.#deps.router.tracing.trace
     record.keep(mutation)
     return record

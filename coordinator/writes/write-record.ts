@@ -8,7 +8,7 @@ import { CONSISTENCY, type Consistency, type WriteType } from "../../cql/errors.
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { Completion } from "../requests/coordinator.ts"
+import { type Completion, ORIGIN, type OriginKind } from "../requests/coordinator.ts"
 import { mutationSizeAt } from "../requests/mutation-tables.ts"
 import type { InFlight } from "../requests/request-table.ts"
 import type { Trace } from "../requests/trace.ts"
@@ -63,7 +63,7 @@ export class WriteRecord implements InFlight {
   createdEpoch: Epoch = 0
   /** The write's WriteOrigin. It also determines the age of its hints. */
   beganMicros = 0
-  isCopy = false
+  originKind: OriginKind = ORIGIN.request
   /**
    * Whether the mutation is independent of any read, so that a retry may advance `createdEpoch` to the current epoch.
    */

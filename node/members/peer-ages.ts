@@ -18,6 +18,8 @@ interface PeerRecord extends DiskMoment {
 }
 
 export class PeerAges {
+  /** How often an operator has let a peer continue from an older disk since this process started. */
+  rollbacks = 0
   readonly #file: AgeFile
   readonly #saved: Map<number, PeerRecord>
   readonly #heard = new Map<number, PeerRecord>()
@@ -55,6 +57,7 @@ export class PeerAges {
 
   /** Called when an operator lets the peer continue from an older disk. */
   forget(node: number): void {
+    this.rollbacks++
     if ([this.#heard.delete(node), this.#saved.delete(node)].includes(true)) this.#isChanged = true
   }
 

@@ -33,7 +33,7 @@ export function wirePurging(
 ): PurgingParts {
   const { self, router, metadata, heartbeats, storeHealth } = cluster
   const common = { self, router, metadata, clock, skewMs: (node: number) => cluster.clockSkew.skewMs(node) }
-  const proofs = new RepairProofs({ ...common, runOf: (node) => cluster.peerAges.heardOf(node)?.run ?? null })
+  const proofs = new RepairProofs({ ...common, rollbacks: () => cluster.peerAges.rollbacks })
   const viewProofs = new ViewProofs({ ...common, proofs, views })
   const delayedWrites = new DelayedWrites(common)
   const clockJumps = new ClockJumps(clock, stateFile(disk, config.dataDirectory, "clock"))
@@ -44,7 +44,8 @@ export function wirePurging(
     hasAutoRepair: config.autoRepair !== false,
     isAlive: (node) => heartbeats.isAlive(node),
     canStore: (node) => (node === self ? storeHealth.canStore : heartbeats.canStore(node)),
-    lagSeconds: () => Math.max(cluster.purgeLagSeconds(), clockJumps.lagSeconds),
+    jumpSeconds: () => clockJumps.lagSeconds,
+    leadSeconds: cluster.purgeLagSeconds,
   })
   const held = new HeldTombstones({
     ...common,
@@ -58,8 +59,9 @@ export function wirePurging(
     delayedWrites,
     clockJumps,
     held,
-    admit: (mutation, sender, beganMicros, isCopy) => delayedWrites.check(mutation, sender, beganMicros, isCopy),
+    admit: (mutation, sender, beganMicros, kind) => delayedWrites.check(mutation, sender, beganMicros, kind),
     arriving: (mutation) => proofs.arriving(mutation),
+    trustedSeconds: () => policy.trustedSeconds(),
     adviceFor: (table) => held.adviceFor(table),
     events: {
       purgeableBefore: (table) => policy.purgeableBefore(table),

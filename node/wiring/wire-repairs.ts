@@ -5,7 +5,7 @@ import { DigestExchange, type DigestExchangeOptions } from "../../coordinator/re
 import { RepairCommands } from "../../coordinator/repair/repair-commands.ts"
 import { RepairHistory } from "../../coordinator/repair/repair-history.ts"
 import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
-import { RepairSchedule } from "../../coordinator/repair/repair-schedule.ts"
+import { RepairSchedule, type RepairScheduleOptions } from "../../coordinator/repair/repair-schedule.ts"
 import { Repairs } from "../../coordinator/repair/repairs.ts"
 import type { TimedStore } from "../../coordinator/requests/timed-store.ts"
 import type { NodeConfig } from "../settings/config.ts"
@@ -24,6 +24,7 @@ export interface WireRepairsOptions extends Omit<
 > {
   readonly store: TimedStore
   readonly records: RepairRecords
+  readonly hasHeldTombstones: RepairScheduleOptions["hasHeldTombstones"]
   readonly coordinator: NodeCoordinator
   readonly compile: (text: string) => Prepared
   readonly log: (line: string) => void
@@ -37,7 +38,7 @@ export function wireRepairs(options: WireRepairsOptions): RepairingParts {
     ...options,
     writesOf: (table, range) => store.writesIn(table, range),
     writesSettled: () => store.writesSettled(),
-    oldestUnfinishedSeconds: (table, range) => coordinator.unfinishedUpdates.oldestSeconds(table, range),
+    oldestUnfinishedSeconds: (table) => coordinator.unfinishedUpdates.oldestSeconds(table),
   })
   const repairs = new Repairs({
     ...options,

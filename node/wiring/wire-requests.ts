@@ -75,6 +75,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     store: local,
     records: storage.repairRecords,
     proofs: storage.purging.proofs,
+    hasHeldTombstones: (table) => (operations?.heldBytes(table) ?? 0) > 0,
     router,
     metadata,
     liveness: heartbeats,
