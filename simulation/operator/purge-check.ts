@@ -15,9 +15,18 @@ import type { NodePorts, NodeStore } from "../../node/ports.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
-import type { Machine } from "./fleet.ts"
+import type { Fleet, Machine } from "./fleet.ts"
+import type { Model } from "./model.ts"
 import { numberOf, placementOf } from "./numbers.ts"
-import type { World } from "./world.ts"
+
+/** The parts of the run's World (world.ts) that the check uses. */
+interface World {
+  readonly fleet: Fleet
+  readonly model: Model
+  readonly nowMs: number
+  readonly lostHosts: ReadonlySet<string>
+  fail(message: string): void
+}
 
 /** A table's partitions on one node, by their key. */
 type Contents = ReadonlyMap<number, ResponsePartition>
