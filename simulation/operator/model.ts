@@ -140,6 +140,11 @@ export class Model {
    * therefore stay half applied. Each is identified by its first row.
    */
   readonly batchesWithLostLog = new Set<RowModel>()
+  /**
+   * The hosts that are about to leave without a successor, each with a test for whether it is still a row's replica. A
+   * row that is first written before such a host has left loses that copy too.
+   */
+  readonly doomedCopies = new Map<string, (row: RowModel) => boolean>()
   readonly #tables = new Map<string, Map<string, RowModel>>()
   #lastValue = 0
 
@@ -156,7 +161,10 @@ export class Model {
   }
 
   row(table: string, k: number, c = 0): RowModel {
-    const row = this.find(table, k, c) ?? new RowModel(table, k, c)
+    const known = this.find(table, k, c)
+    if (known !== null) return known
+    const row = new RowModel(table, k, c)
+    for (const [hostId, isReplica] of this.doomedCopies) if (isReplica(row)) row.lostCopies.add(hostId)
     this.#tables.set(table, (this.#tables.get(table) ?? new Map<string, RowModel>()).set(`${k}:${c}`, row))
     return row
   }
@@ -189,6 +197,7 @@ export class Model {
 
   /** Records that every range has all its replicas again, and that each of them has streamed its data. */
   redundancyRestored(): void {
+    this.doomedCopies.clear()
     for (const row of this.rows) row.lostCopies.clear()
   }
 

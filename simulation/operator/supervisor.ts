@@ -135,7 +135,13 @@ export class Supervisor {
   /** Records that the machine's replicas disappear without a successor, although its disk is intact. */
   loseCopy(machine: Machine): void {
     this.loseData(machine)
-    this.#world.lostHosts.delete(machine.hostId)
+    const { fleet, model, lostHosts } = this.#world
+    const { hostId } = machine
+    lostHosts.delete(hostId)
+    model.doomedCopies.set(hostId, ({ k }) => {
+      const { snapshot } = fleet
+      return placementOf(snapshot, k).write.some((node) => snapshot.nodes.get(node)?.hostId === hostId)
+    })
   }
 
   /** Call this when the cluster is settled. If every range has all its replicas, earlier disk losses stop counting. */
