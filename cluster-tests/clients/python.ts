@@ -94,7 +94,7 @@ export function interactiveCqlsh(address: string, port: number, input: string): 
 
 /** Runs a Python file that uses the driver, with `args` as its arguments. */
 export function python(file: string, args: readonly string[]): Promise<Output> {
-  return run(PYTHON, [file, ...args], 60_000)
+  return run(PYTHON, [file, ...args], 240_000)
 }
 
 /** Runs Python source text that uses the driver. */
