@@ -1,15 +1,17 @@
 // Converts the SSTables of a snapshot to equivalent mutations, for importing the snapshot.
+//
+// The SSTables are merged, so that no mutation holds data that the snapshot deletes. Its tombstones may be old enough
+// to be purged as soon as they are written, and would then not cover a row that came later from another file.
 import type { Disk } from "../runtime/disk.ts"
-import type { RangeTombstone } from "../data/row.ts"
+import { resolveTable } from "../data/resolve-schema.ts"
 import { type RowMutation, RowMutations } from "../data/row-parts.ts"
 import { rowRewriter } from "./snapshot-columns.ts"
 import type { TableSchema } from "../data/schema.ts"
 import { FULL_RANGE, MIN_TOKEN, rangeContains } from "../data/token.ts"
 import type { TokenRange } from "../data/topology.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
-import { EVERY_ROW } from "./merge/partition-merge.ts"
-import type { PartitionCursor } from "./merge/partition-source.ts"
-import { Fragments } from "./merge/row-merge.ts"
+import { EVERY_ROW, PartitionMerge, STEP } from "./merge/partition-merge.ts"
+import { PartitionWalk } from "./merge/partition-walk.ts"
 import { SSTableCursor } from "./sstable/sstable-source.ts"
 import { SSTable } from "./sstable/sstable.ts"
 import { sstablePath } from "./directory/data-directory.ts"
@@ -19,7 +21,8 @@ const CACHE_BYTES = 1 << 20
 
 /**
  * Yields the snapshot's data as mutations for `table`, which accepts mutations of up to `limitBytes`. Skips partitions
- * outside `ranges`. Throws CorruptFileError or DiskError.
+ * outside `ranges`. Yields null for each row that is entirely deleted, so that the caller can pause in a long run of
+ * them. Throws CorruptFileError or DiskError.
  */
 export function* mutationsOf(
   disk: Disk,
@@ -28,34 +31,37 @@ export function* mutationsOf(
   table: TableSchema,
   limitBytes: number,
   ranges: readonly TokenRange[] = [FULL_RANGE],
-): Generator<RowMutation> {
+): Generator<RowMutation | null> {
   const mutations = new RowMutations(table.id, limitBytes, rowRewriter(info.table, table.descriptor))
-  for (const { number } of info.sstables) {
-    const sstable = SSTable.open(disk, number, sstablePath(folder, number), new BlockCache(CACHE_BYTES), null)
-    try {
-      const cursor = new SSTableCursor(sstable, table)
-      for (let found = cursor.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false); found; found = cursor.next()) {
-        const isWanted = ranges.some((range) => rangeContains(range, cursor.tokenHigh, cursor.tokenLow))
-        if (isWanted) yield* partitionMutations(cursor, mutations)
-      }
-    } finally {
-      sstable.retire()
+  const stored = resolveTable(info.table)
+  const cache = new BlockCache(CACHE_BYTES)
+  const sstables: SSTable[] = []
+  try {
+    for (const { number } of info.sstables)
+      sstables.push(SSTable.open(disk, number, sstablePath(folder, number), cache, null))
+    const walk = new PartitionWalk(sstables.map((sstable) => new SSTableCursor(sstable, stored)))
+    const merge = new PartitionMerge()
+    walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
+    while (walk.next()) {
+      if (!ranges.some((range) => rangeContains(range, walk.tokenHigh, walk.tokenLow))) continue
+      mutations.partition(walk.key, { high: walk.tokenHigh, low: walk.tokenLow })
+      walk.open(merge, stored, null)
+      yield* partitionMutations(merge, mutations)
     }
+  } finally {
+    for (const sstable of sstables) sstable.retire()
   }
 }
 
-function* partitionMutations(cursor: PartitionCursor, mutations: RowMutations): Generator<RowMutation> {
-  const source = cursor.open()
-  mutations.partition(cursor.key, { high: cursor.tokenHigh, low: cursor.tokenLow })
-  if (source.deletion !== null) yield* mutations.partitionDeletion(source.deletion)
-  const tombstones: RangeTombstone[] = []
-  source.addRangeTombstones(tombstones)
-  for (const tombstone of tombstones) yield* mutations.rangeTombstone(tombstone)
-  const fragments = new Fragments()
-  source.addStatic(fragments)
-  for (const [index, bytes] of fragments.buffers.entries()) yield* mutations.item(bytes, fragments.at[index] as number)
-  source.openRows(EVERY_ROW, false)
-  while (source.nextRow()) yield* mutations.item(source.bytes, source.at)
+function* partitionMutations(merge: PartitionMerge, mutations: RowMutations): Generator<RowMutation | null> {
+  merge.begin(EVERY_ROW, false)
+  if (merge.deletion !== null) yield* mutations.partitionDeletion(merge.deletion)
+  for (const tombstone of merge.tombstones) yield* mutations.rangeTombstone(tombstone)
+  if (merge.static()) yield* mutations.item(merge.bytes, merge.at)
+  for (let step = merge.step(); step !== STEP.end; step = merge.step()) {
+    if (step === STEP.row) yield* mutations.item(merge.bytes, merge.at)
+    else yield null
+  }
   yield* mutations.flush()
-  source.close()
+  merge.close()
 }

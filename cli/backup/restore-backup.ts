@@ -118,7 +118,8 @@ function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<R
       const ranges = node.ownedRanges
         ?.filter(({ keyspace }) => keyspace === info.table.keyspace)
         .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
-      yield* mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges)
+      for (const next of mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges))
+        if (next !== null) yield next
     }
   }
 }

@@ -8,6 +8,7 @@ import { operationParts } from "../../node/admin/operation-parts.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
+import { compact, pass, repair } from "./purging.ts"
 
 const ROWS = 1000
 
@@ -70,6 +71,37 @@ test("an import that a truncation interrupts fails and leaves no rows", async ()
 })
 
 const SNAPSHOT = { keyspace: "ks", snapshot: "s" }
+
+test.each([
+  "DELETE FROM ks.w WHERE k = 0",
+  "DELETE FROM ks.w WHERE k = 0 AND c < 5",
+  "DELETE FROM ks.w WHERE k = 0 AND c = 1",
+  "DELETE v FROM ks.w WHERE k = 0 AND c = 1",
+  "UPDATE ks.w USING TTL 1 SET v = 2 WHERE k = 0 AND c = 1",
+])("a purge during an import does not undo %s in another SSTable", async (deletion) => {
+  const cluster = await startMembers({ seed: 1, nodes: 2, factor: 2 })
+  await run(cluster, 1, "CREATE TABLE ks.w (k int, c int, v int, PRIMARY KEY (k, c)) WITH gc_grace_seconds = 600")
+  // The row is on both sides of the deletion, so that the order of the files does not matter.
+  const write = "UPDATE ks.w USING TIMESTAMP 1 SET v = 1 WHERE k = 0 AND c = 1"
+  for (const statement of [write, deletion, write]) {
+    await run(cluster, 1, statement)
+    await operate(cluster, 1, "flush", { keyspace: "ks" })
+  }
+  await operate(cluster, 1, "snapshot", { keyspace: "ks", tag: "s" })
+  await run(cluster, 1, "TRUNCATE ks.w")
+  await pass(cluster, 3600)
+  const { storage, beginImport } = operationParts(cluster.node(1).parts)
+  const { id } = cluster.table("ks", "w")
+  const mutations: Buffer[] = []
+  await cluster.wait(storage.importSnapshot("s", id, id, (mutation) => mutations.push(Buffer.from(mutation))))
+  for (const mutation of mutations) {
+    await cluster.wait(Promise.resolve(beginImport()(mutation)))
+    await pass(cluster, 200)
+    await repair(cluster)
+    await compact(cluster)
+  }
+  expect(await run(cluster, 1, "SELECT v FROM ks.w")).toEqual([])
+})
 
 /** Snapshots 100 rows and counters on two nodes, truncates them, and adds two nodes. */
 async function grown(factor: number): Promise<SimulatedCluster> {

@@ -122,8 +122,8 @@ async function restored(simulation: Simulation, name: string): Promise<string> {
   const info = store.operations.listSnapshots().find((each) => each.name === name)
   if (info === undefined) throw new Error(`no snapshot ${name}`)
   await settle(simulation, store.truncate(1000))
-  for (const { mutation } of mutationsOf(process.disk, `data/snapshots/${name}/1000`, info, TABLE, 1 << 20))
-    void store.apply(mutation, "stream", null)
+  for (const next of mutationsOf(process.disk, `data/snapshots/${name}/1000`, info, TABLE, 1 << 20))
+    if (next !== null) void store.apply(next.mutation, "stream", null)
   const found = contents(store)
   simulation.kill(1)
   return found
