@@ -8,6 +8,7 @@ import { Connection } from "../../cli/client/connection.ts"
 import { ServerError } from "../../cli/client/response.ts"
 import { runCopy } from "../../cli/shell/copy/copy-command.ts"
 import type { CopyContext } from "../../cli/shell/copy/copy-context.ts"
+import { Progress } from "../../cli/shell/copy/progress.ts"
 import { DEFAULT_DISPLAY } from "../../cli/shell/display/display-options.ts"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
@@ -214,6 +215,19 @@ test("a page that fails while the output is blocked is reported", async () => {
   spy.mockRestore()
   expect(errors).toContain("The export is incomplete after 1 rows: table dropped")
   await take("t")
+})
+
+test("an export that ends at Cassandra's limit for one query fails, and keeps the earlier file", async () => {
+  await load("t", "1,,\n")
+  const path = file("limit.csv", "earlier")
+  const spy = vi.spyOn(Progress.prototype, "add").mockImplementation(function (this: Progress) {
+    this.rows = 2 ** 31 - 1
+  })
+  const { ok, errors } = await copy(`COPY t TO '${path}'`)
+  spy.mockRestore()
+  await take("t")
+  expect(errors).toMatch(/incomplete after 2147483647 rows: .* BEGINTOKEN and ENDTOKEN/)
+  expect([ok, readFileSync(path, "utf8")]).toEqual([false, "earlier"])
 })
 
 test("a write whose response is lost is repeated, unless it updates a counter", async () => {

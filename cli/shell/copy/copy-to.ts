@@ -12,6 +12,9 @@ import { ExportFiles } from "./export-files.ts"
 import { Progress } from "./progress.ts"
 import type { RetryingConnection } from "./retrying-connection.ts"
 
+/** Cassandra ends a query after this many rows, as if the table ended there. */
+const MAX_QUERY_ROWS = 2 ** 31 - 1
+
 /** `path` is null for STDOUT, which gets nothing but the rows. Throws if the export is incomplete. */
 export async function copyTo(
   context: CopyContext,
@@ -50,6 +53,8 @@ export async function copyTo(
       progress.add(rows.length)
       if (files === null && !(await context.flush())) break
     }
+    if (progress.rows === MAX_QUERY_ROWS)
+      throw new CopyError("Cassandra ends every query there. Export the table in parts, with BEGINTOKEN and ENDTOKEN")
     files?.commit()
   } catch (error) {
     progress.erase()
