@@ -8,13 +8,19 @@
 //
 // INVARIANT: the rows of an abandoned claim count as different until this replica has written them to a quorum, with a
 // higher timestamp. Abandoning a claim too early is therefore harmless.
+//
+// The exception is MAX_ABANDONED_BYTES. A row that is forgotten is still marked, and `highest` still covers its claim.
+// It only loses the rewrite of unchanged values, so a late write can show until its own mark corrects it.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { compareBounds, sliceEnd, sliceStart } from "../../../data/range-tombstones.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { rangeContains, tokenOf } from "../../../data/token.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type GroupPosition, NO_PREFIX, comparePositions } from "../aggregates/group-position.ts"
-import { type GroupId, groupId, keyIn, prefixIn } from "./group-id.ts"
+import { ENTRY_BYTES, type GroupId, groupId, keyIn, prefixIn } from "./group-id.ts"
+
+/** Beyond this, the rows that were abandoned longest ago are forgotten. Every claim saves all of them to disk. */
+const MAX_ABANDONED_BYTES = 2 << 20
 
 /** This and the next type are serialized as JSON; property names are part of the format. */
 export interface RowClaim {
@@ -42,7 +48,9 @@ export class RowClaims {
   /** Called for each row that is abandoned. */
   onAbandoned: (row: GroupPosition) => void = () => {}
   readonly #open = new Map<number, RowClaim>()
+  /** In the order of their latest abandonment. */
   readonly #abandoned = new Map<GroupId, AbandonedRow>()
+  #abandonedBytes = 0
 
   /** A restart abandons all claims. */
   constructor({ highest, rows }: SavedClaims = { highest: 0, rows: [] }) {
@@ -78,12 +86,12 @@ export class RowClaims {
     if (rows.length === 0) return
     for (const [id, abandoned] of this.#abandoned)
       if (abandoned.timestamp < timestamp && rows.some((row) => comparePositions(table, row, abandoned.position) === 0))
-        this.#abandoned.delete(id)
+        this.#forget(id)
   }
 
   /** Forgets the abandoned rows of which this node is no longer a replica. */
   keepOnly(isOwn: (row: GroupPosition) => boolean): void {
-    for (const [id, { position }] of this.#abandoned) if (!isOwn(position)) this.#abandoned.delete(id)
+    for (const [id, { position }] of this.#abandoned) if (!isOwn(position)) this.#forget(id)
   }
 
   /** Returns the abandoned rows within the extent, in order. */
@@ -97,14 +105,30 @@ export class RowClaims {
     for (const id of rows) {
       const key = keyIn(id)
       const position: GroupPosition = { token: tokenOf(key), key, prefix: prefixIn(id), side: 1 }
-      this.#abandoned.set(id, { position, timestamp: Math.max(timestamp, this.#abandoned.get(id)?.timestamp ?? 0) })
+      const latest = Math.max(timestamp, this.#abandoned.get(id)?.timestamp ?? 0)
+      this.#forget(id)
+      this.#abandoned.set(id, { position, timestamp: latest })
+      this.#abandonedBytes += bytesOf(id)
       this.onAbandoned(position)
     }
+    for (const id of this.#abandoned.keys()) {
+      if (this.#abandonedBytes <= MAX_ABANDONED_BYTES) break
+      this.#forget(id)
+    }
+  }
+
+  #forget(id: GroupId): void {
+    if (this.#abandoned.delete(id)) this.#abandonedBytes -= bytesOf(id)
   }
 }
 
 export function rowId({ key, prefix }: GroupPosition): GroupId {
   return groupId(key, prefix, Infinity)
+}
+
+/** The id and the position each hold the row's key. */
+function bytesOf(id: GroupId): number {
+  return ENTRY_BYTES + 2 * id.length
 }
 
 function isWithin(table: TableSchema, { target, slices, after }: Extent, row: GroupPosition): boolean {
