@@ -6,6 +6,7 @@ import { ViewSession } from "./view-session.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
 const DETECTION_MS = 15_000
+const NO_REPAIR = { configure: () => ({ autoRepair: false }) }
 const STAGED = "SELECT a, sum(b) AS total FROM k.t GROUP BY a ORDER BY total DESC LIMIT 10"
 
 function wait(session: ViewSession, view = "v", timeout = "30s"): Promise<unknown> {
@@ -27,6 +28,22 @@ async function start(options: Parameters<typeof ViewSession.start>[1] = {}): Pro
 async function kill({ cluster }: ViewSession, node: number): Promise<void> {
   cluster.kill(node)
   await cluster.sleep(DETECTION_MS)
+}
+
+function isolate({ cluster }: ViewSession, node: number): Promise<void> {
+  cluster.heal()
+  cluster.partition(
+    [node],
+    [1, 2, 3].filter((other) => other !== node),
+  )
+  return cluster.sleep(DETECTION_MS)
+}
+
+async function startWithoutRepair(viewOptions: string): Promise<ViewSession> {
+  const session = await ViewSession.start(0, { warned: () => undefined, ...NO_REPAIR })
+  await session.createView(viewOptions)
+  for (const { parts } of session.cluster.running) parts.hints.isEnabled = false
+  return session
 }
 
 test("it needs a quorum, while the plain statement needs every replica at any request level", async () => {
@@ -88,28 +105,52 @@ test("it starts again with the other replicas when a member fails", async () => 
 })
 
 test("a row that no live replica has in full appears after a read of it at QUORUM", async () => {
-  const session = await start()
+  const session = await start(NO_REPAIR)
   const { cluster } = session
   for (const { parts } of cluster.running) parts.hints.isEnabled = false
-  const isolate = (node: number): Promise<void> => {
-    cluster.heal()
-    cluster.partition(
-      [node],
-      [1, 2, 3].filter((other) => other !== node),
-    )
-    return cluster.sleep(DETECTION_MS)
-  }
-  await isolate(2)
+  await isolate(session, 2)
   await session.run("UPDATE k.t SET a = 1 WHERE p = 1", QUORUM)
-  await isolate(1)
+  await isolate(session, 1)
+  // Node 3 has both writes, and must be cut off before it has sent its entry.
+  const restore = session.starve(2)
   await session.run("UPDATE k.t SET b = 5 WHERE p = 1", QUORUM, 3)
-  await isolate(3)
+  await isolate(session, 3)
+  restore()
   await wait(session)
   expect(await session.shown("v", QUORUM)).toEqual(["1 1 null"])
   await session.run("SELECT * FROM k.t WHERE p = 1", QUORUM)
   await wait(session, "best")
   expect(await session.rows("SELECT a, total FROM k.best", QUORUM)).toEqual([{ a: 1, total: 5 }])
 })
+
+test("a synchronous view has that row, because one replica acknowledged both writes", async () => {
+  const session = await startWithoutRepair("WITH synchronous_updates = true")
+  await isolate(session, 2)
+  await session.run("UPDATE k.t SET a = 1 WHERE p = 1", QUORUM)
+  await isolate(session, 1)
+  await session.run("UPDATE k.t SET b = 5 WHERE p = 1", QUORUM, 3)
+  await isolate(session, 3)
+  expect(await session.shown("v", QUORUM)).toEqual(["1 1 5"])
+})
+
+test.for([true, false])(
+  "a key that is written to one stale replica hides a cell until a repair (synchronous: %s)",
+  async (isSynchronous) => {
+    const session = await startWithoutRepair(`WITH synchronous_updates = ${isSynchronous}`)
+    await isolate(session, 3)
+    await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 5)", QUORUM)
+    await wait(session)
+    expect(await session.shown("v", QUORUM)).toEqual(["1 1 5"])
+    await session.run("UPDATE k.t SET a = 1 WHERE p = 1", { consistency: CONSISTENCY.one }, 3)
+    session.cluster.heal()
+    await session.cluster.sleep(DETECTION_MS)
+    await session.run("WAIT FOR VIEW k.v")
+    expect(await session.shown("v", QUORUM)).toEqual(["1 1 null"])
+    await session.run("SELECT * FROM k.t WHERE p = 1")
+    await wait(session)
+    expect(await session.shown("v", QUORUM)).toEqual(["1 1 5"])
+  },
+)
 
 test("a staged view needs a quorum in every data centre", async () => {
   const configure = (node: number): object => ({ dataCenter: node <= 3 ? "east" : "west" })
