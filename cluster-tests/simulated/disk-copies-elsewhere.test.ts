@@ -140,6 +140,7 @@ test("separated copies form a cluster of their own, even after they were refused
   await expect(separate(11, pairs.slice(1))).rejects.toThrow("10.0.0.1:7000 has no new address")
   await expect(separate(11, [...pairs.slice(1), "10.0.0.1=10.0.0.2"])).rejects.toThrow("10.0.0.2:7000 is named twice")
   await expect(separate(11, ["10.0.0.1"])).rejects.toThrow("OLD=NEW")
+  await expect(separate(1, pairs)).rejects.toThrow("node1 is in use")
   for (const copy of [...COPIES, 11]) await separate(copy, copy === 12 ? pairs.toReversed() : pairs)
   // The default seed is a live node.
   for (const copy of COPIES.toReversed()) await cluster.wait(start(copy, { onStaleData: "keep" }))

@@ -5,7 +5,7 @@
 // machines therefore agree on it, and the command can be repeated after a crash.
 import { Buffer, assert, crc32 } from "../../runtime/pure.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, DiskError, type DiskLock } from "../../runtime/disk.ts"
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
 import { type Proposal, applyCommitted, logStart } from "../metadata/metadata-entry.ts"
 import { LogFile } from "../raft/log-file.ts"
@@ -28,11 +28,20 @@ export interface SeparatedCopy {
 export async function separateCopy(disk: Disk, directory: string, pairs: readonly string[]): Promise<SeparatedCopy> {
   const addresses = parsePairs(pairs)
   if (!disk.exists(`${directory}/metadata`)) throw new Error(`${directory} is not the data directory of a member`)
-  const lock = disk.lock(`${directory}/node.lock`)
+  const lock = takeLock(disk, directory)
   try {
     return await rewrite(disk, directory, addresses)
   } finally {
     lock.release()
+  }
+}
+
+function takeLock(disk: Disk, directory: string): DiskLock {
+  try {
+    return disk.lock(`${directory}/node.lock`)
+  } catch (error) {
+    if (!(error instanceof DiskError && error.code === "EBUSY")) throw error
+    throw new Error(`${directory} is in use by a running node: ${error.message}`, { cause: error })
   }
 }
 
