@@ -133,6 +133,11 @@ describe("an old copy from when the node was the only voter elects itself, and",
     expect(cluster.running.filter(({ parts }) => !parts.isBinaryOpen).map(({ node }) => node)).toEqual([1])
   })
 
+  test("is told that a replacement needs a majority of the voters", async () => {
+    const { cluster } = await split(2, false)
+    expect(cluster.node(1).parts.admission.rejection?.reason).toMatch(/majority of the voters.*--on-stale-data replace/)
+  })
+
   test("admits no new node to its cluster", async () => {
     const { cluster, start } = await split(3, false)
     void start(4)

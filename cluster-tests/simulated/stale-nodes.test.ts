@@ -216,6 +216,12 @@ test("an old copy does not serve, unless the operator keeps it", async () => {
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3])
 })
 
+test("--on-stale-data keep is never silent, because it may have been left in a service file", async () => {
+  const { cluster, start, log } = await withOldCopy()
+  await cluster.wait(start(3, { onStaleData: "keep" }))
+  expect(log).toContainEqual(expect.stringMatching(/^3: .*--on-stale-data keep.*Remove the option/))
+})
+
 test("a node that was removed while partitioned stops serving when it reaches a peer, and can join as a new node", async () => {
   const { cluster, start } = await startOperated({ nodes: 4 })
   cluster.partition([1, 2, 3], [4])

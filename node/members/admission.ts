@@ -127,7 +127,7 @@ function reasonOf(by: string, why: Staleness): string {
       return (
         `The data directory is an old copy: ${by} knows of newer writes to it, which are missing. If all disks were ` +
         "restored, or this node is the only replica of some data, start it with --on-stale-data keep to serve from " +
-        `this disk as it is. If the other nodes have all its data, ${REPLACE}`
+        `this disk as it is. If the other nodes have all its data and a majority of the voters, ${REPLACE}`
       )
     case "away":
       return (

@@ -28,14 +28,20 @@ const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REJECTION_WAIT_MS = 100
 const MOVED_WAIT_MS = 3000
+const KEEP_WARNING =
+  "With --on-stale-data keep, this node serves from its disk even if that is an old copy. Remove the option once " +
+  "every other node has been up"
 
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
 /** Resolves once clients are served. */
 export async function startNode(parts: NodeParts): Promise<void> {
   const { ports, log, metadata, router, heartbeats, views, hints, coordinator, mover, scrubber } = parts
-  // The disk may have been rolled back, and may hold view rows whose base rows are in no copy.
-  if (parts.config.onStaleData === "keep") await suspectViews(parts)
+  if (parts.config.onStaleData === "keep") {
+    log.warn(KEEP_WARNING)
+    // The disk may have been rolled back, and may hold view rows whose base rows are in no copy.
+    await suspectViews(parts)
+  }
   metadata.subscribe((snapshot, before) => snapshotChanged(parts, snapshot, before))
   setPeers(parts, metadata.current())
   const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
