@@ -12,8 +12,9 @@ const cluster = await startCluster({ nodes: 3, schema: SCHEMA, activity: true })
 const client = new Client(cluster.clientOptions)
 await client.connect()
 const host = client.hosts.get(cluster.contactPoints[0]!)
+// The driver prepares on any host, even one whose pool is still empty after a restart, so prepare only to bind values.
 const ask = async (text: string, values: unknown[] = [], consistency = all): Promise<types.Row[]> =>
-  (await client.execute(text, values, { consistency, host, prepare: true })).rows
+  (await client.execute(text, values, { consistency, host, prepare: values.length > 0 })).rows
 
 afterEach(() => cluster.reset())
 afterAll(() => client.shutdown().then(cluster.stop))
