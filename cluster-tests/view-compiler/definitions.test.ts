@@ -1,0 +1,39 @@
+// Compares what the compiler makes of the generated definitions with a recording, so that no change to a stored
+// descriptor, to DESCRIBE, or to a warning or error goes unnoticed. dump.ts prints the texts behind the hashes.
+import { expect, test } from "vitest"
+import { generatedDefinitions } from "./definitions.ts"
+import { type Outcome, generatedOutcome } from "./outcome.ts"
+import { IS_UPDATING, readRecording, shortHash, writeRecording } from "./recording.ts"
+
+const RECORDING = "definitions.txt"
+const DEFINITIONS = generatedDefinitions()
+const QUICK_COUNT = 300
+
+function lineOf(index: number, outcome: Outcome): string {
+  if ("error" in outcome) return `${index} error=${shortHash(outcome.error)}`
+  const { descriptors, needsUpgradeFor, describe, internals, warnings } = outcome
+  const hashes = `stored=${shortHash({ descriptors, needsUpgradeFor })} describe=${shortHash([describe, internals])}`
+  return `${index} ${hashes}${warnings.length === 0 ? "" : ` warnings=${shortHash(warnings)}`}`
+}
+
+function expectRecorded(start: number, end: number): void {
+  const recorded = readRecording(RECORDING)
+  expect(recorded).toHaveLength(DEFINITIONS.length)
+  const differences = DEFINITIONS.slice(start, end).flatMap((definition, at) => {
+    const found = lineOf(start + at, generatedOutcome(definition))
+    return found === recorded[start + at] ? [] : [{ text: definition.text, recorded: recorded[start + at], found }]
+  })
+  expect(differences.slice(0, 10), `${differences.length} definitions differ`).toEqual([])
+}
+
+if (IS_UPDATING)
+  writeRecording(
+    RECORDING,
+    DEFINITIONS.map((each, index) => lineOf(index, generatedOutcome(each))),
+  )
+
+test("the first definitions compile as recorded", () => expectRecorded(0, QUICK_COUNT))
+
+test("the other definitions compile as recorded", { tags: ["bulk"] }, () =>
+  expectRecorded(QUICK_COUNT, DEFINITIONS.length),
+)
