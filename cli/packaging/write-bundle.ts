@@ -77,7 +77,7 @@ async function write(name: string, root: string, without?: string): Promise<void
       strict: true,
       dynamicImportInCjs: false,
       comments: false,
-      // Strip whitespace to keep the package small. Names are kept.
+      // Strip whitespace, because every node keeps the script's text in memory. Names are kept.
       minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
       entryFileNames: "[name].cjs",
       chunkFileNames: `${name}-[name].cjs`,

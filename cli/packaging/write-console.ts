@@ -8,7 +8,7 @@ import { dirname, isAbsolute, join, resolve } from "node:path"
 import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
 import { build } from "rolldown"
-import { type PageBundle, serializePageBundle } from "../../node/admin/page-files.ts"
+import type { PageBundle } from "../../node/admin/page-files.ts"
 
 const SOURCES = resolve(import.meta.dirname, "../../console")
 const LIBRARY_STYLES = fileURLToPath(import.meta.resolve("uplot/dist/uPlot.min.css"))
@@ -39,7 +39,7 @@ const bundle: PageBundle = {
 }
 mkdirSync(dirname(target), { recursive: true })
 // Several nodes may build at once.
-writeFileSync(`${target}.${process.pid}`, serializePageBundle(bundle))
+writeFileSync(`${target}.${process.pid}`, JSON.stringify(bundle))
 renameSync(`${target}.${process.pid}`, target)
 
 /** Call this before reading the file, so that a concurrent change makes the bundle appear stale, never fresh. */

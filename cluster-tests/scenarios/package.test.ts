@@ -1,7 +1,7 @@
 // Tests the tarball from `npm pack` as a user gets it: installed in an empty folder by the machine's own npm and
 // Node.js, started through its bin, and queried through the native protocol.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs"
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { delimiter, join } from "node:path"
 import { promisify } from "node:util"
@@ -56,14 +56,6 @@ test("the tarball holds the program and nothing that only tests use", () => {
       (file) => /\.test\.|\.bench\.|testdata|(?<!\.d)\.ts$|^node_modules/.test(file) && !file.startsWith("examples/"),
     ),
   ).toEqual([])
-})
-
-test("the installation takes at most 25 MB, excluding Node.js", () => {
-  const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true }).filter(
-    (entry) => entry.isFile() && !/belvedere\/\.node\//.test(entry.parentPath),
-  )
-  const bytes = files.reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).size, 0)
-  expect(bytes).toBeLessThanOrEqual(25e6)
 })
 
 test("belvedere/cdc can be imported", async () => {

@@ -14,8 +14,6 @@ export interface PageBundle {
   readonly stamps: Readonly<Record<string, number>>
 }
 
-type StoredBundle = Omit<PageBundle, "script"> & { readonly gzippedScript: string }
-
 const BUILD_TIMEOUT_MS = 120_000
 
 let pending: Promise<PageBundle> | null = null
@@ -25,16 +23,10 @@ export function loadPageBundle(): Promise<PageBundle> {
   return pending
 }
 
-/** The script is stored compressed, which takes 300 KB off the installed package. */
-export function serializePageBundle({ script, ...others }: PageBundle): string {
-  const gzippedScript = process.getBuiltinModule("node:zlib").gzipSync(script).toString("base64")
-  return JSON.stringify({ ...others, gzippedScript })
-}
-
 async function load(): Promise<PageBundle> {
   const packaged = fromRoot("console.json")
   if (existsSync(packaged)) return read(packaged)
-  const cached = fromRoot("node_modules/.cache/belvedere-console-v2.json")
+  const cached = fromRoot("node_modules/.cache/belvedere-console.json")
   const bundle = existsSync(cached) ? read(cached) : null
   if (bundle !== null && isCurrent(bundle)) return bundle
   // The bundler runs in its own process, because it never releases its memory.
@@ -51,9 +43,7 @@ function isCurrent({ stamps }: PageBundle): boolean {
 }
 
 function read(path: string): PageBundle {
-  const { gzippedScript, ...others } = JSON.parse(readFileSync(path, "utf8")) as StoredBundle
-  const script = process.getBuiltinModule("node:zlib").gunzipSync(Buffer.from(gzippedScript, "base64"))
-  return { ...others, script: script.toString() }
+  return JSON.parse(readFileSync(path, "utf8")) as PageBundle
 }
 
 /** The root is the checkout, or a package's dist folder. */
