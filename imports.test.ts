@@ -51,7 +51,7 @@ const PARTS: Readonly<Record<string, string>> = {
   coordinator:
     "statements explain guardrails moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs stages view-manager.ts scrub backfill outbox aggregates entries state",
-  cql: "compile.ts explain subscribe describe roles rewrite schema writes constraints select terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
+  cql: "compile.ts explain subscribe describe roles rewrite schema views catalog writes constraints select views/plan terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   storage:
     "open-store.ts store.ts store-operations.ts snapshot-rows.ts snapshot-columns.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }
@@ -123,7 +123,8 @@ test("imports point down the list of folders", () => {
 test.each(Object.keys(PARTS))("inside %s, imports point down the list of its parts", (folder) => {
   const order = PARTS[folder]!.split(" ")
   const isInside = (file: string): boolean => file.startsWith(`${folder}/`)
-  const levelOf = (file: string): number => order.indexOf(file.slice(folder.length + 1).split("/")[0]!)
+  // A part within another, such as views/plan, comes later in the list.
+  const levelOf = (file: string): number => order.findLastIndex((part) => `${file}/`.startsWith(`${folder}/${part}/`))
   const wrong: string[] = []
   for (const [file, targets] of IMPORTS) {
     if (!isInside(file) || isTestHelper(file)) continue

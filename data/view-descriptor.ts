@@ -81,12 +81,12 @@ export interface ViewDescriptor {
   readonly queryText?: string
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
   readonly isStaged?: true
-  /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/schema/view-copies.ts). */
+  /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/views/stored/copies.ts). */
   readonly copy?: ViewCopy
   /**
    * Set to 2 if the view's rows depend on version 2 of the view rules: IS NOT NULL applies outside the key, and groups
    * and joins compare by value. It is absent if neither rule affects this view, or if the view still follows the
-   * earlier rules (cql/schema/view-rules.ts).
+   * earlier rules (cql/views/stored/rules.ts).
    */
   readonly rules?: 2
   /** Set if releases below FEATURE_LEVEL.sqlViews could misread the view (coordinator/cluster/required-release.ts). */

@@ -2,13 +2,13 @@
 //
 // 1. For a client that may not see the real values of masked columns, the statement is compiled with the masks applied.
 // 2. A paged read continues in the table that its first page came from. If a view has been rebuilt since, that table is
-//    the view's old copy, which is hidden from CQL and kept briefly for such reads (cql/schema/view-copies.ts), and
+//    the view's old copy, which is hidden from CQL and kept briefly for such reads (cql/views/stored/copies.ts), and
 //    whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/paging-state.ts"
 import { evaluatorOf } from "../../cql/select/computation.ts"
-import { withCopyShown } from "../../cql/schema/view-copies.ts"
+import { withCopyShown } from "../../cql/views/stored/copies.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"

@@ -2,7 +2,7 @@
 // evaluated, and warning the client if the view may be incomplete or stale.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
-import { secondsText } from "../../cql/schema/view-maintenance.ts"
+import { secondsText } from "../../cql/views/stored/maintenance.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"

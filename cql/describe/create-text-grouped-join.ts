@@ -1,7 +1,7 @@
 // The groups of a join are defined over the joined rows, whose column names users never see.
 import type { ViewDescriptor, ViewGroups } from "../../data/schema.ts"
-import { expressionCql, parseExpression } from "../select/expression-tree.ts"
-import { overJoinedTables } from "../schema/over-join.ts"
+import { expressionCql, parseExpression } from "../terms/expression-tree.ts"
+import { overJoinedTables } from "../views/over-join.ts"
 
 /** Returns the view's groups with their expressions in terms of FROM. */
 export function writtenGroups(view: ViewDescriptor): ViewGroups | undefined {

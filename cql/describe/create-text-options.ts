@@ -5,8 +5,8 @@ import { pushAll } from "../../data/arrays.ts"
 import type { TableOptions, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
-import { formatDouble } from "../schema/properties.ts"
-import { maintenanceTexts } from "../schema/view-maintenance.ts"
+import { formatDouble } from "../catalog/properties.ts"
+import { maintenanceTexts } from "../views/stored/maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
 import type { ScyllaOptions } from "../../data/scylla-options.ts"
 
@@ -57,7 +57,7 @@ export function withScyllaTexts(texts: readonly string[], scylla: ScyllaOptions 
 function viewOptions(table: TableSchema): string[] {
   const texts = maintenanceTexts(maintenanceOf(table))
   // A view applies IS NOT NULL on a non-key column only if it uses a feature that Cassandra lacks
-  // (cql/schema/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally
+  // (cql/views/stored/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally
   // not printed. Print one in that case, or the recreated view would ignore the condition.
   const needsOne = table.view?.rules !== undefined && table.view.maintenance !== undefined
   return texts.length === 0 && needsOne ? ["refresh = 'immediate'"] : texts

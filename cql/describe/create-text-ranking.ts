@@ -3,7 +3,7 @@
 import type { ColumnSchema, TableSchema, WrittenView } from "../../data/schema.ts"
 import type { Selectable, Window } from "../language/ast-terms.ts"
 import { isRankingCall } from "../language/parse-windows.ts"
-import { columnNode, expressionCql, parseExpression, replaceNodes } from "../select/expression-tree.ts"
+import { columnNode, expressionCql, parseExpression, replaceNodes } from "../terms/expression-tree.ts"
 
 export interface RankingText {
   readonly selectors: WrittenView["selectors"]

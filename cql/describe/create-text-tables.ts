@@ -20,7 +20,7 @@ import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
 import { writtenGroups } from "./create-text-grouped-join.ts"
 import { rankingText } from "./create-text-ranking.ts"
-import { fromText, selectorText } from "../schema/from-text.ts"
+import { fromText, selectorText } from "../views/stored/from-text.ts"
 import { joinCql } from "../../data/join-sides.ts"
 
 export const INDENT = "    "

@@ -1,7 +1,7 @@
 // Formats a view with UNION ALL. Each stored branch keeps the text of its own SELECT.
 import type { KeyspaceSchema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { hiddenPartIds } from "../../data/view-parts.ts"
-import { selectText } from "../schema/from-text.ts"
+import { selectText } from "../views/stored/from-text.ts"
 import { optionsText } from "./create-text-options.ts"
 import { INDENT, createViewText, primaryKeyText, tableName } from "./create-text-tables.ts"
 

@@ -17,9 +17,9 @@ import {
   nodesIn,
   parseExpression,
   replaceNodes,
-} from "../select/expression-tree.ts"
-import { overBase } from "../schema/view-source.ts"
-import { isSqlExpression } from "../schema/sql-features.ts"
+} from "../terms/expression-tree.ts"
+import { overBase } from "../views/emit/source.ts"
+import { isSqlExpression } from "../views/emit/sql-features.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
 

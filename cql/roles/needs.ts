@@ -10,7 +10,7 @@ import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
-import { columnsTestedBy } from "../select/expression-tree.ts"
+import { columnsTestedBy } from "../terms/expression-tree.ts"
 
 /**
  * Every authenticated user may read these keyspaces, and the READABLE_TABLES of the `system` keyspace, because drivers

@@ -11,7 +11,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from "../../data/schema.ts"
-import { checkInnerRenames, withCurrentResults } from "./stage-changes.ts"
+import { checkInnerRenames, withCurrentResults } from "../views/stored/stage-changes.ts"
 import { type CqlType, type NativeTypeName, isMultiCell } from "../../data/cql-type.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -26,7 +26,7 @@ import type { SchemaPlan } from "../plan.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
 import { checkConstraintNames, withConstraints } from "../constraints/define-constraints.ts"
 import { dropCompactStorage } from "../writes/compact.ts"
-import { checkColumnName } from "./columns.ts"
+import { checkColumnName } from "../catalog/columns.ts"
 import { checkNestedCollections, refuseStatics, refuseTimeToLive } from "./create-table.ts"
 import {
   changed,
@@ -40,19 +40,19 @@ import {
   withKeyspace,
   withTables,
   withoutTable,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { dependentIndexes } from "./indexes.ts"
 import { type MaskScope, checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { alteredOptions } from "./options.ts"
 import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
-import { checkQueryTexts } from "./split-text-checks.ts"
-import { hiddenName } from "./view-columns.ts"
+import { checkQueryTexts } from "./view-text-checks.ts"
+import { hiddenName } from "../views/emit/columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "./view-dependencies.ts"
-import { withJoinMasks, withMasksOf } from "./view-masks.ts"
-import { withRenamedColumn } from "./view-renames.ts"
-import { WINDOW_END } from "./element-columns.ts"
+import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "../views/stored/dependencies.ts"
+import { withJoinMasks, withMasksOf } from "../views/stored/masks.ts"
+import { withRenamedColumn } from "../views/stored/renames.ts"
+import { WINDOW_END } from "../views/bind/element-columns.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>

@@ -1,7 +1,7 @@
 // ALTER and DROP MATERIALIZED VIEW.
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { checkStageOptions } from "./stage-checks.ts"
-import { withInnerOptions, withoutUnusedStages } from "./stage-changes.ts"
+import { checkStageOptions } from "../views/stored/stage-checks.ts"
+import { withInnerOptions, withoutUnusedStages } from "../views/stored/stage-changes.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -17,12 +17,12 @@ import {
   withKeyspace,
   withTables,
   withoutTable,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
-import { checkNoViewsOn, partsOf, storedParts } from "./view-dependencies.ts"
-import { checkAlteredRules } from "./view-rules.ts"
+import { withMaintenance, withoutMaintenance } from "../views/stored/maintenance.ts"
+import { checkNoViewsOn, partsOf, storedParts } from "../views/stored/dependencies.ts"
+import { checkAlteredRules } from "../views/stored/rules.ts"
 
 export function alterView(
   statement: AlterViewStatement,

@@ -12,7 +12,7 @@ import {
   keyspaceOf,
   withKeyspace,
   withTables,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 
 export function annotate(statement: AnnotateStatement, sessionKeyspace: string | null): SchemaPlan["transform"] {
   const { annotation, provider, target, name, text } = statement

@@ -13,7 +13,7 @@ import type {
 } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { type SplitOptions, splitTableOptions } from "./cassandra-6-table-options.ts"
-import { findKeyspace, findVisibleTable, keyspaceOf, withKeyspace, withTables } from "./edit.ts"
+import { findKeyspace, findVisibleTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
 import { fastPathOption } from "./fast-path-option.ts"
 
 type Transform = SchemaPlan["transform"]

@@ -6,7 +6,7 @@ import type { Property } from "../language/ast-schema.ts"
 import { compactionOption } from "./compaction.ts"
 import { fastPathOption } from "./fast-path-option.ts"
 import { type Options, type StoredOptions, compressionOption, sorted } from "./map-options.ts"
-import { Properties, parseJavaInteger } from "./properties.ts"
+import { Properties, parseJavaInteger } from "../catalog/properties.ts"
 
 export interface SplitOptions {
   /** The properties that mean the same in Cassandra 5. */

@@ -4,7 +4,7 @@
 import { ownValue } from "../../data/own-value.ts"
 import { ConfigurationError } from "../errors.ts"
 import { type Options, type StoredOptions, classNameIn, sorted } from "./map-options.ts"
-import { formatDouble, parseJavaInteger } from "./properties.ts"
+import { formatDouble, parseJavaInteger } from "../catalog/properties.ts"
 
 export const COMPACTION_PACKAGE = "org.apache.cassandra.db.compaction."
 

@@ -30,7 +30,7 @@ import {
   unchanged,
   withKeyspace,
   withTables,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { defaultIndexName, freeIndexName, withIndex } from "./indexes.ts"
 import { alteredOptions } from "./options.ts"
 

@@ -9,7 +9,7 @@ import { AlreadyExistsError, InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { ColumnDefinition, CreateTableStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { checkClusteringOrder, checkColumnName } from "./columns.ts"
+import { checkClusteringOrder, checkColumnName } from "../catalog/columns.ts"
 import {
   changed,
   checkModifiable,
@@ -22,7 +22,7 @@ import {
   withKeyspace,
   withTables,
   writtenName,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { withConstraints } from "../constraints/define-constraints.ts"
 import { compactColumns } from "../writes/compact.ts"
 import { isReversedClass } from "../values/custom-types.ts"

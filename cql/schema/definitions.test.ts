@@ -4,7 +4,7 @@ import type { ScalarFunction } from "../functions/function.ts"
 import { textFunctions } from "../functions/text-functions.ts"
 import { keyspaceElements } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
-import { expressionCql, parseExpression } from "../select/expression-tree.ts"
+import { expressionCql, parseExpression } from "../terms/expression-tree.ts"
 
 function schemaOf(statements: readonly string[]): SchemaSandbox {
   const sandbox = new SchemaSandbox()

@@ -19,9 +19,9 @@ import {
   unchanged,
   withKeyspace,
   withTables,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { type Target, VECTOR_INDEX_WARNING, checkStorageAttached } from "./index-options.ts"
-import { Properties } from "./properties.ts"
+import { Properties } from "../catalog/properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
 import { isCounter, isFloatVector, referencesDuration } from "../values/types.ts"
 import { checkLocalIndex } from "./local-indexes.ts"

@@ -15,8 +15,8 @@ import {
   unchanged,
   withKeyspace,
   withoutKeyspace,
-} from "./edit.ts"
-import { Properties } from "./properties.ts"
+} from "../catalog/edit.ts"
+import { Properties } from "../catalog/properties.ts"
 import { replicationOption, replicationWarnings, withDefaultReplication } from "./replication.ts"
 
 const REPAIR = "When increasing replication factor you need to run a full (-full) repair to distribute the data."

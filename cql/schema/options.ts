@@ -6,7 +6,7 @@ import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 import { COMPACTION_PACKAGE, compactionOption } from "./compaction.ts"
 import { cachingOption, compressionOption } from "./map-options.ts"
-import { Properties, formatDouble } from "./properties.ts"
+import { Properties, formatDouble } from "../catalog/properties.ts"
 import { speculationOption } from "./speculation.ts"
 
 const KNOWN: ReadonlySet<string> = new Set([

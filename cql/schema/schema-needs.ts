@@ -17,7 +17,7 @@ import {
   keyspaceResource,
   tableResource,
 } from "../permissions/resources.ts"
-import { findKeyspace, isReplicatedSystem } from "./edit.ts"
+import { findKeyspace, isReplicatedSystem } from "../catalog/edit.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
 
 interface NeedsContext {

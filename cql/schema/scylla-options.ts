@@ -4,7 +4,7 @@ import { SYNCHRONOUS_TAG, type ScyllaValue, TTL_COLUMN_TAG } from "../../data/sc
 import { ConfigurationError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 import { type StoredOptions, sorted } from "./map-options.ts"
-import { Properties, formatDouble } from "./properties.ts"
+import { Properties, formatDouble } from "../catalog/properties.ts"
 
 export interface Translation {
   /** The value to store. Without one, an earlier value is removed. */

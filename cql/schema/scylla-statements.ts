@@ -5,9 +5,9 @@ import type { ScyllaOptions } from "../../data/scylla-options.ts"
 import type { CreateIndexStatement, Property, SchemaStatement } from "../language/ast-schema.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { findKeyspace, findVisibleTable, keyspaceOf, unchanged, withKeyspace, withTables } from "./edit.ts"
+import { findKeyspace, findVisibleTable, keyspaceOf, unchanged, withKeyspace, withTables } from "../catalog/edit.ts"
 import { newOptions } from "./options.ts"
-import { Properties } from "./properties.ts"
+import { Properties } from "../catalog/properties.ts"
 import { type Translation, translateKeyspaceOption, translateTableOption } from "./scylla-options.ts"
 
 type Transform = SchemaPlan["transform"]

@@ -3,7 +3,7 @@
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateTriggerStatement, DropTriggerStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { checkModifiable, findKeyspace, findVisibleTable, keyspaceOf, unchanged } from "./edit.ts"
+import { checkModifiable, findKeyspace, findVisibleTable, keyspaceOf, unchanged } from "../catalog/edit.ts"
 
 export function createTrigger(
   statement: CreateTriggerStatement,

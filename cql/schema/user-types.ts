@@ -14,7 +14,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
 import type { AlterTypeStatement, CreateTypeStatement, DropTypeStatement, TypeField } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { checkNameSize } from "./columns.ts"
+import { checkNameSize } from "../catalog/columns.ts"
 import {
   changed,
   checkModifiable,
@@ -24,9 +24,9 @@ import {
   unchanged,
   withKeyspace,
   withType,
-} from "./edit.ts"
+} from "../catalog/edit.ts"
 import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "../values/types.ts"
-import { checkTypeChange } from "./view-dependencies.ts"
+import { checkTypeChange } from "../views/stored/dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
 type Field = TypeDescriptor["fields"][number]

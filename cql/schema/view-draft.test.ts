@@ -3,7 +3,7 @@ import type { KeyspaceDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { keyspaceElements, tableAndAllViews } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
-import { renumbered, withAllViewsCurrent, withSwitchedView } from "./view-copies.ts"
+import { renumbered, withAllViewsCurrent, withSwitchedView } from "../views/stored/copies.ts"
 
 let box: SchemaSandbox
 

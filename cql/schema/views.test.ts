@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest"
-import { HIDDEN_NAME_PREFIX } from "./columns.ts"
+import { HIDDEN_NAME_PREFIX } from "../catalog/columns.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 let sandbox: SchemaSandbox

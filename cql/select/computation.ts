@@ -24,7 +24,7 @@ import {
   parseExpression,
   replaceColumns,
   sqlOperandsIn,
-} from "./expression-tree.ts"
+} from "../terms/expression-tree.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000

@@ -2,7 +2,7 @@
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionNode, Selectable } from "../language/ast-terms.ts"
 import type { TermContext } from "../terms/term.ts"
-import { expressionCql } from "./expression-tree.ts"
+import { expressionCql } from "../terms/expression-tree.ts"
 
 export type DistinctCall = FunctionNode<Selectable> & { readonly isDistinct: true }
 

@@ -1,8 +1,8 @@
-// Determines the hidden views from which a SELECT gets its distinct counts (cql/schema/distinct-view.ts).
+// Determines the hidden views from which a SELECT gets its distinct counts (cql/views/emit/distinct.ts).
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { isDistinctCall } from "./distinct-calls.ts"
-import { expressionCql } from "./expression-tree.ts"
+import { expressionCql } from "../terms/expression-tree.ts"
 import type { Selection } from "./selection.ts"
 import { distinctCalls, hasPartialAggregates, viewAggregates } from "./view-aggregates.ts"
 

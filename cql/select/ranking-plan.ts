@@ -5,7 +5,7 @@ import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import { columnsTestedBy } from "./expression-tree.ts"
+import { columnsTestedBy } from "../terms/expression-tree.ts"
 import { ReadCondition } from "./read-condition.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 

@@ -9,7 +9,7 @@ import { type CqlFunction, type FunctionArgument, type ScalarFunction, qualified
 import { resolveFunction } from "../functions/registry.ts"
 import type { FunctionNode, Selectable, Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../terms/compile-term.ts"
-import { expressionCql } from "./expression-tree.ts"
+import { expressionCql } from "../terms/expression-tree.ts"
 import type { Grouping } from "./select-definition.ts"
 import { columnNamed } from "./select-restriction.ts"
 import type { WhereClause } from "./select-where.ts"

@@ -30,7 +30,7 @@ import { testType } from "../terms/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { distinctCount } from "../functions/distinct-count.ts"
 import { type DistinctCall, checkDistinctCall, isDistinctCall } from "./distinct-calls.ts"
-import { columnsIn, expressionCql } from "./expression-tree.ts"
+import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import {
   conditionExpression,
   isBuiltInSqlCall,

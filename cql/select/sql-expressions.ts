@@ -7,7 +7,7 @@ import { InvalidRequestError } from "../errors.ts"
 import { castFunction } from "../functions/cast.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
 import { TRUE_NODE, sqlNode, withoutParentheses } from "../language/conditions.ts"
-import { expressionCql, isSqlCall } from "./expression-tree.ts"
+import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { BOOLEAN, type Test, combine, isTrue, truthOf, truthValue } from "./sql-logic.ts"
 import { type OperandCompiler, described, operandBeside, operandOfType, peerOperands } from "./sql-operands.ts"
@@ -20,7 +20,7 @@ import {
   inTest,
   likeTest,
 } from "./sql-predicates.ts"
-import { caseParts } from "./sql-text.ts"
+import { caseParts } from "../terms/sql-text.ts"
 import { TEXT, commonType, isText, widening } from "./sql-types.ts"
 import type { TermContext } from "../terms/term.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"

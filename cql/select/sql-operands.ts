@@ -10,7 +10,7 @@ import { inferType } from "../terms/test-assignment.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { TEXT, commonType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
-import { usesSql } from "./expression-tree.ts"
+import { usesSql } from "../terms/expression-tree.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {

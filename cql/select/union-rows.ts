@@ -1,6 +1,6 @@
 // The rows of a view with UNION ALL, as a row source: a merge of its branches in key order.
 //
-// The branches have the same key columns and no key in common (cql/schema/union-layout.ts), so a command's slices and
+// The branches have the same key columns and no key in common (cql/views/emit/union-layout.ts), so a command's slices and
 // paging position apply to each unchanged. One page of each branch is in memory at a time.
 import { ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"

@@ -14,7 +14,7 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
 import { type DistinctCall, isDistinctCall } from "./distinct-calls.ts"
-import { expressionCql, nodesIn } from "./expression-tree.ts"
+import { expressionCql, nodesIn } from "../terms/expression-tree.ts"
 import { bareColumns, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 

@@ -5,7 +5,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
-import { columnNode, columnsIn, expressionCql } from "../select/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
 
 interface Candidate {

@@ -10,7 +10,7 @@ import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
-import { withAllViewsCurrent } from "../../cql/schema/view-copies.ts"
+import { withAllViewsCurrent } from "../../cql/views/stored/copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
@@ -115,7 +115,7 @@ async function planOf(
 
 /**
  * Upgrades the backup's views to the current view rules, the version of the semantics that decide which rows a view has
- * (cql/schema/view-rules.ts). That is safe because views are rebuilt from their base tables. If a node is too old for
+ * (cql/views/stored/rules.ts). That is safe because views are rebuilt from their base tables. If a node is too old for
  * those rules, keeps the old ones, or throws if a view or table in the backup needs a newer release.
  */
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {

@@ -18,9 +18,9 @@ import {
   wholeViews,
   withReplaced,
   withSwitchedView,
-} from "../../../cql/schema/view-copies.ts"
-import { storedParts } from "../../../cql/schema/view-dependencies.ts"
-import { withCurrentRules } from "../../../cql/schema/view-rules.ts"
+} from "../../../cql/views/stored/copies.ts"
+import { storedParts } from "../../../cql/views/stored/dependencies.ts"
+import { withCurrentRules } from "../../../cql/views/stored/rules.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
 import type {
   KeyspaceDescriptor,

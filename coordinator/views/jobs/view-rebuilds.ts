@@ -3,8 +3,8 @@
 // change came first. A rebuild fills a hidden copy of the view, the successor, and then switches to it. The old view is
 // kept for a while as the predecessor.
 import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
-import { wholeViews } from "../../../cql/schema/view-copies.ts"
-import { unappliedConditions } from "../../../cql/schema/view-rules.ts"
+import { wholeViews } from "../../../cql/views/stored/copies.ts"
+import { unappliedConditions } from "../../../cql/views/stored/rules.ts"
 import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import type { Timer } from "../../../runtime/clock.ts"

@@ -1,6 +1,6 @@
 // Computes a view's cluster-wide health (backlog, staleness and mismatches with the base table) from the metadata and
 // the reports of all nodes (node-reports.ts). docs/reference/glossary.md defines the terms in the column names.
-import { secondsText } from "../../../cql/schema/view-maintenance.ts"
+import { secondsText } from "../../../cql/views/stored/maintenance.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"

@@ -1,0 +1,117 @@
+// Collects the tables that one CREATE MATERIALIZED VIEW adds: result tables, inner views, and finally the view itself.
+//
+// The code that compiles a view knows nothing of stages. It is given a keyspace in which each result table is an
+// ordinary table under the name of its source, so its rules, texts and errors are those of a view on a table.
+import { pushAll } from "../../data/arrays.ts"
+import { resolveSchema } from "../../data/resolve-schema.ts"
+import type { KeyspaceDescriptor, Schema, TableDescriptor, TableId, ViewDescriptor } from "../../data/schema.ts"
+import { isHidden } from "../../data/shown-table.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { evaluatorOf } from "../select/computation.ts"
+import { findTable, withTables } from "../catalog/edit.ts"
+import { needsResult, resultTable } from "./stored/result-table.ts"
+import { checkStagedDefinition, checkStageOptions } from "./stored/stage-checks.ts"
+import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts"
+import type { CompiledView } from "./emit/union.ts"
+import { tableWithId } from "./stored/dependencies.ts"
+import { withJoinMasks } from "./stored/masks.ts"
+
+interface DraftInput {
+  readonly schema: Schema
+  readonly keyspace: KeyspaceDescriptor
+  readonly firstId: TableId
+  readonly newUuid: () => string
+  /** Compiles one view against the draft's `schema` and `keyspace`, with ids from `nextId`. */
+  readonly compile: (statement: CreateViewStatement, draft: ViewDraft) => CompiledView
+}
+
+/** A method that throws leaves the draft as it was. */
+export class ViewDraft {
+  /** The schema and keyspace that views are compiled against. */
+  schema: Schema
+  keyspace: KeyspaceDescriptor
+  /** The keyspace as it is to be stored. */
+  stored: KeyspaceDescriptor
+  nextId: TableId
+  warnings: string[] = []
+  readonly #input: DraftInput
+  readonly #inner: TableId[] = []
+
+  constructor(input: DraftInput) {
+    this.#input = input
+    this.schema = input.schema
+    this.keyspace = this.stored = input.keyspace
+    this.nextId = input.firstId
+    if (this.stored.tables.some(({ stage }) => stage !== undefined)) this.#showResults()
+  }
+
+  /** Returns what `FROM name` reads, after adding a result table if necessary. Throws InvalidRequestError. */
+  source(name: string): TableDescriptor {
+    const named = findTable(this.stored, name)
+    if (named === null || isHidden(named)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
+    if (needsResult(findTable(this.keyspace, name) as TableDescriptor)) this.#addResult(this.stored, named, this.nextId)
+    return findTable(this.keyspace, name) as TableDescriptor
+  }
+
+  /** Adds a hidden view and its result table, and returns the name under which later statements select from it. */
+  addInner(statement: CreateViewStatement): string {
+    const owner = statement.view.name
+    const name = `${owner}$${this.#inner.length + 1}`
+    const { views, warnings } = this.#compile({ ...statement, properties: [] })
+    const renamed = views.map((each) => ({ ...each, name: name + each.name.slice(owner.length) }))
+    const next = withJoinMasks(withTables(this.stored, renamed))
+    const inner = tableWithId(next, this.nextId)
+    checkStagedDefinition(next, inner)
+    this.#addResult(next, inner, inner.id + views.length)
+    this.#inner.push(inner.id)
+    pushAll(this.warnings, warnings)
+    return name
+  }
+
+  /** Adds the visible view, which completes the draft. */
+  add(statement: CreateViewStatement, extra: Partial<ViewDescriptor> = {}): void {
+    const { views, warnings } = this.#compile(statement)
+    const owner = withFields(views[0] as TableDescriptor, extra)
+    const inner = this.#inner.map((id) => withFields(tableWithId(this.stored, id), { innerOf: owner.id }))
+    const next = withJoinMasks(withTables(this.stored, owner, views.slice(1), inner))
+    checkStagedDefinition(next, owner)
+    checkStageOptions(next, owner)
+    this.stored = withoutUnusedStages(withInnerOptions(next, owner))
+    this.nextId += views.length
+    pushAll(this.warnings, warnings)
+  }
+
+  #compile(statement: CreateViewStatement): CompiledView {
+    const { views, warnings } = this.#input.compile(statement, this)
+    const bases = baseTablesOf(views[0]?.view as ViewDescriptor)
+    if (bases.every((id) => tableWithId(this.stored, id).stage === undefined)) return { views, warnings }
+    return { views: views.map((each) => withFields(each, { isStaged: true, needsSqlViews: true })), warnings }
+  }
+
+  #addResult(keyspace: KeyspaceDescriptor, source: TableDescriptor, id: TableId): void {
+    this.stored = withTables(keyspace, resultTable(keyspace, source, id, this.#input.newUuid()))
+    this.nextId = id + 1
+    this.#showResults()
+  }
+
+  /** Swaps the names of each result table and its source. */
+  #showResults(): void {
+    const swapped = this.stored.tables.flatMap((table) => {
+      if (table.stage === undefined) return []
+      const source = tableWithId(this.stored, table.stage.source)
+      return [
+        { ...table, name: source.name },
+        { ...source, name: table.name },
+      ]
+    })
+    this.keyspace = withTables(this.stored, swapped)
+    const others = [...this.schema.keyspaces.values()].filter(({ name }) => name !== this.keyspace.name)
+    this.schema = resolveSchema({ keyspaces: [this.keyspace], nextTableId: this.nextId }, others, evaluatorOf)
+  }
+}
+
+function withFields(table: TableDescriptor, fields: Partial<ViewDescriptor>): TableDescriptor {
+  return { ...table, view: { ...(table.view as ViewDescriptor), ...fields } }
+}

@@ -1,0 +1,106 @@
+// Decides where a join tests each condition of ON and WHERE that its partition key does not imply.
+//
+// - A condition that one side can store as a filter (view-predicates.ts) goes to that side.
+// - The rest of a LEFT JOIN's ON is its match condition: a row that fails it with every partner is joined with nulls.
+// - The others form the read condition, which is applied to the joined rows, so a side never has its own. That includes
+//   WHERE on the table of a LEFT JOIN, where a filter alone would turn matched rows into unmatched ones.
+import { isMultiCell } from "../../../data/cql-type.ts"
+import type { Relation } from "../../language/ast-relations.ts"
+import type { CreateViewStatement } from "../../language/ast-schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { allOf, conditionOf } from "../../language/conditions.ts"
+import { columnsIn, expressionCql } from "../../terms/expression-tree.ts"
+import { type JoinColumn, type JoinScope, qualifiedCql } from "../join-scope.ts"
+import { rejectsNull } from "../plan/null-inputs.ts"
+import { isPredicate } from "./sql-features.ts"
+import { asConjunct } from "./predicates.ts"
+import { checkedRelation } from "./where.ts"
+import type { ViewRelation } from "../stored/where-text.ts"
+import type { JoinKey, JoinKeys } from "../place/join-keys.ts"
+
+/** The lists are indexed by side. Expressions refer to columns by their full names. */
+export interface JoinWhere {
+  readonly text: string
+  readonly onTexts: readonly string[]
+  /** The filters, over the columns of the side's table. */
+  readonly sides: readonly (readonly Relation[])[]
+  readonly matches: readonly (Selectable | null)[]
+  readonly readCondition: Selectable | null
+  /** Whether the conditions, apart from the keys, exclude the rows of a table in which this column is null. */
+  readonly excludesNull: (column: JoinColumn) => boolean
+}
+
+/** `keys` are those of the view's partition key, in its order. Throws InvalidRequestError. */
+export function joinWhere(statement: CreateViewStatement, { keys, on, where }: JoinKeys, scope: JoinScope): JoinWhere {
+  const sides = on.map((): Relation[] => [])
+  const implied = keys.flatMap(({ equalities }) => equalities.filter(({ isImplied }) => isImplied))
+  const normalized = on.map((conjuncts) => withKeysFirst(conjuncts, keys))
+  const tested = normalized.map((all) => all.filter((node) => !implied.some(({ ordered }) => ordered === node)))
+  const predicates = tested.flatMap((all, side) => (scope.isOuter(side) ? [] : all))
+  const restricted = new Set<JoinColumn>()
+  const keyInputs = keys.flatMap(({ expressions }) => expressions.flatMap(columnsIn))
+  const texts = where.map((given) => {
+    if (isPredicate(given) || comparesElements(given, scope)) {
+      const predicate = asConjunct(scope.qualify(conditionOf(given)))
+      predicates.push(predicate)
+      return qualifiedCql(predicate)
+    }
+    const relation = checkedRelation(statement, given)
+    const found = scope.find(relation.column)
+    if (scope.isOuter(found.side)) predicates.push(scope.qualify(conditionOf(relation)))
+    // A computed key may need the filter to exclude nulls. The predicate then rejects the rows left unmatched by it.
+    if (!scope.isOuter(found.side) || keyInputs.includes(found.fullName)) {
+      restricted.add(found)
+      sides[found.side]?.push({ ...relation, column: found.column.name })
+    }
+    return relationCql(relation, found)
+  })
+  // Adds conditions to the filters of the sides that `mayFilter` allows, and returns the others.
+  const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null => {
+    const deferred: Selectable[] = []
+    for (const condition of conditions) {
+      const inputs = columnsIn(condition).map((name) => scope.named(name))
+      const side = inputs[0]?.side ?? 0
+      const isPresent = (input: JoinColumn): boolean =>
+        input.column.position >= 0 || restricted.has(input) || rejectsNull(condition, input.fullName)
+      if (
+        mayFilter(side) &&
+        inputs.every((each) => each.side === side && isPresent(each) && !isMultiCell(each.column.type))
+      )
+        sides[side]?.push({ kind: "predicate", expression: scope.unqualify(condition) })
+      else deferred.push(condition)
+    }
+    return deferred.length === 0 ? null : allOf(deferred)
+  }
+  return {
+    text: texts.join(" AND "),
+    onTexts: normalized.map((conjuncts) => qualifiedCql(allOf(conjuncts))),
+    readCondition: place(predicates, (side) => !scope.isOuter(side)),
+    matches: tested.map((all, own) => (scope.isOuter(own) ? place(all, (side) => side === own) : null)),
+    sides,
+    excludesNull: (input) =>
+      input.column.position >= 0 ||
+      restricted.has(input) ||
+      [...predicates, ...(tested[input.side] ?? [])].some((node) => rejectsNull(node, input.fullName)),
+  }
+}
+
+/** Returns the conjuncts of an ON as DESCRIBE prints them. */
+function withKeysFirst(conjuncts: readonly Selectable[], keys: readonly JoinKey[]): Selectable[] {
+  const ofKeys = keys.flatMap(({ equalities }) => equalities.filter(({ conjunct }) => conjuncts.includes(conjunct)))
+  const others = conjuncts.filter((node) => !ofKeys.some(({ conjunct }) => conjunct === node))
+  return [...ofKeys.map(({ ordered }) => ordered), ...others]
+}
+
+function comparesElements(relation: Relation, scope: JoinScope): boolean {
+  return (
+    (relation.kind === "comparison" || relation.kind === "in") && isMultiCell(scope.find(relation.column).column.type)
+  )
+}
+
+function relationCql(relation: ViewRelation, { fullName }: JoinColumn): string {
+  if (relation.kind === "isNotNull") return `${fullName} IS NOT NULL`
+  if (relation.kind === "comparison") return `${fullName} ${relation.operator} ${expressionCql(relation.value)}`
+  const { values } = relation
+  return `${fullName} IN ${expressionCql(values.kind === "marker" ? values.marker : { kind: "tuple", elements: values.values })}`
+}

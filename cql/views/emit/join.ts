@@ -1,0 +1,178 @@
+// CREATE MATERIALIZED VIEW ... JOIN. A join consists of one ordinary view for each of its tables (its sides), all
+// partitioned by the joined values, plus a description of the columns that readers see.
+//
+// The view's own table stores the first side. Each other side is its table itself if that already has the required key
+// and no filter applies, and otherwise a hidden view, which clients cannot see. Joined rows are not stored:
+// cql/select/join-read.ts produces them at read time.
+import type {
+  ColumnDescriptor,
+  ColumnId,
+  Schema,
+  TableDescriptor,
+  TableSchema,
+  ViewDescriptor,
+  ViewJoin,
+  ViewPart,
+} from "../../../data/schema.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { baseColumnOf } from "../../../data/view-shape.ts"
+import { assert } from "../../../runtime/pure.ts"
+import { InvalidRequestError } from "../../errors.ts"
+import type { CreateViewStatement } from "../../language/ast-schema.ts"
+import { isGrouped } from "./groups.ts"
+import { columnNode, columnsIn, selectorOf } from "../../terms/expression-tree.ts"
+import { type JoinDefinition, joinDefinition } from "./join-definition.ts"
+import { type JoinScope, qualifiedCql } from "../join-scope.ts"
+import { type Side, joinedColumnsWithForms } from "../stored/keys-by-value.ts"
+import { userFunctionNames } from "./source.ts"
+import { asPart } from "../stored/dependencies.ts"
+import { sideIndex } from "../../../data/join-sides.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { joinedColumns, valuesOf } from "./join-columns.ts"
+
+export interface JoinInput {
+  readonly statement: CreateViewStatement
+  readonly scope: JoinScope
+  readonly schema: Schema
+  /** Creates the ordinary view that stores one side. `index` is its position among the views that are stored. */
+  readonly buildSide: (statement: CreateViewStatement, base: TableDescriptor, index: number) => TableDescriptor
+}
+
+interface BuiltSide extends Side {
+  /** False if `base` is read in place of `rows`. */
+  readonly isStored: boolean
+}
+
+/**
+ * Returns the view, followed by the hidden views of its other sides. The caller applies column masks with
+ * `withJoinMasks`. Throws InvalidRequestError.
+ */
+export function joinedView(input: JoinInput): TableDescriptor[] {
+  const { statement, scope } = input
+  checkTables(input)
+  const definition = joinDefinition(statement, scope)
+  const sides = builtSides(input, definition)
+  const { rows: left, base } = sides[0] as BuiltSide
+  const hasNullKeys = definition.clustering.some(({ side }) => scope.isOuter(side))
+  const hasMatches = definition.where.matches.some((match) => match !== null)
+  const level = hasNullKeys || hasMatches ? { needsSqlViews: true as const } : {}
+  const view: ViewDescriptor = {
+    ...(left.view as ViewDescriptor),
+    ...level,
+    whereClause: definition.where.text,
+    written: {
+      from: base.id,
+      selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })),
+    },
+    join: joinOf(input, definition, sides),
+    ...(sides.length > 2 ? { parts: sides.slice(2).map(partOf) } : {}),
+  }
+  const hidden = sides.flatMap(({ rows, isStored }, side) => {
+    if (side === 0 || !isStored) return []
+    const { written: _, ...plain } = rows.view as ViewDescriptor
+    return [asPart({ ...rows, view: { ...plain, ...level } }, left, side === 1 ? "right" : `right${side}`)]
+  })
+  return [{ ...left, view }, ...hidden]
+}
+
+function builtSides(input: JoinInput, definition: JoinDefinition): BuiltSide[] {
+  const sides: BuiltSide[] = []
+  for (const [side, table] of input.scope.tables.entries()) {
+    const index = sides.filter(({ isStored }) => isStored).length
+    const rows = input.buildSide(sideStatement(input, definition, side), table.descriptor, index)
+    sides.push({ rows, base: table.descriptor, isStored: side === 0 || !duplicatesTable(rows, table) })
+  }
+  // Reject a join column that one side must compare by bytes and another by value (keys-by-value.ts).
+  const { byBytes } = joinedColumnsWithForms(sides)
+  if (sides.some(({ rows }) => rows.view?.equalForms?.joined.some((id) => byBytes.includes(id)))) {
+    throw new InvalidRequestError(
+      "Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column",
+    )
+  }
+  return sides
+}
+
+function joinOf({ scope, schema }: JoinInput, definition: JoinDefinition, sides: readonly BuiltSide[]): ViewJoin {
+  const joins = scope.tables.map(({ keyspace, name }, side) => {
+    const [alias, isOuter] = [scope.aliases[side] as string, scope.isOuter(side)]
+    const table = `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${alias === name ? "" : ` AS ${quoteIdentifier(alias)}`}`
+    const from = side === 0 ? table : `${isOuter ? "LEFT JOIN" : "JOIN"} ${table}`
+    return { isOuter, alias, from, on: definition.where.onTexts[side] as string }
+  })
+  type Join = (typeof joins)[number]
+  const [left, right, ...further] = joins as [Join, Join, ...Join[]]
+  const { table, base } = partOf(sides[1] as BuiltSide)
+  const views = sides.map(({ rows }) => rows)
+  const columns = joinedColumns(scope, definition, views, userFunctionNames(schema, scope.both.keyspace))
+  return {
+    isOuter: right.isOuter,
+    rightTable: base,
+    right: table,
+    aliases: { left: left.alias, right: right.alias },
+    from: `${left.from} ${right.from}`,
+    on: right.on,
+    ...(further.length > 0 ? { further } : {}),
+    ...columns,
+    origins: columns.origins.map((each) => {
+      const { rows, isStored } = sides[sideIndex(each.side)] as BuiltSide
+      return isStored ? each : { ...each, stored: baseColumnOf(rows.view as ViewDescriptor, each.stored) as ColumnId }
+    }),
+  }
+}
+
+function partOf({ rows, base, isStored }: BuiltSide): ViewPart {
+  return { table: isStored ? rows.id : base.id, base: base.id }
+}
+
+function checkTables({ statement, scope }: JoinInput): void {
+  assert(!isGrouped(statement), "groups are added after the join is built")
+  for (const { name, view, compact } of scope.tables.map(({ descriptor }) => descriptor)) {
+    if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
+    if (compact === true) {
+      throw new InvalidRequestError(
+        `Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`,
+      )
+    }
+  }
+}
+
+/**
+ * Returns the statement that creates the view for one side. Its columns are named after their expressions, such as
+ * `o.id`.
+ */
+function sideStatement({ statement, scope }: JoinInput, definition: JoinDefinition, side: number): CreateViewStatement {
+  const partitionKey = definition.partitionKey.map(({ expressions }) => expressions[side] as Selectable)
+  const clustering = definition.clustering.filter((each) => each.side === side)
+  const read = valuesOf(definition)
+    .flatMap(({ expression }) => columnsIn(expression))
+    .filter((name) => scope.named(name).side === side)
+  const expressions = [...partitionKey, ...read.map(columnNode), ...clustering.map(({ expression }) => expression)]
+  return {
+    ...statement,
+    alias: scope.aliases[side] as string,
+    where: definition.where.sides[side] ?? [],
+    selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
+    primaryKey: {
+      partitionKey: partitionKey.map(qualifiedCql),
+      clustering: clustering.map(({ expression }) => qualifiedCql(expression)),
+    },
+    clusteringOrder: clustering.flatMap(({ expression, descending }) =>
+      descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }],
+    ),
+    properties: statement.properties.filter(({ name }) => side === 0 || name !== "id"),
+  }
+}
+
+/**
+ * Returns true if the view has the same key as its table and no filters, so that the table can be read in its place.
+ */
+function duplicatesTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
+  const { filters, keyColumns } = view as ViewDescriptor
+  return (
+    filters.length === 0 &&
+    keyColumns.every((id, index) => {
+      const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
+      return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
+    })
+  )
+}

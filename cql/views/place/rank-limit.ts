@@ -1,0 +1,48 @@
+// Finds the greatest rank that the conditions of a top-N view allow. Reads stop there.
+import { InvalidRequestError } from "../../errors.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
+import { isRankingCall } from "../../language/parse-windows.ts"
+
+const MAX_LIMIT = 2 ** 31 - 1
+
+interface Bound {
+  readonly limit: number
+  /** Whether the condition holds for every rank up to the limit. */
+  readonly isExact: boolean
+}
+
+const UNBOUNDED: Bound = { limit: Infinity, isExact: false }
+
+/** Returns the limit, and the conditions that it does not imply. Throws InvalidRequestError. */
+export function rankLimit(conditions: readonly Selectable[]): { limit: number; rest: Selectable[] } {
+  const conjuncts = conditions.flatMap(conjunctsOf)
+  const limit = conjuncts.reduce((least, node) => Math.min(least, boundOf(node).limit), Infinity)
+  if (limit === Infinity)
+    throw new InvalidRequestError(
+      "A ranking function in a materialized view needs an integer limit: select it AS n, and add QUALIFY n <= 10",
+    )
+  checkRankLimit(limit)
+  return { limit, rest: conjuncts.filter((node) => !boundOf(node).isExact) }
+}
+
+export function checkRankLimit(limit: number): void {
+  if (limit >= 1 && limit <= MAX_LIMIT) return
+  throw new InvalidRequestError(`The limit of a top-N view must be between 1 and ${MAX_LIMIT} (got ${limit})`)
+}
+
+function boundOf(node: Selectable): Bound {
+  if (node.kind !== "sql" || node.isNegated === true) return UNBOUNDED
+  const { operator } = node
+  const operands = node.operands.map(withoutParentheses)
+  const at = operands.findIndex(isRankingCall)
+  const values = operands.flatMap((each) =>
+    each.kind === "constant" && each.type === "integer" ? Number(each.text) : [],
+  )
+  if (at < 0 || values.length < operands.length - 1) return UNBOUNDED
+  const limit = values.reduce((greatest, value) => Math.max(greatest, value), 0)
+  if (operator === (at === 0 ? "<=" : ">=")) return { limit, isExact: true }
+  if (operator === (at === 0 ? "<" : ">")) return { limit: limit - 1, isExact: true }
+  if (operator === "=") return { limit, isExact: limit === 1 }
+  return at === 0 && (operator === "in" || operator === "between") ? { limit, isExact: false } : UNBOUNDED
+}

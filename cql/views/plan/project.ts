@@ -1,0 +1,38 @@
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { type Operator, type Output, type Print, type Replace, nodesOf, replacedOutputs } from "./operator.ts"
+
+/** One row of computed columns for each row of the input. */
+export class Project implements Operator {
+  readonly inputs: readonly [Operator]
+  readonly outputs: readonly Output[]
+  /** True for `SELECT *` from a table, which also selects the columns that the table gains later. */
+  readonly isStar: boolean
+
+  constructor(input: Operator, outputs: readonly Output[], isStar = false) {
+    this.inputs = [input]
+    this.outputs = outputs
+    this.isStar = isStar
+  }
+
+  get names(): string[] {
+    return this.outputs.map(({ name }) => name)
+  }
+
+  get expressions(): Selectable[] {
+    return nodesOf(this.outputs)
+  }
+
+  over([input]: readonly [Operator], replace: Replace): Project {
+    return new Project(input, replacedOutputs(this.outputs, replace))
+  }
+
+  describe(print: Print): string {
+    return `Project ${outputsText(this.outputs, print)}`
+  }
+}
+
+export function outputsText(outputs: readonly Output[], print: Print): string {
+  const texts = outputs.map(({ name, node }) => [print(node), quoteIdentifier(name)])
+  return texts.map(([text, name]) => (text === name ? name : `${text} AS ${name}`)).join(", ")
+}

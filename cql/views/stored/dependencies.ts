@@ -1,0 +1,180 @@
+// Finds the views that depend on a table, column, view or user type, and rejects ALTER and DROP statements that would
+// break them.
+import type {
+  ColumnDescriptor,
+  Computation,
+  KeyspaceDescriptor,
+  TableDescriptor,
+  TableId,
+  TypeDescriptor,
+  ViewDescriptor,
+} from "../../../data/schema.ts"
+import { shownName } from "../../../data/stages.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { InvalidRequestError } from "../../errors.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { parseWhere } from "../../language/parse-relations.ts"
+import { TokenStream } from "../../language/token-stream.ts"
+import { referencesUserType } from "../../values/types.ts"
+import { columnsIn, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
+import { hiddenPartIds } from "../../../data/view-parts.ts"
+import { baseTablesOf } from "../../../data/view-shape.ts"
+import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+
+/**
+ * Returns the views that read the table or, if `column` is given, that column. A part, such
+ * as the right side of a join, is reported as the view that it belongs to.
+ */
+export function dependentViews(
+  keyspace: KeyspaceDescriptor,
+  table: TableDescriptor,
+  column?: ColumnDescriptor,
+): TableDescriptor[] {
+  const reads = (id: TableId, view: ViewDescriptor): boolean => {
+    // A view also depends on the unselected columns that it stores: those in its key or filters (`context`), and those
+    // whose cells only keep a view row alive (`virtual`).
+    const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
+    const isDirect = joinSides({ id, view }).map((side, index) => index > 0 && side.table === table.id)
+    const joined = isDirect.includes(true) ? view.join?.origins.filter(({ side }) => isDirect[sideIndex(side)]) : null
+    if (column === undefined) return baseTablesOf(view).includes(table.id)
+    if (held !== null && namesInSubquery(view).includes(column.name)) return true
+    return (
+      (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
+    )
+  }
+  const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(id, view) ? [view.partOf ?? id] : []))
+  return keyspace.tables.filter(({ id }) => ids.includes(id))
+}
+
+/** A union in FROM keeps the text of columns that the view does not store. */
+function namesInSubquery({ written }: ViewDescriptor): string[] {
+  return written?.outer === undefined ? [] : written.selectors.flatMap(({ text }) => columnsIn(parseExpression(text)))
+}
+
+const tablesById = new WeakMap<KeyspaceDescriptor, ReadonlyMap<TableId, TableDescriptor>>()
+
+/** Looks up a table or view by id. REQUIRES: the keyspace contains it. */
+export function tableWithId(keyspace: KeyspaceDescriptor, id: TableId): TableDescriptor {
+  const tables = tablesById.get(keyspace) ?? new Map(keyspace.tables.map((table) => [table.id, table]))
+  tablesById.set(keyspace, tables)
+  return tables.get(id) as TableDescriptor
+}
+
+/** Returns the view, followed by its hidden parts. */
+export function storedParts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  return [table, ...hiddenPartIds(table.view).map((id) => tableWithId(keyspace, id))]
+}
+
+/** Makes a new view a hidden part of `owner`. Users' table names have no dollar sign, so its name is free. */
+export function asPart(part: TableDescriptor, owner: TableDescriptor, suffix: string): TableDescriptor {
+  return { ...part, name: `${owner.name}$${suffix}`, view: { ...(part.view as ViewDescriptor), partOf: owner.id } }
+}
+
+/** Returns the views and parts whose CQL texts may name columns of the table. */
+export function viewsWithTexts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  return dependentViews(keyspace, table).flatMap((each) =>
+    storedParts(keyspace, each).filter((part) => part === each || part.view?.written !== undefined),
+  )
+}
+
+/** Returns the views that read the stored result of the view `source`. */
+export function readersOfResult(keyspace: KeyspaceDescriptor, source: TableId): TableDescriptor[] {
+  const result = keyspace.tables.find(({ stage }) => stage?.source === source)
+  return result === undefined ? [] : dependentViews(keyspace, result)
+}
+
+/** Lists tables and views for a message, under the names that clients know. */
+export function listedNames(tables: readonly TableDescriptor[]): string {
+  return [...new Set(tables.map(shownName))].join(", ")
+}
+
+/**
+ * Returns the view and all hidden views that belong to it: its parts, and the copies made by a rebuild.
+ */
+export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
+  return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
+}
+
+/** Throws InvalidRequestError if other views select from this view, which therefore cannot be dropped. */
+export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
+  const views = keyspace.tables
+    .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
+    .concat(readersOfResult(keyspace, id))
+  if (views.length === 0) return
+  throw new InvalidRequestError(
+    `Cannot drop a materialized view when materialized views still depend on it (${listedNames(views)})`,
+  )
+}
+
+/**
+ * Throws InvalidRequestError if a new or renamed table column called `column` would shadow an alias in a view's WHERE
+ * clause, or a column that UNNEST or windows add.
+ */
+export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
+  // True for the table, and for a view whose column names follow the table's because it has no aliases or expressions.
+  const hasTableColumnNames = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
+  for (const { name, view } of views) {
+    if (view?.written?.unnest?.names.includes(column) === true && hasTableColumnNames(view.written.from))
+      throw new InvalidRequestError(
+        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${shownName({ name })} adds a column of that name`,
+      )
+    if (
+      view?.written === undefined ||
+      view.join !== undefined ||
+      view.whereClause === "" ||
+      !hasTableColumnNames(view.written.from)
+    )
+      continue
+    if (!namesInWhere(view).includes(column)) continue
+    throw new InvalidRequestError(
+      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${shownName({ name })} has a condition on an alias of that name`,
+    )
+  }
+}
+
+function namesInWhere({ whereClause, needsSqlViews }: ViewDescriptor): string[] {
+  if (needsSqlViews === true) return columnsIn(parseExpression(whereClause))
+  return parseWhere(new TokenStream(whereClause)).flatMap((relation) => ("column" in relation ? [relation.column] : []))
+}
+
+/**
+ * Throws InvalidRequestError if changing the user type to `fields` would rename a field that a view's expression uses,
+ * or would change a computed key that is already stored.
+ */
+export function checkTypeChange(
+  keyspace: KeyspaceDescriptor,
+  type: TypeDescriptor,
+  fields: TypeDescriptor["fields"],
+): void {
+  const renamed = type.fields.filter(({ name }, index) => fields[index]?.name !== name).map(({ name }) => name)
+  const uses = ({ type: used }: Pick<ColumnDescriptor, "type">): boolean =>
+    referencesUserType(used, keyspace.name, type.name)
+  const nodesOver = (columns: readonly ColumnDescriptor[], { text, sources }: Computation): Selectable[] =>
+    columns.some((column) => sources.includes(column.id) && uses(column)) ? nodesIn(parseExpression(text)) : []
+  for (const { name, view, columns: storedColumns } of keyspace.tables) {
+    if (view === null) continue
+    const columns = view.join?.columns ?? storedColumns
+    const base = keyspace.tables.find(({ id }) => id === view.baseTable) as TableDescriptor
+    const keys = view.computed ?? []
+    const ofKeys = keys.flatMap((computed) => nodesOver([...base.columns, ...(view.unnest?.columns ?? [])], computed))
+    const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
+    const ofGroups = [...(view.groups?.selectors ?? []), view.groups?.having ?? []].flat().flatMap((text) => {
+      if (!columns.some(uses)) return []
+      const node = parseExpression(text)
+      const names = columnsIn(node)
+      return columns.some((column) => names.includes(column.name) && uses(column)) ? nodesIn(node) : []
+    })
+    // A literal of the type also names fields. In a selector, such a literal is parsed as a map.
+    const losesField = [...ofKeys, ...ofValues, ...ofGroups].some((node) =>
+      node.kind === "field"
+        ? renamed.includes(node.field)
+        : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"),
+    )
+    const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
+    if (losesField || showsFields || keys.some(uses)) {
+      throw new InvalidRequestError(
+        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${shownName({ name })} computes a column from its fields`,
+      )
+    }
+  }
+}

@@ -1,0 +1,34 @@
+// Formats the FROM and select list of a view without a join.
+import type { ViewDescriptor, WrittenView } from "../../../data/schema.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { secondsText } from "./maintenance.ts"
+
+/** `table` is the CQL name of the table or view that `view` selects from. */
+export function fromText(table: string, { written, unnest }: ViewDescriptor): string {
+  if (written?.unnest === undefined || unnest === undefined) return table
+  const { argument, names } = written.unnest
+  if (unnest.hop !== undefined) {
+    const { slideMs, sizeMs } = unnest.hop
+    return slideMs === sizeMs
+      ? `tumble(${table}, ${argument}, ${lengthText(sizeMs)})`
+      : `hop(${table}, ${argument}, ${lengthText(slideMs)}, ${lengthText(sizeMs)})`
+  }
+  // Only a list's position follows the value. Other paths come first.
+  const [path] = unnest.columns
+  const ordinality = path?.name === names[1] ? " WITH ORDINALITY" : ""
+  return `${table}, UNNEST(${argument})${ordinality} AS e(${names.map(quoteIdentifier).join(", ")})`
+}
+
+/** Formats the SELECT of a view without aggregates or a ranking. REQUIRES: it has `written`. */
+export function selectText(table: string, view: ViewDescriptor): string {
+  const selectors = (view.written as WrittenView).selectors.map(selectorText)
+  return `SELECT ${selectors.join(", ")} FROM ${fromText(table, view)}${view.whereClause === "" ? "" : ` WHERE ${view.whereClause}`}`
+}
+
+export function selectorText({ name, text }: WrittenView["selectors"][number]): string {
+  return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
+}
+
+function lengthText(ms: number): string {
+  return ms % 1000 === 0 ? secondsText(ms / 1000) : `${ms}ms`
+}

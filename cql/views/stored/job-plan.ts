@@ -1,0 +1,131 @@
+// Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, a
+// cluster-wide operation on one view (docs/operations/view-jobs.md). Its scope is the token ranges and clustering
+// slices that WHERE limits it to.
+import type { TableSchema } from "../../../data/schema.ts"
+import { shownName } from "../../../data/stages.ts"
+import { rowsTable } from "../../../data/shown-table.ts"
+import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../../data/token.ts"
+import { nativeType } from "../../../data/types/type-name.ts"
+import { viewScope } from "../../../data/view-scope.ts"
+import { InvalidRequestError } from "../../errors.ts"
+import type { ViewJobStatement } from "../../language/ast-dml.ts"
+import type { Relation } from "../../language/ast-relations.ts"
+import type { ViewJobPlan } from "../../plan.ts"
+import { boundKeys, boundSlices, boundTokenRange } from "../../select/select-targets.ts"
+import { compileWhere } from "../../select/select-where.ts"
+import { orderValues } from "../../terms/bind-variables.ts"
+import { durationMs } from "../../values/duration-text.ts"
+import { findTable } from "../../terms/find-table.ts"
+import { resultMetadata } from "../../terms/result-metadata.ts"
+import type { CompileContext } from "../../terms/term.ts"
+import { hasParts } from "../../../data/view-parts.ts"
+
+const WAIT_TIMEOUT_MS = 60_000
+const JOB_TIMEOUT_MS = 3_600_000
+const MAX_TIMEOUT_MS = 86_400_000
+const MAX_CONCURRENCY = 1024
+const MAX_RATE = 0x7fffffff
+/** The size limit of a job's scope, which is stored in the Raft log of cluster metadata. It allows about 600 keys. */
+const MAX_SCOPE_BYTES = 64 * 1024
+
+const RESULT_TYPES = {
+  job_id: "text",
+  state: "text",
+  progress_percent: "double",
+  checked: "bigint",
+  missing: "bigint",
+  ghost: "bigint",
+  stale: "bigint",
+  hiding: "bigint",
+  unsettled: "bigint",
+} as const
+
+/**
+ * The metadata of the row that a job statement returns, which has a subset of the columns of system_views.view_jobs.
+ */
+export const JOB_RESULT = resultMetadata(
+  Object.entries(RESULT_TYPES).map(([name, type]) => ({
+    keyspace: "system_views",
+    table: "view_jobs",
+    name,
+    type: nativeType(type),
+  })),
+)
+
+/** Compiles a view job statement. Throws InvalidRequestError. */
+export function compileViewJob(statement: ViewJobStatement, context: CompileContext): ViewJobPlan {
+  const { action, limits, where, isDryRun, isComplete } = statement
+  const view = findTable(statement.view, context)
+  const base = view.view === null ? null : context.schema.tableById(view.view.baseTable)
+  if (base === null) throw new InvalidRequestError(`${view.keyspace}.${view.name} is not a materialized view`)
+  const timeoutMs =
+    limits.timeout !== undefined ? durationMs(limits.timeout) : action === "wait" ? WAIT_TIMEOUT_MS : JOB_TIMEOUT_MS
+  if (timeoutMs === null || timeoutMs > MAX_TIMEOUT_MS) throw new InvalidRequestError("TIMEOUT must be at most 24h")
+  const level = limits.consistency?.toUpperCase() ?? "ALL"
+  if (level !== "ALL" && level !== "QUORUM")
+    throw new InvalidRequestError(`WAIT FOR VIEW supports the consistency levels QUORUM and ALL, not ${level}`)
+  const settings = {
+    isDryRun,
+    isComplete,
+    ...(limits.concurrency === undefined
+      ? {}
+      : { concurrency: positive("CONCURRENCY", limits.concurrency, MAX_CONCURRENCY) }),
+    ...(limits.rate === undefined ? {} : { rowsPerSecond: positive("RATE", limits.rate, MAX_RATE) }),
+  }
+  return {
+    kind: "viewJob",
+    action,
+    view,
+    isQuorum: level === "QUORUM",
+    timeoutMs,
+    settings,
+    scope: where.length === 0 ? () => null : compileScope(view, base, where, context),
+  }
+}
+
+function positive(name: string, text: string, max: number): number {
+  const value = Number(text)
+  if (value < 1 || value > max) throw new InvalidRequestError(`${name} must be from 1 to ${max}`)
+  return value
+}
+
+/**
+ * Compiles the WHERE clause into a function that returns the job's scope. The conditions apply to the view's key,
+ * unless they name the partition key of the base table and not that of the view.
+ */
+function compileScope(
+  view: TableSchema,
+  base: TableSchema,
+  relations: readonly Relation[],
+  context: CompileContext,
+): ViewJobPlan["scope"] {
+  const named = new Set(
+    relations.flatMap((relation) =>
+      "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
+    ),
+  )
+  const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
+  const isCombined = hasParts(view.view)
+  const table = isCombined ? rowsTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
+  const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
+  // The partition key is all that a view's parts are sure to share.
+  if (isCombined && where.clustering.length + where.filters.length + where.conditions.length > 0) {
+    throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
+  }
+  if (where.filters.length + where.conditions.length > 0 || where.usesIndex) {
+    throw new InvalidRequestError(
+      `WHERE must give the partition key or a token range of ${view.name} or of ${shownName(base)}, and may add clustering columns in their order`,
+    )
+  }
+  return (given) => {
+    const values = orderValues(given, context.variables.specifications())
+    const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
+    const tokens =
+      where.keys === null ? null : boundKeys(where.keys, range, values, table.keyForms.partition).map(tokenOf)
+    const ranges = range === null ? [] : (tokens?.map((end) => ({ start: tokenBefore(end), end })) ?? unwrap(range))
+    const scope = viewScope(table === base ? "base" : "view", ranges, boundSlices(table, where.clustering, values))
+    if (JSON.stringify(scope).length > MAX_SCOPE_BYTES)
+      throw new InvalidRequestError("Too many keys for one job: give fewer, or a token range")
+    return scope
+  }
+}

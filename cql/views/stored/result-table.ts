@@ -1,0 +1,117 @@
+// Describes the hidden table that stores the result of a view (data/stages.ts). It has the key and columns that readers
+// of that view see. It holds real values, so its columns carry the masks that the views on it inherit.
+import { isMultiCell } from "../../../data/cql-type.ts"
+import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+import { resolveTable } from "../../../data/resolve-schema.ts"
+import type {
+  ColumnDescriptor,
+  KeyspaceDescriptor,
+  MaskDescriptor,
+  TableDescriptor,
+  TableId,
+} from "../../../data/schema.ts"
+import { rowsTable, shownTable } from "../../../data/shown-table.ts"
+import { shownName } from "../../../data/stages.ts"
+import { DEFAULT_TABLE_OPTIONS } from "../../../data/table-options.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import { UnstorableResultError } from "../../errors.ts"
+import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
+import { freeze } from "../../values/types.ts"
+import { storedParts } from "./dependencies.ts"
+import { MASK_NULL } from "./masks.ts"
+import { withCurrentRules } from "./rules.ts"
+
+/** Returns true if a row of the view can depend on several base rows, so that views on it need its stored result. */
+export function needsResult({ view }: TableDescriptor): boolean {
+  return (view?.groups ?? view?.join ?? view?.ranking) !== undefined
+}
+
+/** Throws InvalidRequestError if the result of `source` cannot be stored. */
+export function resultTable(
+  keyspace: KeyspaceDescriptor,
+  source: TableDescriptor,
+  id: TableId,
+  uuid: string,
+): TableDescriptor {
+  const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(source)
+  if (obstacle !== null) {
+    const what = source.name === shownName(source) ? `'${source.name}', which` : "an intermediate result that"
+    throw new UnstorableResultError(`Cannot create a materialized view on ${what} ${obstacle}`)
+  }
+  const columns = resultColumns(keyspace, source)
+  return {
+    id,
+    uuid,
+    keyspace: keyspace.name,
+    name: `${source.name}$result`,
+    columns,
+    nextColumnId: columns.length,
+    droppedColumns: [],
+    options: { ...DEFAULT_TABLE_OPTIONS, allowAutoSnapshot: false, incrementalBackups: false },
+    view: null,
+    stage: { source: source.id },
+    epoch: 0,
+    truncationEpoch: 0,
+  }
+}
+
+export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescriptor): ColumnDescriptor[] {
+  const stored = resolveTable(source)
+  const maskOf = masksOf(keyspace, source)
+  return shownTable(stored).columns.map((column, id) => {
+    const { name, type, kind, position, reversed } = column
+    const mask = maskOf(column)
+    const isKeyForm = kind === "partition_key" && (stored.keyForms.partition?.[position] ?? null) !== null
+    return {
+      id,
+      name,
+      type: isMultiCell(type) ? freeze(type) : type,
+      kind,
+      position,
+      reversed,
+      hidden: null,
+      ...(isKeyForm ? { isKeyForm } : {}),
+      ...(mask === undefined ? {} : { mask }),
+    }
+  })
+}
+
+/** An aggregate view applies masks to its rows, before it groups them. A stored aggregate has to be null. */
+function masksOf(
+  keyspace: KeyspaceDescriptor,
+  source: TableDescriptor,
+): (column: ColumnDescriptor) => MaskDescriptor | undefined {
+  const groups = source.view?.groups
+  if (groups === undefined) return ({ mask }) => mask
+  const { columnByName } = rowsTable(resolveTable(source))
+  // The argument of a distinct count may be stored only in a part, under another name.
+  const hasMasks = storedParts(keyspace, source).some(({ columns }) => columns.some(({ mask }) => mask !== undefined))
+  const isMasked = (name: string): boolean =>
+    columnByName.has(name) ? columnByName.get(name)?.mask !== undefined : hasMasks
+  return (column) => {
+    const node = parseExpression(groups.selectors[groups.columns.indexOf(column)] as string)
+    const own = node.kind === "column" ? columnByName.get(node.name)?.mask : undefined
+    return own ?? (columnsIn(node).some(isMasked) ? MASK_NULL : undefined)
+  }
+}
+
+function stateObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): string | null {
+  if (!isImmediate(source))
+    return "is not updated by every write: give it refresh = 'immediate', and REFRESH it if its build is deferred"
+  return withCurrentRules(keyspace, source)[0] === source ? null : "is being rebuilt: try again when that has finished"
+}
+
+/** The visible key has to identify each row, as a table's key does. */
+function keyObstacle(source: TableDescriptor): string | null {
+  const { clustering, view } = shownTable(resolveTable(source))
+  if (view?.groups !== undefined) return null
+  const sides = joinSides(source)
+  const nullable = clustering.find(({ id }) =>
+    view?.join?.origins.some(({ shown, side }) => shown === id && sides[sideIndex(side)]?.isOuter === true),
+  )
+  if (nullable !== undefined)
+    return `has a null in key column ${nullable.name} where its LEFT JOIN finds no match: use JOIN, or GROUP BY the joined columns`
+  if (!clustering.some(({ id, hidden }) => hidden !== null || view?.equalForms?.apart.includes(id) === true))
+    return null
+  return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY, or, to filter it, write its query as a subquery in FROM"
+}
