@@ -4,6 +4,7 @@
 // As a bound, the minimum token marks the point where the ring wraps: as a start it is before every key, and as an end
 // it is after every key. Only the empty key (which a view may have) has the minimum token. That key belongs to the
 // ranges that start at the minimum token or wrap past it.
+import type { ByteReader, ByteWriter } from "./bytes.ts"
 import { compareInt64, highOfBigInt, int64Text, lowOfBigInt } from "./timestamp.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import type { Token, TokenRange } from "./topology.ts"
@@ -17,6 +18,17 @@ export const FULL_RANGE: TokenRange = Object.freeze({ start: MIN_TOKEN, end: MIN
 export function tokenOf(key: Uint8Array): Token {
   murmur3Token(key, 0, key.length)
   return { high: tokenHigh, low: tokenLow }
+}
+
+/** Writes the range's start and end as big-endian 64-bit integers. */
+export function writeRange({ start, end }: TokenRange, out: ByteWriter): void {
+  out.timestamp(start.high, start.low)
+  out.timestamp(end.high, end.low)
+}
+
+export function readRange(reader: ByteReader): TokenRange {
+  const start = { high: reader.int32("start"), low: reader.uint32("start") }
+  return { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
 }
 
 export function compareTokens(a: Token, b: Token): number {

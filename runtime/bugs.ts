@@ -46,3 +46,13 @@ export function kindOfError(error: unknown): ErrorKind {
 export function escalateIfBug(error: unknown): unknown {
   return kindOfError(error) === "request" ? new SharedStateError(error) : error
 }
+
+/**
+ * The error policy of work that is retried, or whose caller is told of the failure in another way. Reports a bug,
+ * rethrows one that must end the process, and lets an expected error pass.
+ */
+export function reportIfBug(error: unknown, reportBug: ReportBug, doing: string): void {
+  const kind = kindOfError(error)
+  if (kind === "sharedState") throw error
+  if (kind === "request") reportBug(error, doing)
+}

@@ -139,8 +139,8 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
   {
     name: "build-misses-rows",
     file: "coordinator/views/backfill/build-agreement.ts",
-    right: "return answer.digest.equals(",
-    wrong: "return true || answer.digest.equals(",
+    right: "return answer.equals(",
+    wrong: "return true || answer.equals(",
     test: ["cluster-tests/simulated/view-losses.test.ts", "only some replicas"],
   },
   // 18. An update reaches a replica that does not have the view's schema yet.

@@ -1,11 +1,15 @@
 // Tests messages that the network delays or duplicates, possibly across a restart of their sender.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
-import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
+import { HEALTHY_LINK, SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
+import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
+import { SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
+import { decodeControl } from "../../node/metadata/control-message.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { run as query, startMembers } from "./members.ts"
 
 test("after a restart, an acknowledgement for the previous process does not count for a new write", async () => {
   const cluster = await SimulatedCluster.start({
@@ -29,6 +33,42 @@ test("after a restart, an acknowledgement for the previous process does not coun
   )
   const outcomes = await cluster.wait(Promise.allSettled(writes))
   expect(outcomes.filter(({ status }) => status === "fulfilled")).toEqual([])
+})
+
+/** Names the requests whose responses are matched by the id in the envelope. */
+function requestName(bytes: Buffer): string | undefined {
+  if (bytes[0] === VERB.buildDigest) return "buildDigest"
+  if (bytes[0] === VERB.scrub) return "scrub"
+  const kind = bytes[0] === VERB.metadata ? decodeControl(bytes.subarray(ENVELOPE_SIZE))?.[0] : undefined
+  return kind === "leading?" || kind === "newest?" ? kind : undefined
+}
+
+test("a restarted node uses none of the request ids of its previous process", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 3, factor: 3, rows: 3 })
+  const node = cluster.node(1).metadata.leader === 2 ? 3 : 2
+  let ids = new Map<string, Set<number>>()
+  const { send } = SimulatedNetwork.prototype
+  onTestFinished(() => void (SimulatedNetwork.prototype.send = send))
+  SimulatedNetwork.prototype.send = function (to, lane, bytes) {
+    const name = this.machine === node ? requestName(Buffer.from(bytes)) : undefined
+    if (name !== undefined) ids.set(name, (ids.get(name) ?? new Set()).add(Buffer.from(bytes).readUInt32BE(2)))
+    return name === "scrub" || send.call(this, to, lane, bytes)
+  }
+  const idsOfProcess = async (view: string, scrubRequests: number): Promise<typeof ids> => {
+    cluster.kill(node)
+    ids = new Map()
+    await cluster.restart(node)
+    const select = "SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)"
+    await query(cluster, node, `CREATE MATERIALIZED VIEW ks.${view} AS ${select}`)
+    const messages = cluster.node(node).parts.scrubMessages
+    for (let count = 0; count < scrubRequests; count++) void messages.ask(1, SCRUB_REQUEST.fence, Buffer.alloc(0), 1)
+    await cluster.sleep(3000)
+    return ids
+  }
+  const before = await idsOfProcess("first", 2 ** 16 + 1)
+  const after = await idsOfProcess("second", 1)
+  const reused = [...after].map(([name, used]) => [name, [...used].some((id) => before.get(name)?.has(id) !== false)])
+  expect(Object.fromEntries(reused)).toEqual({ buildDigest: false, scrub: false, "leading?": false, "newest?": false })
 })
 
 test("a counter update that reaches its leader twice is applied once", async () => {

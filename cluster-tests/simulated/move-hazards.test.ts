@@ -1,7 +1,7 @@
 // Tests the ways in which a range movement could lose data, resurrect data or hang. There is one test for each hazard.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SCRUB_REQUEST } from "../../coordinator/views/scrub/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
 import { askToJoin } from "../../node/members/join.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -192,7 +192,7 @@ test("a view scrub of dirty ranges does not wait for a node that was removed dur
   const { views, parts } = cluster.node(1)
   const { id } = cluster.table("ks", "by_v")
   await cluster.wait(views.dirty.mark(id, 1n))
-  cluster.node(4).parts.scrubber.messages.answer(SCRUB_REQUEST.dirty, () => new Promise(() => undefined))
+  cluster.node(4).parts.scrubMessages.answer(SCRUB_REQUEST.dirty, () => new Promise(() => undefined))
   void parts.dirtyWork.repair(id)
   await cluster.sleep(500)
   await decommission(cluster, 4)

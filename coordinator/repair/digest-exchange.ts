@@ -24,16 +24,15 @@
 import { ByteReader } from "../../data/bytes.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import type { ReportBug } from "../../runtime/bugs.ts"
-import { kindOfError } from "../../runtime/bugs.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { reportIfBug } from "../../runtime/bugs.ts"
 import { LANE, type NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import { type CallDeps, Calls } from "../requests/calls.ts"
 import { afterCatchUp, requiredEpochOf } from "../requests/catch-up.ts"
-import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
+import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import { splitRange } from "./merkle-tree.ts"
@@ -53,7 +52,6 @@ export const CLOCK_ERROR_SECONDS = 120
 const TIMEOUT_MS = 60_000
 /** The timeout of requests for the write count alone, which need no scan. */
 const SHORT_TIMEOUT_MS = 5000
-const CHECK_INTERVAL_MS = 500
 const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
 const SLOW = 1
 const REQUESTER_AHEAD = 1
@@ -87,17 +85,13 @@ export type DigestResponse =
     }
   | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
 
-export interface DigestExchangeOptions extends ProofStepDeps {
+export interface DigestExchangeOptions extends ProofStepDeps, CallDeps {
   readonly self: NodeId
   /** Computes digests from SSTables in a worker thread. Null if the store does not support that. */
   readonly files: FileDigests | null
-  readonly router: MessageRouter
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly waiting: WaitingRequests
-  readonly clock: Clock
-  readonly random: Random
-  readonly reportBug: ReportBug
   /** A counter that changes with every write to the range; see `TimedStore.writesIn`. */
   writesOf(table: TableId, range: TokenRange): number
 }
@@ -111,17 +105,15 @@ const REJECTIONS = ["late", "tooLarge", "unknownTable"] as const
 
 export class DigestExchange {
   readonly #options: DigestExchangeOptions
-  readonly #pendingRequests = new Map<number, (answer: DigestResponse) => void>()
+  readonly #calls: Calls<DigestResponse>
   /** A random id of this process, so that write counts from before and after a restart never compare equal. */
   readonly #process: number
-  #lastRequest: number
   #isStopped = false
 
   /** Registers the message handlers. REQUIRES: the router has not started yet. */
   constructor(options: DigestExchangeOptions) {
     this.#options = options
-    // Start at a random id, so that a late response to the previous process does not match a request of this one.
-    this.#lastRequest = options.random.uint32()
+    this.#calls = new Calls(options, VERB.repairDigestAnswer, decodeResponse)
     this.#process = options.random.uint32()
     const { router } = options
     const answer = (message: Message): void => this.#onRequest(message)
@@ -131,7 +123,6 @@ export class DigestExchange {
         this.#respond(from, requestId, { kind: "failed" }),
       ),
     )
-    router.handle(VERB.repairDigestAnswer, (message) => this.#onResponse(message))
   }
 
   stop(): void {
@@ -151,27 +142,14 @@ export class DigestExchange {
     )
   }
 
-  #ask(
+  async #ask(
     node: NodeId,
     { table, range, leaves, isSlow, proof }: DigestRequest,
     { now, cut }: Times,
   ): Promise<DigestResponse> {
-    const { router, metadata, clock, liveness } = this.#options
-    const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0)
+    const { router, metadata, liveness } = this.#options
     const timeoutMs = leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS
-    const deadlineMs = clock.monotonicMs() + timeoutMs
-    return new Promise((resolve) => {
-      let timer: Timer | null = null
-      const settle = (answer: DigestResponse): void => {
-        this.#pendingRequests.delete(requestId)
-        if (timer !== null) clock.cancel(timer)
-        resolve(answer)
-      }
-      const check = (): void => {
-        if (this.#isStopped || !liveness.isAlive(node) || clock.monotonicMs() >= deadlineMs) settle({ kind: "silent" })
-        else timer = clock.after(CHECK_INTERVAL_MS, check)
-      }
-      this.#pendingRequests.set(requestId, settle)
+    const write = (requestId: number): void => {
       const snapshot = metadata.current()
       const out = router.begin(VERB.repairDigest, isSlow ? SLOW : 0, requestId, timeoutMs)
       out.uint32(
@@ -181,23 +159,21 @@ export class DigestExchange {
         ),
       )
       out.uint32(table.id)
-      out.timestamp(range.start.high, range.start.low)
-      out.timestamp(range.end.high, range.end.low)
+      writeRange(range, out)
       out.uint16(leaves)
       out.uint32(now)
       out.uint32(cut)
       if (proof !== undefined) writeStep(proof, out)
-      if (router.send(node, LANE.bulk)) check()
-      else settle({ kind: "silent" })
-    })
+    }
+    const isHopeless = (): boolean => this.#isStopped || !liveness.isAlive(node)
+    return (await this.#calls.call(node, timeoutMs, write, { lane: LANE.bulk, isHopeless })) ?? { kind: "silent" }
   }
 
   #onRequest(message: Message): void {
     const { from, requestId, flags, timeoutMs } = message
     const reader = new ByteReader(message.bytes, message.at + 4)
     const id: TableId = reader.uint32("table")
-    const start = { high: reader.int32("start"), low: reader.uint32("start") }
-    const range = { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
+    const range = readRange(reader)
     const leaves = reader.uint16("leaves")
     const times = { now: reader.uint32("now"), cut: reader.uint32("cut") }
     const proof = reader.remaining > 0 ? readStep(reader) : undefined
@@ -239,9 +215,7 @@ export class DigestExchange {
         ? { kind: "late" }
         : { kind: "digests", digests, writes }
     } catch (error) {
-      const kind = kindOfError(error)
-      if (kind === "sharedState") throw error
-      if (kind === "request") reportBug(error, `digests of ${table.keyspace}.${table.name}`)
+      reportIfBug(error, reportBug, `digests of ${table.keyspace}.${table.name}`)
       return { kind: "failed" }
     }
   }
@@ -295,27 +269,22 @@ export class DigestExchange {
     }
     router.send(to, LANE.bulk)
   }
+}
 
-  #onResponse({ requestId, flags, bytes, at }: Message): void {
-    const settle = this.#pendingRequests.get(requestId)
-    if (settle === undefined) return
-    const reader = new ByteReader(bytes, at)
-    const status = reader.uint8("status")
-    if (status !== STATUS.digests) {
-      settle({ kind: REJECTIONS.find((kind) => STATUS[kind] === status) ?? "failed" })
-      return
-    }
-    const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
-    const proof = (flags & HAS_PROOF) === 0 ? null : readAnswer(reader)
-    const digests: LeafDigest[] = []
-    while (reader.remaining > 0) {
-      digests.push({
-        leaf: reader.uint16("leaf"),
-        digest: Buffer.from(reader.bytes(16, "digest")),
-        rows: reader.uint32("rows"),
-        bytes: reader.uint32("bytes"),
-      })
-    }
-    settle({ kind: "digests", digests, writes, proof, isRequesterAhead: (flags & REQUESTER_AHEAD) !== 0 })
+function decodeResponse({ flags, bytes, at }: Message): DigestResponse {
+  const reader = new ByteReader(bytes, at)
+  const status = reader.uint8("status")
+  if (status !== STATUS.digests) return { kind: REJECTIONS.find((kind) => STATUS[kind] === status) ?? "failed" }
+  const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
+  const proof = (flags & HAS_PROOF) === 0 ? null : readAnswer(reader)
+  const digests: LeafDigest[] = []
+  while (reader.remaining > 0) {
+    digests.push({
+      leaf: reader.uint16("leaf"),
+      digest: Buffer.from(reader.bytes(16, "digest")),
+      rows: reader.uint32("rows"),
+      bytes: reader.uint32("bytes"),
+    })
   }
+  return { kind: "digests", digests, writes, proof, isRequesterAhead: (flags & REQUESTER_AHEAD) !== 0 }
 }

@@ -11,6 +11,7 @@
 // The file is written after a short delay. If a crash loses a record, the range is simply repaired again.
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
+import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -63,8 +64,7 @@ export class RepairRecords {
       if (node === self) continue
       const out = router.begin(VERB.repaired, 0, 0)
       out.uint32(table.id)
-      out.timestamp(range.start.high, range.start.low)
-      out.timestamp(range.end.high, range.end.low)
+      writeRange(range, out)
       out.uint32(at)
       router.send(node)
     }
@@ -80,9 +80,7 @@ export class RepairRecords {
   #onRepairedMessage({ bytes, at: from }: Message): void {
     const reader = new ByteReader(bytes, from)
     const table = reader.uint32("table")
-    const start = { high: reader.int32("start"), low: reader.uint32("start") }
-    const range = { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
-    this.#record(table, range, reader.uint32("at"))
+    this.#record(table, readRange(reader), reader.uint32("at"))
   }
 
   #record(table: TableId, range: TokenRange, at: number): void {

@@ -6,6 +6,7 @@ import type { Network } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { throwBug } from "../../runtime/simulated/loud-bugs.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { TruncationBarrier } from "../cluster/truncation-barrier.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { NO_RATE_LIMIT } from "../requests/backlog-rate-limiter.ts"
@@ -81,6 +82,7 @@ class Setting {
       router: new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug),
       metadata,
       clock: this.clock,
+      random: new SimulatedRandom("views"),
       store: () => this.store,
       liveness: { isAlive: () => true },
       log: () => undefined,

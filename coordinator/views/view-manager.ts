@@ -11,6 +11,7 @@ import type { Token } from "../../data/topology.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { Buckets } from "../cluster/ring-buckets.ts"
 import { ClusterView } from "../cluster/cluster-view.ts"
@@ -45,6 +46,7 @@ export interface ViewManagerOptions {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
+  readonly random: Random
   readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
   /**
@@ -98,7 +100,7 @@ export class ViewManager {
 
   constructor(options: ViewManagerOptions) {
     this.#options = options
-    const { self, router, metadata, liveness, clock, store, log } = options
+    const { self, metadata, liveness, clock, store, log } = options
     const current = metadata.current.bind(metadata)
     this.#maxOpen = options.maxOpen ?? MAX_OPEN
     const { sizes = DEFAULT_SIZES } = options
@@ -136,7 +138,7 @@ export class ViewManager {
       delivery: messenger,
       nextNumber: (target) => this.#outbox.nextNumber(target),
     })
-    const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
+    const agreement = new BuildAgreement(options)
     this.#builder = new ViewBuilder({
       self,
       store,

@@ -10,6 +10,7 @@ function cutOffFromLeader(healedAtMs: number): { clock: SimulatedClock; lease: M
   const clock = new SimulatedClock()
   const lease: MetadataLease = new MetadataLease({
     clock,
+    firstRequestId: 1,
     epoch: () => 1,
     leader: () => 2,
     isOnlyMember: () => false,

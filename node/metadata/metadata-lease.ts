@@ -39,6 +39,8 @@ const OVERDUE_MS = 500
 
 export interface MetadataLeaseDeps {
   readonly clock: Clock
+  /** Random, so that a late response to the previous process grants no lease to this one. */
+  readonly firstRequestId: number
   /** Returns the epoch that this node has applied. */
   readonly epoch: () => Epoch
   /** Returns the current leader, or 0 if none is known. */
@@ -63,7 +65,7 @@ export class MetadataLease {
   /** When the last heartbeat from any peer arrived. */
   #heardMs = -Infinity
   #isLeaderless = false
-  #requestId = 0
+  #requestId: number
   #lastAskedMs = -Infinity
   /** When the first request after the last answered one was sent, or Infinity if there is none. */
   #waitsSinceMs = Infinity
@@ -78,6 +80,7 @@ export class MetadataLease {
 
   constructor(deps: MetadataLeaseDeps) {
     this.#deps = deps
+    this.#requestId = deps.firstRequestId - 1
   }
 
   /** Records a lease for the node. REQUIRES: a majority has just confirmed that this node is the leader of the term. */

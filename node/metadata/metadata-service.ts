@@ -90,7 +90,7 @@ export class MetadataService implements ClusterMetadata {
   /** The newest epoch that a peer reported above this node's own. */
   #ahead = { epoch: 0, untilMs: 0 }
   #startedMs = 0
-  #nextRequest = 1
+  #nextRequest: number
   readonly #pendingRequests = new Map<number, (isConfirmed: boolean) => void>()
   readonly #epochs: EpochWatch
   readonly #lease: MetadataLease
@@ -103,6 +103,8 @@ export class MetadataService implements ClusterMetadata {
   constructor(options: MetadataServiceOptions) {
     const { router, clock, random, log, run } = options
     this.#options = options
+    // A late response to the previous process must not match a request of this one.
+    this.#nextRequest = 1 + random.child("metadata requests").below(2 ** 31)
     // Stop before the first entry that deletes data: that needs the store, so `catchUp` applies it later.
     this.#state = applyCommitted(options.state, log.saved, (state, next) => !discardsData(state, next))
     this.#snapshot = buildSnapshot(this.#state, options.system, null)
@@ -130,6 +132,7 @@ export class MetadataService implements ClusterMetadata {
     this.#proposals.applied(this.#state)
     this.#lease = new MetadataLease({
       clock,
+      firstRequestId: this.#nextRequest,
       epoch: () => this.#snapshot.epoch,
       leader: () => this.leader,
       isOnlyMember: () => this.#snapshot.nodes.size <= 1,

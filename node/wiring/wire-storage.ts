@@ -156,6 +156,7 @@ function wireViewManager(
     metadata,
     liveness: heartbeats,
     clock,
+    random: ports.random,
     truncationBarrier,
     waiting,
     store,

@@ -5,6 +5,7 @@
 // - view jobs, which are cluster-wide operations such as a verification or refresh;
 // - stages, which store the results of views that other views read;
 // - back-pressure, which throttles writes while views are behind.
+import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
@@ -23,6 +24,7 @@ const SCRUB_FILE = "scrub"
 
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
+  readonly scrubMessages: ScrubMessages
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyRangeRepair
   readonly stages: Stages
@@ -39,12 +41,14 @@ export function wireViewWork(
 ): ViewWorkParts {
   const { self, router, metadata, truncationBarrier, heartbeats } = cluster
   const {
-    ports: { clock, disk },
+    ports: { clock, disk, random },
     config,
     identity: { incarnation },
     bugs,
   } = base
+  const messages = new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch)
   const shared = {
+    messages,
     self,
     incarnation,
     metadata,
@@ -56,7 +60,6 @@ export function wireViewWork(
   }
   const scrubber = new Scrubber({
     ...shared,
-    router,
     truncationBarrier,
     store: () => local,
     read: coordinator.read.bind(coordinator),
@@ -73,22 +76,17 @@ export function wireViewWork(
     sizes: base.sizes,
     functions,
     coordinator,
-    messages: scrubber.messages,
     claimsFile: stateFile(disk, config.dataDirectory, "stage-claims"),
     backlog: () => views.liveBacklog,
     warn: (line) => base.log.warn(line),
   })
   return {
+    scrubMessages: messages,
     scrubber,
     stages,
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewJobs: new ViewJobs({ ...shared, store: local, scrubber, stages, file, isLeader: () => metadata.isLeader }),
-    viewPressure: new ViewPressure({
-      ...shared,
-      messages: scrubber.messages,
-      pending: () => views.liveBacklog,
-      maxPending,
-    }),
+    viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending }),
   }
 }
 

@@ -12,11 +12,12 @@
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableSchema } from "../../../data/schema.ts"
+import { readRange, writeRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
-import type { Clock, Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
-import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
+import { type CallDeps, Calls } from "../../requests/calls.ts"
+import { type Message, VERB } from "../../requests/messages.ts"
 import { digestRows } from "../entries/row-walk.ts"
 
 const RESPONSE_TIMEOUT_MS = 5000
@@ -24,27 +25,17 @@ const POLL_MS = 100
 /** How long a digest is cached. A write to the table invalidates it sooner. */
 const DIGEST_KEPT_MS = 10_000
 
-type DigestResponse =
-  | { readonly state: "pending" }
-  | { readonly state: "built"; readonly digest: Buffer }
-  | { readonly state: "silent" }
-
-export interface BuildAgreementOptions {
-  readonly router: MessageRouter
+export interface BuildAgreementOptions extends CallDeps {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
-  readonly clock: Clock
 }
 
 export class BuildAgreement {
   readonly #options: BuildAgreementOptions
   /** The ranges that this node has built, by view id. Ranges are encoded by `nameOf`. */
   readonly #built = new Map<number, Set<string>>()
-  readonly #pendingRequests = new Map<
-    number,
-    { readonly resolve: (answer: DigestResponse) => void; readonly timer: Timer }
-  >()
+  readonly #calls: Calls<Buffer | "pending">
   /**
    * Cached digests by base table and range. Every other replica asks for the same digest, for each view being built.
    */
@@ -52,12 +43,14 @@ export class BuildAgreement {
     string,
     { readonly changes: number; readonly atMs: number; readonly digest: Promise<Buffer> }
   >()
-  #lastRequest = 0
 
   constructor(options: BuildAgreementOptions) {
     this.#options = options
     options.router.handle(VERB.buildDigest, (message) => this.#handleRequest(message))
-    options.router.handle(VERB.buildDigestAnswer, (message) => this.#handleResponse(message))
+    this.#calls = new Calls(options, VERB.buildDigestAnswer, ({ bytes, at }) => {
+      const reader = new ByteReader(bytes, at)
+      return reader.uint8("state") === 0 ? "pending" : Buffer.from(reader.bytes(16, "digest"))
+    })
   }
 
   /** Records that this node has built the range, which means that every entry is durable on its view replicas. */
@@ -83,11 +76,15 @@ export class BuildAgreement {
     range: TokenRange,
     shouldContinue: () => boolean,
   ): Promise<boolean> {
-    const { liveness, clock } = this.#options
+    const { router, liveness, clock } = this.#options
     while (shouldContinue() && liveness.isAlive(node)) {
-      const answer = await this.#ask(node, view, range)
-      if (answer.state === "silent") return false
-      if (answer.state === "built") return answer.digest.equals(await this.#digest(base, range))
+      const answer = await this.#calls.call(node, RESPONSE_TIMEOUT_MS, (requestId) => {
+        const out = router.begin(VERB.buildDigest, 0, requestId)
+        out.uint32(view)
+        writeRange(range, out)
+      })
+      if (answer === null) return false
+      if (answer !== "pending") return answer.equals(await this.#digest(base, range))
       await clock.sleep(POLL_MS)
     }
     return false
@@ -106,28 +103,10 @@ export class BuildAgreement {
     return digest
   }
 
-  #ask(node: number, view: number, range: TokenRange): Promise<DigestResponse> {
-    const { router, clock } = this.#options
-    const requestId = ++this.#lastRequest
-    return new Promise((resolve) => {
-      const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
-        this.#pendingRequests.delete(requestId)
-        resolve({ state: "silent" })
-      })
-      this.#pendingRequests.set(requestId, { resolve, timer })
-      const out = router.begin(VERB.buildDigest, 0, requestId)
-      out.uint32(view)
-      out.timestamp(range.start.high, range.start.low)
-      out.timestamp(range.end.high, range.end.low)
-      router.send(node)
-    })
-  }
-
   #handleRequest(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
     const viewId = reader.uint32("view")
-    const start = { high: reader.int32("start"), low: reader.uint32("start") }
-    const range = { start, end: { high: reader.int32("end"), low: reader.uint32("end") } }
+    const range = readRange(reader)
     const { from, requestId } = message
     const { schema, viewBuilds } = this.#options.metadata.current()
     const view = schema.tableById(viewId)
@@ -153,19 +132,6 @@ export class BuildAgreement {
     out.uint8(digest === null ? 0 : 1)
     if (digest !== null) out.bytes(digest)
     this.#options.router.send(to)
-  }
-
-  #handleResponse(message: Message): void {
-    const asked = this.#pendingRequests.get(message.requestId)
-    if (asked === undefined) return
-    this.#pendingRequests.delete(message.requestId)
-    this.#options.clock.cancel(asked.timer)
-    const reader = new ByteReader(message.bytes, message.at)
-    asked.resolve(
-      reader.uint8("state") === 0
-        ? { state: "pending" }
-        : { state: "built", digest: Buffer.from(reader.bytes(16, "digest")) },
-    )
   }
 }
 

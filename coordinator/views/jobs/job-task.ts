@@ -22,6 +22,7 @@ import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
+import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import { CHECKPOINT_MS, type Checkpoints } from "../state/checkpoints.ts"
 import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
@@ -49,6 +50,7 @@ export interface TaskDeps {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly store: LocalStore
+  readonly messages: ScrubMessages
   readonly scrubber: Scrubber
   readonly stages: Stages
   readonly reportBug: ReportBug

@@ -6,7 +6,7 @@ import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { ViewBacklog } from "../outbox/backlog.ts"
-import type { ScrubRequestKind } from "../scrub/scrub-messages.ts"
+import type { ScrubRequestKind } from "../../requests/scrub-messages.ts"
 import type { ViewManager } from "../view-manager.ts"
 import { allViews } from "../state/view-state.ts"
 import type { TaskDeps, TaskReport } from "./job-task.ts"
@@ -86,7 +86,7 @@ export class Broadcast<TRequest, TResponse> {
   constructor(deps: TaskDeps, kind: ScrubRequestKind, answer: (asked: TRequest) => TResponse) {
     this.#deps = deps
     this.#kind = kind
-    deps.scrubber.messages.answer(kind, async (payload) =>
+    deps.messages.answer(kind, async (payload) =>
       Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as TRequest))),
     )
   }
@@ -98,9 +98,9 @@ export class Broadcast<TRequest, TResponse> {
 
   /** Resolves with null if the node is down or does not respond. */
   async askOne(node: number, asked: TRequest): Promise<TResponse | null> {
-    const { self, liveness, scrubber } = this.#deps
+    const { self, liveness, messages } = this.#deps
     if (node !== self && !liveness.isAlive(node)) return null
-    const answer = await scrubber.messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS)
+    const answer = await messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS)
     return answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)
   }
 }

@@ -18,7 +18,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import { OneRowSink, readOneRow } from "../entries/read-row.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 
 const SYNC_TIMEOUT_MS = 10_000
 const NOTHING = Buffer.alloc(0)

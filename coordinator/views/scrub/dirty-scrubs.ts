@@ -21,7 +21,7 @@ import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
 import type { EntryScrub } from "./entry-scrub.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
 

@@ -20,7 +20,7 @@ import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-bucke
 import { NotAgreedError } from "./agreed-row.ts"
 import { EntryKeyScan, type KeyPage, copyKeys } from "./entry-key-scan.ts"
 import type { EntryKey, EntryScrub } from "./entry-scrub.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { rangesOf } from "./scrub-pass.ts"
 import { baseTableOf } from "../state/view-state.ts"
 

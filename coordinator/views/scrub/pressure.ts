@@ -16,7 +16,7 @@ import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { Completion } from "../../requests/coordinator.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 
 const THROTTLE_FROM = 0.1
 const MAX_DELAY_MS = 500

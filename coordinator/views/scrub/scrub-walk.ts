@@ -30,7 +30,7 @@ import { mutationOf, viewPartitionKey } from "../entries/entry-mutation.ts"
 import { type CheckResult, type EntryKey, type EntryScrub, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import { RowViewSink } from "../entries/row-walk.ts"
 import { findingText, mismatchIn } from "./scrub-finding.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
 const DEFAULT_CONCURRENCY = 8

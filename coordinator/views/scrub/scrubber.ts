@@ -19,7 +19,6 @@ import { tokenOf } from "../../../data/token.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
 import { type Clock, type Timer, turnEnd } from "../../../runtime/clock.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
-import type { MessageRouter } from "../../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
@@ -29,7 +28,7 @@ import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryLocator } from "./entry-locator.ts"
 import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
 import { RowRefresh } from "./row-refresh.ts"
-import { SCRUB_REQUEST, ScrubMessages } from "./scrub-messages.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { type PassPosition, scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
@@ -70,7 +69,7 @@ export interface ScrubberOptions {
   readonly self: number
   /** Identifies this start of the node. */
   readonly incarnation: number
-  readonly router: MessageRouter
+  readonly messages: ScrubMessages
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly truncationBarrier: TruncationBarrier
@@ -95,7 +94,6 @@ export interface ScrubberOptions {
 const NEVER: ScrubRecord = { place: null, endedAtMicros: 0, mismatches: noCounts().mismatches }
 
 export class Scrubber {
-  readonly messages: ScrubMessages
   readonly dirty: DirtyScrubs
   readonly #options: ScrubberOptions
   readonly entries: EntryScrub
@@ -117,15 +115,7 @@ export class Scrubber {
   /** Registers request handlers, so it must run before the router starts. */
   constructor(options: ScrubberOptions) {
     this.#options = options
-    const { self, metadata, clock, router, store, truncationBarrier, sizes = DEFAULT_SIZES } = options
-    const messages = new ScrubMessages(
-      router,
-      clock,
-      () => metadata.current().epoch,
-      options.incarnation * 0x10000,
-      (error) => this.#failed(error),
-    )
-    this.messages = messages
+    const { self, metadata, clock, messages, store, truncationBarrier, sizes = DEFAULT_SIZES } = options
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
     const foundAhead = (place: EntryKey): void => this.#markDirty(place)
     this.entries = new EntryScrub({ store, rows, metadata, truncationBarrier, clock, foundAhead })
@@ -141,7 +131,6 @@ export class Scrubber {
     })
     const locator = new EntryLocator({
       ...options,
-      messages,
       stepEntries: sizes.refreshStepEntries,
       entries: this.entries,
     })
@@ -155,7 +144,6 @@ export class Scrubber {
     })
     this.dirty = new DirtyScrubs({
       ...options,
-      messages,
       entries: this.entries,
       walk: this.walk,
       failed: (error) => this.#failed(error),

@@ -6,7 +6,7 @@ import type { TableId } from "../../../data/schema.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
-import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type RowClaim, RowClaims, type SavedClaims } from "./row-claims.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
 

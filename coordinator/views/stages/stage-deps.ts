@@ -8,7 +8,7 @@ import type { ReportBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
-import type { ScrubMessages } from "../scrub/scrub-messages.ts"
+import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { CheckpointFile } from "../state/checkpoints.ts"
 
 export interface StageDeps {

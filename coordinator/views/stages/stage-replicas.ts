@@ -4,7 +4,7 @@ import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { SCRUB_REQUEST } from "../scrub/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
 
 const TIMEOUT_MS = 2000

@@ -1,6 +1,6 @@
 // A small request/response protocol between nodes, used by view scrubs (comparisons of views with their base tables),
 // view jobs such as verify and refresh, and back pressure. The messages are big-endian and use the envelope of
-// coordinator/requests/messages.ts.
+// messages.ts. The file names below are in coordinator/views/.
 //
 // VERB.scrub
 //   0       u8   kind           see SCRUB_REQUEST
@@ -31,10 +31,11 @@
 // Versions: negotiated by the transport's handshake. This is version 1.
 //
 // Drawback: the infrequent requests use JSON.
-import type { Clock, Timer } from "../../../runtime/clock.ts"
-import type { NodeId } from "../../../runtime/network.ts"
-import { Buffer } from "../../../runtime/pure.ts"
-import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
+import { reportIfBug } from "../../runtime/bugs.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { type CallDeps, Calls } from "./calls.ts"
+import { type Message, VERB } from "./messages.ts"
 
 export const SCRUB_REQUEST = {
   sync: 1,
@@ -60,41 +61,24 @@ export interface ScrubResponse {
   readonly payload: Buffer
 }
 
-interface PendingRequest {
-  readonly resolve: (answer: ScrubResponse | null) => void
-  readonly timer: Timer
-}
-
 /** Computes the response to a request from another node or from this one. The handler may keep `payload`. */
 export type RequestHandler = (payload: Buffer) => Promise<Buffer>
 
 export class ScrubMessages {
-  readonly #router: MessageRouter
-  readonly #clock: Clock
+  readonly #deps: CallDeps
   readonly #epoch: () => number
-  readonly #failed: (error: unknown) => void
+  readonly #calls: Calls<ScrubResponse>
   readonly #handlers = new Map<number, RequestHandler>()
-  readonly #pendingRequests = new Map<number, PendingRequest>()
-  #lastRequest: number
 
-  /**
-   * `first` is the initial request id. It must differ on each start, so that a response to an earlier process is not
-   * matched to a new request.
-   */
-  constructor(
-    router: MessageRouter,
-    clock: Clock,
-    epoch: () => number,
-    first: number,
-    failed: (error: unknown) => void,
-  ) {
-    this.#router = router
-    this.#clock = clock
+  /** `epoch` returns this node's metadata epoch. REQUIRES: the router has not started. */
+  constructor(deps: CallDeps, epoch: () => number) {
+    this.#deps = deps
     this.#epoch = epoch
-    this.#lastRequest = first
-    this.#failed = failed
-    router.handle(VERB.scrub, (message) => this.#handleRequest(message))
-    router.handle(VERB.scrubAnswer, (message) => this.#handleResponse(message))
+    this.#calls = new Calls(deps, VERB.scrubAnswer, (response) => ({
+      epoch: response.epoch,
+      payload: Buffer.from(response.bytes.subarray(response.at)),
+    }))
+    deps.router.handle(VERB.scrub, (message) => this.#handleRequest(message))
   }
 
   /** Registers the handler for one kind of request. */
@@ -103,22 +87,16 @@ export class ScrubMessages {
   }
 
   /**
-   * Sends a request to `node`, and resolves with null on a timeout. A request to this node calls the handler directly:
-   * it has no timeout, and rejects if the handler does.
+   * Sends a request to `node`, and resolves with null if it gets no response. A request to this node calls the handler
+   * directly: it has no timeout, and rejects if the handler does.
    */
   ask(node: NodeId, kind: ScrubRequestKind, payload: Buffer, timeoutMs: number): Promise<ScrubResponse | null> {
-    if (node === this.#router.self) return this.#askSelf(kind, payload)
-    const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0 || 1)
-    return new Promise((resolve) => {
-      const end = (answer: ScrubResponse | null): void => {
-        this.#pendingRequests.delete(requestId)
-        resolve(answer)
-      }
-      this.#pendingRequests.set(requestId, { resolve: end, timer: this.#clock.after(timeoutMs, () => end(null)) })
-      const out = this.#router.begin(VERB.scrub, 0, requestId, timeoutMs)
+    const { router } = this.#deps
+    if (node === router.self) return this.#askSelf(kind, payload)
+    return this.#calls.call(node, timeoutMs, (requestId) => {
+      const out = router.begin(VERB.scrub, 0, requestId, timeoutMs)
       out.uint8(kind)
       out.bytes(payload)
-      this.#router.send(node)
     })
   }
 
@@ -131,17 +109,13 @@ export class ScrubMessages {
     const answer = this.#handlers.get(bytes[at] ?? 0)
     // Ignore an unknown kind of request, which comes from a newer release.
     if (answer === undefined) return
-    answer(Buffer.from(bytes.subarray(at + 1))).then((payload) => {
-      const out = this.#router.begin(VERB.scrubAnswer, 0, requestId)
-      out.bytes(payload)
-      this.#router.send(from)
-    }, this.#failed)
-  }
-
-  #handleResponse({ requestId, epoch, bytes, at }: Message): void {
-    const asked = this.#pendingRequests.get(requestId)
-    if (asked === undefined) return
-    this.#clock.cancel(asked.timer)
-    asked.resolve({ epoch, payload: Buffer.from(bytes.subarray(at)) })
+    const { router, reportBug } = this.#deps
+    answer(Buffer.from(bytes.subarray(at + 1))).then(
+      (payload) => {
+        router.begin(VERB.scrubAnswer, 0, requestId).bytes(payload)
+        router.send(from)
+      },
+      (error: unknown) => reportIfBug(error, reportBug, `a request about views from node ${from}`),
+    )
   }
 }
