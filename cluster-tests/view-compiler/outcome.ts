@@ -34,10 +34,14 @@ export function newSandbox(hasViewExtensions: boolean): SchemaSandbox {
 }
 
 /** Compiles a generated definition against the sample tables and the named views that it needs. */
-export function generatedOutcome({ text, hasExtensions }: Definition): Outcome {
+export function generatedOutcome(definition: Definition): Outcome {
+  return outcomeOf(sandboxFor(definition), definition.text)
+}
+
+export function sandboxFor({ text, hasExtensions }: Definition): SchemaSandbox {
   const sandbox = newSandbox(hasExtensions)
   sandbox.descriptor = { ...schemaWith(namedViewsOf(text).map(({ create }) => create)), nextTableId: FIRST_ID }
-  return outcomeOf(sandbox, text)
+  return sandbox
 }
 
 /** Runs CREATE MATERIALIZED VIEW. An error other than a RequestError is a bug, and is marked as one. */

@@ -1,0 +1,93 @@
+// Decodes what the compiler stores for the generated definitions, and checks that each tree is well formed.
+import { expect, test } from "vitest"
+import { RequestError } from "../../cql/errors.ts"
+import type { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
+import { columnsIn, expressionCql } from "../../cql/terms/expression-tree.ts"
+import { decodeView } from "../../cql/views/plan/decode.ts"
+import { type Operator, operatorsIn } from "../../cql/views/plan/operator.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { type Definition, generatedDefinitions } from "./definitions.ts"
+import { sandboxFor } from "./outcome.ts"
+
+const DEFINITIONS = generatedDefinitions()
+const QUICK_COUNT = 100
+
+function created(query: string): SchemaSandbox {
+  const text = `CREATE MATERIALIZED VIEW mv AS ${query}`
+  const sandbox = sandboxFor({ text, hasExtensions: true })
+  sandbox.run(text)
+  return sandbox
+}
+
+function planOf(sandbox: SchemaSandbox): Operator {
+  return decodeView(sandbox.table("mv"), lookupIn(sandbox.schema))
+}
+
+function expectWellFormed(definition: Definition): void {
+  const sandbox = sandboxFor(definition)
+  const firstId = sandbox.descriptor.nextTableId
+  try {
+    sandbox.run(definition.text)
+  } catch (error) {
+    if (error instanceof RequestError) return
+    throw error
+  }
+  const { schema } = sandbox
+  for (const table of schema.keyspaces.get("ks")!.tables.values()) {
+    if (table.id < firstId || table.view === null || table.view.partOf !== undefined) continue
+    const plan = decodeView(table.descriptor, lookupIn(schema))
+    const shown = shownTable(table).columns.map(({ name }) => name)
+    expect.soft(new Set(plan.names), definition.text).toEqual(new Set(shown))
+    for (const operator of operatorsIn(plan)) {
+      const known = operator.inputs.length > 1 ? operator.names : (operator.inputs[0]?.names ?? [])
+      const unknown = operator.expressions.flatMap(columnsIn).filter((name) => !known.includes(name))
+      expect.soft(unknown, definition.text).toEqual([])
+    }
+  }
+}
+
+test("the first definitions decode to the view's columns, over those of its tables", () =>
+  DEFINITIONS.slice(0, QUICK_COUNT).forEach(expectWellFormed))
+
+test("so do the other definitions", { tags: ["bulk"] }, () => DEFINITIONS.slice(QUICK_COUNT).forEach(expectWellFormed))
+
+test.each([
+  [
+    "SELECT id, v * 2 AS twice FROM o WHERE twice > 4",
+    ["Project id, v * 2 AS twice", "Filter v * 2 > 4 AND id IS NOT NULL", "Scan o"],
+  ],
+  [
+    "SELECT window_end, count(*) AS n FROM hop(o, at, 10s, 1m) GROUP BY window_end HAVING n IN (1, 2)",
+    [
+      "Aggregate count(*) AS n GROUP BY window_end HAVING count(*) IN (1, 2)",
+      "Project window_end, id, window_start",
+      "Filter window_end IS NOT NULL AND id IS NOT NULL AND window_start IS NOT NULL",
+      "Unnest hop(at, 10s, 60s) AS window_start, window_end",
+      "Scan o",
+    ],
+  ],
+  [
+    "SELECT DISTINCT ON (o.k) o.k, o.id FROM o LEFT JOIN c ON o.k = c.cid ORDER BY o.k, o.id DESC",
+    [
+      'Window "o.k" AS k, "o.id" AS id BY row_number() OVER (PARTITION BY "o.k" ORDER BY "o.id" DESC) QUALIFY row_number() <= 1',
+      'Join o LEFT JOIN c ON "o.k" = "c.cid"',
+      "Scan o",
+      "Scan c",
+    ],
+  ],
+  [
+    "SELECT id, 1 AS side FROM o UNION ALL SELECT cid, 2 FROM c",
+    ["Union", "Project id, 1 AS side", "Filter id IS NOT NULL", "Scan o", "Project cid AS id, 2 AS side", "Scan c"],
+  ],
+])("%s", (query, lines) => {
+  expect(operatorsIn(planOf(created(query))).map((each) => each.describe(expressionCql))).toEqual(lines)
+})
+
+test("a plan is cached until a table that it reads changes", () => {
+  const sandbox = created("SELECT o.id, c.name FROM o JOIN c ON o.k = c.cid")
+  const [view, plan] = [sandbox.table("mv"), planOf(sandbox)]
+  expect(planOf(sandbox)).toBe(plan)
+  sandbox.run("ALTER TABLE c ADD extra int")
+  expect(decodeView(view, lookupIn(sandbox.schema)).inputs[0]!.names).toContain("c.extra")
+})
