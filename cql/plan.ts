@@ -8,7 +8,8 @@ import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
 import type { ViewScope } from "../data/view-scope.ts"
-import type { ExplainStatement, ViewJobStatement } from "./language/ast-dml.ts"
+import type { ExplainStatement } from "./language/ast.ts"
+import type { ViewJobStatement } from "./language/ast-dml.ts"
 import type { RoleStatement } from "./language/ast-roles.ts"
 import type { Needs, SchemaNeed } from "./permissions/need.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
@@ -310,6 +311,9 @@ export interface ExplainRow {
     | "rejected"
     | "suggestion"
     | "advice"
+    | "plan"
+    | "stored"
+    | "write"
   readonly target: string
   readonly detail: string
 }
@@ -318,7 +322,7 @@ export interface ExplainPlan {
   readonly kind: "explain"
   readonly statement: ExplainStatement["explained"]
   /** The plan that the statement has without EXPLAIN. It is inspected and never run. */
-  readonly explained: ReadPlan | WritePlan | BatchPlan | CasPlan
+  readonly explained: ReadPlan | WritePlan | BatchPlan | CasPlan | SchemaPlan
   /** Set for a SELECT that needs ALLOW FILTERING, whether or not it has the clause. */
   readonly filtering: Filtering | null
 }

@@ -169,6 +169,26 @@ test("a prepared EXPLAIN follows the schema", async () => {
   expect(details(await explain(), "access")).toEqual(["index: all partitions"])
 })
 
+test("a prepared EXPLAIN CREATE changes nothing, and lists the tables and warnings of CREATE", async () => {
+  const cluster = await start(3, 3, { hasViewExtensions: true })
+  const client = cluster.client(1)
+  const create =
+    'CREATE MATERIALIZED VIEW "K".top AS SELECT v, count(*) n FROM "K".t GROUP BY v ORDER BY n DESC LIMIT 3'
+  const { id } = (await cluster.wait(client.prepare(`EXPLAIN ${create}`))).prepared!
+  const explain = (): Promise<ClientResult> => cluster.wait(client.execute(id, {}))
+  const { metadata } = cluster.node(1).parts
+  const { schemaEpoch } = metadata.current()
+  const plan = await explain()
+  expect(metadata.current().schemaEpoch).toBe(schemaEpoch)
+  expect((await run(cluster, create)).warnings).toEqual(details(plan, "warning"))
+  const stored = plan.rows.flatMap(([item, target]) =>
+    String(item) === "stored" ? String(target).replaceAll('"', "") : [],
+  )
+  const tables = [...metadata.current().schema.keyspaces.get("K")!.tables.keys()].map((name) => `K.${name}`)
+  expect(["K.t", ...stored].toSorted()).toEqual(tables.toSorted())
+  await expect(explain()).rejects.toThrow(/already existing/)
+})
+
 test("guardrails become rows, and the audit category is OTHER", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
@@ -176,7 +196,11 @@ test("guardrails become rows, and the audit category is OTHER", async () => {
     inMemory: true,
     simulation: { bodies: { password } },
     configure: () => ({
-      guardrails: { allow_filtering_enabled: false, column_value_size_warn_threshold: 4 },
+      guardrails: {
+        allow_filtering_enabled: false,
+        materialized_views_per_table_fail_threshold: 1,
+        column_value_size_warn_threshold: 4,
+      },
       security: { ...OPEN, hasLogins: true, superuserPassword: "first", hashRounds: 4 },
     }),
   })
@@ -199,7 +223,11 @@ test("guardrails become rows, and the audit category is OTHER", async () => {
   const { warnings } = await ask("u", write)
   expect(warnings).toHaveLength(1)
   expect(details(await ask("u", `EXPLAIN ${write}`), "warning")).toEqual(warnings)
-  expect(categories).toEqual(["DML", "OTHER"])
+  const create = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t WHERE k IS NOT NULL PRIMARY KEY (k)"
+  await ask("u", create.replace("k.v", "k.first"))
+  const refusal = await ask("u", create).catch(({ message }: Error) => message)
+  expect(details(await ask("u", `EXPLAIN ${create}`), "rejected")).toEqual([refusal])
+  expect(categories).toEqual(["DML", "OTHER", "DDL", "DDL", "OTHER"])
 })
 
 test.each(["APPLY BATCH;", 'SELECT * FROM "K".t;'])(

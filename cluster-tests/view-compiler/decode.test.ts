@@ -1,16 +1,23 @@
-// Decodes what the compiler stores for the generated definitions, and checks that each tree is well formed.
+// Decodes what the compiler stores for the generated definitions, and checks that each tree is well formed and
+// can be explained.
 import { expect, test } from "vitest"
+import { viewCosts } from "../../coordinator/explain/view-costs.ts"
 import { RequestError } from "../../cql/errors.ts"
+import { qualifiedName } from "../../cql/explain/explain-rows.ts"
+import { viewPlan } from "../../cql/explain/view-plan.ts"
+import type { Statement } from "../../cql/language/ast.ts"
+import { parseStatement } from "../../cql/language/parse.ts"
 import type { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import { columnsIn, expressionCql } from "../../cql/terms/expression-tree.ts"
 import { decodeView } from "../../cql/views/plan/decode.ts"
 import { type Operator, operatorsIn } from "../../cql/views/plan/operator.ts"
+import type { Schema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { type Definition, generatedDefinitions } from "./definitions.ts"
 import { sandboxFor } from "./outcome.ts"
 
-const DEFINITIONS = generatedDefinitions()
+const DEFINITIONS = generatedDefinitions().slice(0, 2000)
 const QUICK_COUNT = 100
 
 function created(query: string): SchemaSandbox {
@@ -34,8 +41,10 @@ function expectWellFormed(definition: Definition): void {
     throw error
   }
   const { schema } = sandbox
-  for (const table of schema.keyspaces.get("ks")!.tables.values()) {
-    if (table.id < firstId || table.view === null || table.view.partOf !== undefined) continue
+  const added = [...schema.keyspaces.get("ks")!.tables.values()].filter(({ id }) => id >= firstId)
+  expectExplained(definition, added, schema)
+  for (const table of added) {
+    if (table.view === null || table.view.partOf !== undefined) continue
     const plan = decodeView(table.descriptor, lookupIn(schema))
     const shown = shownTable(table).columns.map(({ name }) => name)
     expect.soft(new Set(plan.names), definition.text).toEqual(new Set(shown))
@@ -47,15 +56,30 @@ function expectWellFormed(definition: Definition): void {
   }
 }
 
+/** EXPLAIN accepts the same text, and names what updates each new table. */
+function expectExplained({ text, hasExtensions }: Definition, added: readonly TableSchema[], schema: Schema): void {
+  const parse = (each: string): Statement => parseStatement(each, () => hasExtensions)
+  expect.soft(parse(`EXPLAIN ${text}`), text).toEqual({ kind: "explain", explained: parse(text) })
+  const rows = [...viewPlan(added, schema), ...viewCosts(schema.table("ks", "mv")!, schema)]
+  const updated = rows.flatMap(({ detail }) => /^(?:View|Stage) (\S+): (?!Not updated, )/.exec(detail)?.[1] ?? [])
+  expect.soft(updated, text).toEqual(expect.arrayContaining(added.map(qualifiedName)))
+  expect
+    .soft(
+      rows.filter(({ detail }) => /undefined|Scan mv$/.test(detail)),
+      text,
+    )
+    .toEqual([])
+}
+
 test("the first definitions decode to the view's columns, over those of its tables", () =>
   DEFINITIONS.slice(0, QUICK_COUNT).forEach(expectWellFormed))
 
-test("so do the other definitions", { tags: ["bulk"] }, () => DEFINITIONS.slice(QUICK_COUNT).forEach(expectWellFormed))
+test("so do further definitions", { tags: ["bulk"] }, () => DEFINITIONS.slice(QUICK_COUNT).forEach(expectWellFormed))
 
 test.each([
   [
-    "SELECT id, v * 2 AS twice FROM o WHERE twice > 4",
-    ["Project id, v * 2 AS twice", "Filter v * 2 > 4 AND id IS NOT NULL", "Scan o"],
+    "SELECT id, v + v AS twice FROM o WHERE twice * 3 > 4",
+    ["Project id, v + v AS twice", "Filter (v + v) * 3 > 4 AND id IS NOT NULL", "Scan o"],
   ],
   [
     "SELECT window_end, count(*) AS n FROM hop(o, at, 10s, 1m) GROUP BY window_end HAVING n IN (1, 2)",

@@ -22,7 +22,8 @@ import type { Executor } from "./schema-barrier.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
 import { executeDescribe } from "./describe-execution.ts"
-import { executeExplain } from "./explain-execution.ts"
+import { type ExplainParts, executeExplain } from "./explain-execution.ts"
+import { explainView } from "./explain-view.ts"
 import { noteInvalidQuery, refuseBatchPiece } from "../explain/split-batch.ts"
 import { RequestLatencies } from "../requests/request-latencies.ts"
 import { executeRoleStatement } from "./role-execution.ts"
@@ -340,7 +341,11 @@ export class StatementExecutor implements Executor {
         executeDescribe(this.#deps, plan, options, reply)
         break
       case "explain":
-        this.#explain(prepared, options, reply)
+        if (plan.explained.kind === "schema") {
+          const explained = { ...prepared, plan: plan.explained }
+          return finishAsync(explainView(this.#explainParts(), explained, options, reply), reply, session)
+        }
+        executeExplain(this.#explainParts(), prepared, options, reply)
         break
       case "use":
         this.#use(plan.keyspace, reply)
@@ -395,15 +400,14 @@ export class StatementExecutor implements Executor {
     return this.#conditionals.conditional(request, options, reply)
   }
 
-  #explain(prepared: Prepared, options: QueryOptions, reply: Reply): void {
-    const parts = {
+  #explainParts(): ExplainParts {
+    return {
       deps: this.#deps,
       access: this.#access,
       guardrails: this.#guardrails,
       viewReads: this.#viewReads,
       writes: this.#writes,
     }
-    executeExplain(parts, prepared, options, reply)
   }
 
   async #schema({ text, keyspace }: Prepared, plan: SchemaPlan, reply: Reply): Promise<void> {

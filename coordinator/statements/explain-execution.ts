@@ -52,6 +52,7 @@ interface Request extends ExplainParts {
 export function executeExplain(parts: ExplainParts, prepared: Prepared, given: QueryOptions, reply: Reply): void {
   const plan = planFor(parts, prepared, reply.client)
   const { explained } = plan
+  assert(explained.kind !== "schema", "explain-view.ts explains definitions")
   const options = {
     ...given,
     values: copyBoundValues(orderValues(given.values, prepared.bindVariables)),
@@ -76,7 +77,7 @@ function planFor(
 ): ExplainPlan {
   assert(plan.kind === "explain", "the statement is an EXPLAIN")
   const { explained } = plan
-  if (needs.masked === null || explained.kind === "batch") return plan
+  if (needs.masked === null || !("table" in explained)) return plan
   if (access?.isMasked(client, explained.table, needs.masked) !== true) return plan
   return deps.compile(text, deps.metadata.current().schema, keyspace, true).plan as ExplainPlan
 }
@@ -116,7 +117,7 @@ function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPla
   const { consistency, nowSeconds } = options
   // `admit` rejects serial levels. At other levels it would begin to wait for a build.
   if (table.view !== null && isSerial(consistency)) void viewReads.admit(table, consistency)
-  const access = readAccess(plan, options, nowSeconds)
+  const access = readAccess(plan, options, nowSeconds, deps.metadata.current().schema)
   out.addAll(access.rows)
   new ReplicaRows(deps.coordinator.clusterView, table, out).read(access, consistency)
   if (table.view !== null) out.check(table, (reply) => viewReads.begin(table, nowSeconds, reply))
@@ -173,7 +174,7 @@ function explainBatch({ deps, out }: Request, { type }: BatchPlan, { plans, muta
 }
 
 function explainRetries({ plan: { statement }, options, out }: Request, { plans, paxosKey }: DraftMutations): void {
-  assert(statement.kind !== "select", "the statement is a write")
+  assert(statement.kind !== "select" && statement.kind !== "createView", "the statement is a write")
   if (paxosKey !== null) return out.add("warning", null, "Not idempotent: a retry may test its own earlier write")
   for (const [index, each] of (statement.kind === "batch" ? statement.statements : [statement]).entries()) {
     const { table } = plans[index] as WritePlan

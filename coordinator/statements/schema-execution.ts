@@ -2,7 +2,7 @@
 // until every live node has applied it.
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
-import type { Reply } from "../../cql/request.ts"
+import type { ClientState, Reply } from "../../cql/request.ts"
 import { withUpgradedTables } from "../../cql/schema/upgraded-tables.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -40,6 +40,13 @@ export interface SchemaExecutionDeps {
   >
 }
 
+interface Evaluation {
+  readonly snapshot: Snapshot
+  readonly outcome: SchemaOutcome
+  /** Returns the warnings of the guardrails on the schema. Throws InvalidRequestError if one fails. */
+  readonly guard: () => string[]
+}
+
 /** How long a DDL response waits for live nodes to apply the change. */
 const APPLY_TIMEOUT_MS = 10_000
 const MAX_ATTEMPTS = 20
@@ -56,25 +63,16 @@ export async function executeSchema(
   timestamps: WriteTimestamps,
   reply: Reply,
 ): Promise<void> {
-  const { metadata, clock, random, coordinator, access, guardrails } = deps
-  const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(reply.client).isSuper
-  const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
-  const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
+  const { metadata, clock, coordinator, access } = deps
   const earlierWarnings = reply.warnings ?? []
   // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
   for (let attempt = 1; ; attempt++) {
-    const snapshot = metadata.current()
-    access?.checkSchema(reply.client, plan, snapshot)
+    const attemptAt = { nowMicros: timestamps.nextMicros(), isNewest }
+    const { snapshot, outcome, guard } = evaluateSchema(deps, plan, reply.client, attemptAt)
     const owner = access?.ownerFor(reply.client) ?? null
-    const outcome = transformSchema(transform, snapshot, timestamps, random, isNewest)
-    checkUpgraded(metadata, snapshot, outcome)
-    const warnings = [
-      ...earlierWarnings,
-      ...outcome.warnings,
-      ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : []),
-    ]
+    const warnings = [...earlierWarnings, ...outcome.warnings, ...guard()]
     reply.warnings = warnings.length > 0 ? warnings : null
     if (outcome.event === null) {
       if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
@@ -146,22 +144,37 @@ export async function executeTruncate(
   reply.void()
 }
 
+/** Checks a statement and applies it to this node's schema, without proposing the result. Throws RequestErrors. */
+export function evaluateSchema(
+  { metadata, random, access, guardrails }: SchemaExecutionDeps,
+  plan: SchemaPlan,
+  client: ClientState,
+  { nowMicros, isNewest }: { readonly nowMicros: number; readonly isNewest: boolean },
+): Evaluation {
+  const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(client).isSuper
+  const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
+  const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
+  const snapshot = metadata.current()
+  access?.checkSchema(client, plan, snapshot)
+  const outcome = transformSchema(transform, snapshot, nowMicros, random, isNewest)
+  checkUpgraded(metadata, snapshot, outcome)
+  return {
+    snapshot,
+    outcome,
+    guard: () => (isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : []),
+  }
+}
+
 /** Applies the statement to `snapshot`. If that may be stale, a rejection becomes a server error that says so. */
 function transformSchema(
   transform: SchemaPlan["transform"],
   snapshot: Snapshot,
-  timestamps: WriteTimestamps,
+  nowMicros: number,
   random: Random,
   isNewest: boolean,
 ): SchemaOutcome {
   try {
-    return transform(
-      snapshot.schema,
-      snapshot.schemaDescriptor,
-      timestamps.nextMicros(),
-      () => random.uuid(),
-      clusterShape(snapshot),
-    )
+    return transform(snapshot.schema, snapshot.schemaDescriptor, nowMicros, () => random.uuid(), clusterShape(snapshot))
   } catch (error) {
     if (isNewest || !(error instanceof RequestError)) throw error
     throw new RequestError(

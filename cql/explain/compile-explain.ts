@@ -4,7 +4,8 @@
 import { shownTable } from "../../data/shown-table.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { ExplainStatement, SelectStatement } from "../language/ast-dml.ts"
+import type { ExplainStatement } from "../language/ast.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ExplainPlan, Filtering, Plan } from "../plan.ts"
 import { scratchContext, tryCompile } from "../rewrite/query-rewrite.ts"
 import { SelectPlan } from "../select/select-plan.ts"
@@ -23,8 +24,8 @@ export function compileExplain(
   const { explained, filtering } = filtered ?? { explained: compile(statement), filtering: null }
   const { kind } = explained
   assert(
-    kind === "read" || kind === "write" || kind === "batch" || kind === "cas",
-    "only data statements are explained",
+    kind === "read" || kind === "write" || kind === "batch" || kind === "cas" || kind === "schema",
+    "only data statements and views are explained",
   )
   return { kind: "explain", statement, explained, filtering }
 }

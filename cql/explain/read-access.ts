@@ -1,7 +1,8 @@
 // Describes how a SELECT finds its rows. It starts the real state machine (select-run.ts), and looks at its targets and
 // its first read command, which is never sent.
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { IndexSchema, ViewRanking } from "../../data/schema.ts"
+import type { IndexSchema, Schema } from "../../data/schema.ts"
+import { lookupIn } from "../../data/stages.ts"
 import { formatToken, MAX_TOKEN, MIN_TOKEN, equalTokens } from "../../data/token.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { ExplainRow, ReadPlan } from "../plan.ts"
@@ -10,6 +11,9 @@ import type { SelectDefinition } from "../select/select-definition.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { SelectRun, type Target } from "../select/select-run.ts"
 import { columnList, counted, explainRow } from "./explain-rows.ts"
+import { Scan } from "../views/plan/scan.ts"
+import { Window } from "../views/plan/window.ts"
+import { operatorsOf } from "./view-plan.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 
 export interface ReadAccess {
@@ -20,7 +24,7 @@ export interface ReadAccess {
 }
 
 /** Throws InvalidRequestError. REQUIRES: the values are in the order of the bind markers. */
-export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: number): ReadAccess {
+export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: number, schema: Schema): ReadAccess {
   assert(plan instanceof SelectPlan, "a compiled SELECT is a SelectPlan")
   const { definition, table, checkedAgainst } = plan
   const run = new SelectRun(definition, () => undefined)
@@ -46,8 +50,9 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
         "Tests the view's WHERE in every row that is read: the view also stores rows that fail it",
       ),
     )
-  if (table.view?.ranking !== undefined) rows.push(explainRow("step", table, rankingStep(table.view.ranking, command)))
-  if (table.view?.isStaged === true)
+  const operators = table.view === null ? [] : operatorsOf(table.descriptor, lookupIn(schema))
+  if (operators[0] instanceof Window) rows.push(explainRow("step", table, rankingStep(operators[0], command)))
+  if (operators.some((each) => each instanceof Scan && each.table.descriptor.stage !== undefined))
     rows.push(explainRow("step", table, "Reads stored results, which follow writes in stages"))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
@@ -77,10 +82,9 @@ function extentOf({ where, reversed }: SelectDefinition, { target }: ReadCommand
   return parts.join("; ")
 }
 
-function rankingStep({ function: name, limit, filter }: ViewRanking, { reversed }: ReadCommand): string {
-  const extent = name === "row_number" ? `row ${limit}` : `${name}() ${limit}, with all ties`
+function rankingStep({ extent, qualify }: Window, { reversed }: ReadCommand): string {
   const parts = [`Ranks each partition from its first row up to ${extent}, before the query's conditions apply`]
-  if (filter !== undefined) parts.push("tests the view's outer WHERE in those rows")
+  if (qualify.length > 1) parts.push("tests the view's outer WHERE in those rows")
   if (reversed) parts.push("starts again for each page")
   return parts.join("; ")
 }

@@ -80,7 +80,7 @@ function viewEffects(table: TableSchema, schema: Schema): ExplainRow[] {
   ]
 }
 
-function viewEffect(view: TableSchema): string {
+export function viewEffect(view: TableSchema): string {
   if (!isImmediate(view)) return "Not updated until its next refresh"
   const when = isSynchronous(view) ? "before the write is acknowledged" : "asynchronously"
   return `Updated ${when}${fanOut(view)}${viewShape(view).filters.length > 0 ? ", if the old or new row meets its conditions" : ""}`

@@ -158,12 +158,6 @@ export interface BatchStatement {
   readonly statements: readonly ModificationStatement[]
 }
 
-/** EXPLAIN, which Cassandra does not have. */
-export interface ExplainStatement {
-  readonly kind: "explain"
-  readonly explained: SelectStatement | ModificationStatement | BatchStatement
-}
-
 export interface TruncateStatement {
   readonly kind: "truncate"
   /** The value of USING TIMEOUT. */

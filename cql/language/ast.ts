@@ -2,7 +2,6 @@
 // resolved against a schema.
 import type {
   BatchStatement,
-  ExplainStatement,
   ModificationStatement,
   SelectStatement,
   TruncateStatement,
@@ -10,7 +9,7 @@ import type {
   ViewJobStatement,
 } from "./ast-dml.ts"
 import type { RoleStatement } from "./ast-roles.ts"
-import type { DescribeStatement, SchemaStatement } from "./ast-schema.ts"
+import type { CreateViewStatement, DescribeStatement, SchemaStatement } from "./ast-schema.ts"
 import type { TransactionStatement } from "./ast-transactions.ts"
 
 export type Statement =
@@ -25,3 +24,11 @@ export type Statement =
   | SchemaStatement
   | DescribeStatement
   | RoleStatement
+
+export type DataStatement = SelectStatement | ModificationStatement | BatchStatement
+
+/** EXPLAIN, which Cassandra does not have. */
+export interface ExplainStatement {
+  readonly kind: "explain"
+  readonly explained: DataStatement | CreateViewStatement
+}

@@ -2,8 +2,7 @@
 // needs only a few tokens of look-ahead.
 import { type Dialect, withoutAddedRelations } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
-import type { Statement } from "./ast.ts"
-import type { ExplainStatement } from "./ast-dml.ts"
+import type { DataStatement, ExplainStatement, Statement } from "./ast.ts"
 import { parseAnnotate } from "./parse-annotations.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import {
@@ -67,7 +66,7 @@ export function parseStatement(text: string, acceptsSql?: AcceptsSql, dialect?: 
 /** Like `parseStatement`, but also returns the number of tokens. */
 export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   const parsed = parseEitherGrammar(text, acceptsSql, dialect)
-  const statement = parsed.statement.kind === "explain" ? parsed.statement.explained : parsed.statement
+  const statement = withoutExplain(parsed.statement)
   if (dialect === undefined || (statement.kind !== "select" && statement.kind !== "createView")) return parsed
   // A view's conditions mean the same in every dialect, so relations such as BETWEEN are left to the SQL grammar.
   const plain = withoutAddedRelations(dialect)
@@ -76,10 +75,15 @@ export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Di
   return again instanceof SyntaxError ? parsed : again
 }
 
+function withoutExplain(statement: Statement): Statement {
+  return statement.kind === "explain" ? statement.explained : statement
+}
+
 function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   try {
     const parsed = parseChecked(new TokenStream(text, false, dialect))
-    const isSql = parsed.statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
+    const isSql =
+      withoutExplain(parsed.statement).kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
     return isSql ? parseChecked(new TokenStream(text, true, dialect)) : parsed
   } catch (error) {
     if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error
@@ -108,7 +112,7 @@ function parseWhole(stream: TokenStream): Statement {
 }
 
 /** Parses a statement that reads or writes rows. Returns null, having consumed nothing, for any other statement. */
-function parseDataStatement(stream: TokenStream): ExplainStatement["explained"] | null {
+function parseDataStatement(stream: TokenStream): DataStatement | null {
   if (stream.takeWord("select")) return withSelectOptions(withRequestClauses(parseSelect(stream), stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
@@ -140,9 +144,12 @@ function parseAny(stream: TokenStream): Statement {
 
 /** Other statements are rejected without being parsed or quoted, because they may contain passwords. */
 function parseExplain(stream: TokenStream): ExplainStatement {
-  const explained = parseDataStatement(stream)
+  const explained =
+    parseDataStatement(stream) ?? (stream.takeWord("create") && takeView(stream) ? parseCreateView(stream) : null)
   if (explained === null)
-    throw new SyntaxError("EXPLAIN must be followed by SELECT, INSERT, UPDATE, DELETE or BEGIN BATCH")
+    throw new SyntaxError(
+      "EXPLAIN must be followed by SELECT, INSERT, UPDATE, DELETE, BEGIN BATCH or CREATE MATERIALIZED VIEW",
+    )
   return { kind: "explain", explained }
 }
 

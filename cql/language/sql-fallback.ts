@@ -43,8 +43,9 @@ export function parseAsSql<T>(
   const stream = attempt(() => new TokenStream(text, true, dialect))
   if (stream instanceof SyntaxError) throw accepts(null) ? (withCharacterAdvice(text, stream) ?? cqlError) : cqlError
   if (accepts(null)) refuseOtherViews(stream)
-  const isDefinition = stream.isWord("create") && stream.isWord("materialized", 1)
-  const table = isDefinition ? null : queriedTable(stream)
+  const verb = stream.isWord("explain") ? 1 : 0
+  const isDefinition = stream.isWord("create", verb) && stream.isWord("materialized", verb + 1)
+  const table = isDefinition ? null : queriedTable(stream, verb)
   if ((!isDefinition && table === null) || !accepts(table)) throw cqlError
   return parse(stream)
 }
@@ -60,8 +61,7 @@ export function attempt<T>(parse: () => T): T | SyntaxError {
 }
 
 /** Finds the table of a SELECT or SUBSCRIBE without parsing the statement. Returns null for other statements. */
-function queriedTable(stream: TokenStream): TableName | null {
-  const verb = stream.isWord("explain") ? 1 : 0
+function queriedTable(stream: TokenStream, verb: number): TableName | null {
   const start = stream.isWord("subscribe", verb) ? verb + 3 : verb
   if (!stream.isWord("select", start)) return null
   for (let at = start, depth = 0; stream.kind(at) !== TOKEN.end; at++) {

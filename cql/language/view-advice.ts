@@ -84,7 +84,7 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
 /** Explains a character that the lexer rejected. Returns null if there is no advice, or the text defines no view. */
 export function withCharacterAdvice(text: string, error: SyntaxError): SyntaxError | null {
   const character = /at character '(.)'$/.exec(error.message)?.[1]
-  if (character === undefined || !/^\s*create\s+materialized\s/i.test(text)) return null
+  if (character === undefined || !/^\s*(explain\s+)?create\s+materialized\s/i.test(text)) return null
   const advice = refusalOf(` ${character} `)
   return advice === undefined ? null : new SyntaxError(`${error.message}. ${advice}`)
 }

@@ -55,6 +55,11 @@ export function replaceColumns(node: Selectable, replacement: (name: string) => 
   return replaceNodes(node, (each) => (each.kind === "column" ? replacement(each.name) : null))
 }
 
+/** Adds the parentheses that an expression needs in order to replace a column in another one. */
+export function asOperand(node: Selectable): Selectable {
+  return ["arithmetic", "negation", "typeHint", "sql"].includes(node.kind) ? { kind: "tuple", elements: [node] } : node
+}
+
 /** Returns the node and all its descendants. */
 export function nodesIn(node: Selectable): Selectable[] {
   const nodes: Selectable[] = []

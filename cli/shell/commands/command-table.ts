@@ -52,7 +52,7 @@ const EXIT: Command = {
 /** The server runs EXPLAIN. It is listed here for HELP, because Cassandra's documentation does not cover it. */
 const EXPLAIN: Command = {
   syntax: /^/,
-  usage: "EXPLAIN <SELECT, INSERT, UPDATE, DELETE or batch>;",
+  usage: "EXPLAIN <SELECT, INSERT, UPDATE, DELETE, batch or CREATE MATERIALIZED VIEW>;",
   help: "Shows how a statement would run, without running it. Suggests a view or index if it needs ALLOW FILTERING.",
   run: runQuery,
 }

@@ -6,7 +6,8 @@ const NO_SCHEMA = { keyspace: null, query: () => Promise.reject(new Error("keywo
 test.each([
   ["expl", ["EXPLAIN "]],
   ["HELP expl", ["EXPLAIN "]],
-  ["EXPLAIN ", ["BEGIN", "DELETE", "INSERT", "SELECT", "UPDATE"]],
+  ["EXPLAIN ", ["BEGIN", "CREATE", "DELETE", "INSERT", "SELECT", "UPDATE"]],
+  ["EXPLAIN CREATE ", ["MATERIALIZED "]],
   ["EXPLAIN BEGIN u", ["UNLOGGED "]],
   ["EXPLAIN SELECT * ", ["FROM "]],
   ["subs", ["SUBSCRIBE "]],

@@ -31,7 +31,7 @@ import { parseWhere } from "../../language/parse-relations.ts"
 import { parseHaving } from "../../language/parse-select.ts"
 import { parseSelectable } from "../../language/parse-selectables.ts"
 import { parseCqlOrSql } from "../../language/sql-fallback.ts"
-import { columnNode, parseExpression, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, parseExpression, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
 import { Aggregate } from "./aggregate.ts"
 import { Filter } from "./filter.ts"
 import { Join, fullNameOf } from "./join.ts"
@@ -152,7 +152,9 @@ function filtered(input: Operator, whereClause: string, outputs: readonly Output
   const conditions = conditionsIn(whereClause).map(resolverFor(input))
   return new Filter(
     input,
-    conditions.map((node) => ({ node: replaceColumns(node, (name) => aliases.get(name) ?? columnNode(name)) })),
+    conditions.map((node) => ({
+      node: replaceColumns(node, (name) => asOperand(aliases.get(name) ?? columnNode(name))),
+    })),
   )
 }
 
@@ -176,7 +178,7 @@ function aggregate(rows: Project, { columns, selectors, having, isWhole }: ViewG
   // Outside an aggregate, a name in HAVING is an alias first.
   const resolve = (node: Selectable): Selectable | null =>
     node.kind === "column"
-      ? (aliases.get(node.name) ?? node)
+      ? asOperand(aliases.get(node.name) ?? node)
       : node.kind === "countRows" || (node.kind === "function" && isAggregateName(node.name))
         ? node
         : null

@@ -1,7 +1,7 @@
-import type { Selectable, Window as Over } from "../../language/ast-terms.ts"
+import type { Selectable, SqlNode, Window as Over } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
 import { type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
-import { nodesIn } from "../../terms/expression-tree.ts"
+import { expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import { type Operator, type Output, type Print, type Replace, nodesOf, replacedOutputs } from "./operator.ts"
 import { outputsText } from "./project.ts"
 
@@ -37,6 +37,13 @@ export class Window implements Operator {
   /** What the rows are partitioned and ordered by. */
   get terms(): Selectable[] {
     return [...this.ranking.partitionBy, ...this.ranking.orderBy.map(({ expression }) => expression)]
+  }
+
+  /** Names the last row that readers see. REQUIRES: the first condition is the limit, as in a decoded view. */
+  get extent(): string {
+    const limit = expressionCql((this.qualify[0] as SqlNode).operands[1] as Selectable)
+    const { function: name } = this.ranking
+    return name === "row_number" ? `row ${limit}` : `${name}() ${limit}, with all ties`
   }
 
   over([input]: readonly [Operator], replace: Replace): Window {

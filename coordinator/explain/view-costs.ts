@@ -1,0 +1,77 @@
+// Describes the work that one changed row causes for a view, in each table on the way from the users' tables to it.
+import { columnList, explainRow, qualifiedName } from "../../cql/explain/explain-rows.ts"
+import { operatorsOf } from "../../cql/explain/view-plan.ts"
+import { viewEffect } from "../../cql/explain/write-effects.ts"
+import type { ExplainRow } from "../../cql/plan.ts"
+import { DETERMINISTIC_CONTEXT } from "../../cql/select/computation.ts"
+import { aggregateIndexes, viewAggregates } from "../../cql/select/view-aggregates.ts"
+import { BindVariables } from "../../cql/terms/bind-variables.ts"
+import { Aggregate } from "../../cql/views/plan/aggregate.ts"
+import { Join } from "../../cql/views/plan/join.ts"
+import { Union } from "../../cql/views/plan/union.ts"
+import { Window } from "../../cql/views/plan/window.ts"
+import type { ColumnSchema, Schema, TableId, TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { lookupIn, upstreamOf } from "../../data/stages.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
+import { viewParts } from "../../data/view-parts.ts"
+import { inputDepths } from "../views/stages/stage-inputs.ts"
+
+/** Returns the rows in the order in which a change passes the tables. They include stages that other views share. */
+export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {
+  const tableOf = (id: TableId): TableSchema => schema.tableById(id) as TableSchema
+  const chain = upstreamOf(view.descriptor, lookupIn(schema)).map(({ id }) => tableOf(id))
+  const costs = chain.flatMap((reader) => {
+    if (reader.view === null) return []
+    const result = chain.find(({ descriptor }) => descriptor.stage?.source === reader.id)
+    return [{ table: reader.id, base: reader.view.baseTable }, ...viewParts(reader.view)].flatMap(({ table, base }) => {
+      const written = tableOf(base)
+      const details = [table === base ? directRead(reader) : update(tableOf(table), written)]
+      if (result !== undefined) {
+        const depth = inputDepths(schema, reader).get(table) as number
+        details.push(`Stage ${qualifiedName(result)}: ${stageWork(reader, depth, schema)}`)
+      }
+      return details.map((detail) => ({ written, detail }))
+    })
+  })
+  const isResult = ({ descriptor }: TableSchema): number => Number(descriptor.stage !== undefined)
+  return costs
+    .sort(({ written: a }, { written: b }) => isResult(a) - isResult(b) || a.id - b.id)
+    .map(({ written, detail }) => explainRow("write", written, detail))
+}
+
+function directRead(join: TableSchema): string {
+  return `View ${qualifiedName(join)}: Not updated, because it reads this table itself`
+}
+
+function update(stored: TableSchema, base: TableSchema): string {
+  const { newKeyColumns } = stored.view as ViewDescriptor
+  const names = newKeyColumns.map((id) => quoteIdentifier((base.columnById[id] as ColumnSchema).name)).join(" or ")
+  const moves = names === "" || !isImmediate(stored) ? "" : `; a change of ${names} also deletes the old key`
+  return `View ${qualifiedName(stored)}: ${viewEffect(stored)}${moves}`
+}
+
+/** A changed row affects the rows of `source` that have its partition key and its first `depth` clustering values. */
+function stageWork(source: TableSchema, depth: number, schema: Schema): string {
+  const { partitionKey, clustering } = shownTable(source)
+  const same = `with the same ${columnList([...partitionKey, ...clustering.slice(0, depth)])}`
+  const isOne = depth === clustering.length
+  const operators = operatorsOf(source.descriptor, lookupIn(schema))
+  const [top] = operators
+  const rows = operators.some((each) => each instanceof Join) ? "joined row" : "row"
+  if (top instanceof Window) {
+    const among = top.ranking.partitionBy.length === 0 ? "of the whole view" : same
+    return `Ranks the ${rows}s ${among} up to ${top.extent}, and rewrites those that changed`
+  }
+  if (!(top instanceof Aggregate))
+    return isOne ? `Reads and rewrites one ${rows}` : `Reads all ${rows}s ${same}, and rewrites those that changed`
+  const context = { schema, keyspace: null, variables: new BindVariables(), functions: DETERMINISTIC_CONTEXT }
+  const isCached =
+    !operators.some((each) => each instanceof Join || each instanceof Union) &&
+    aggregateIndexes(source, viewAggregates(source, schema), context) !== null
+  const from = isCached ? "cached partial aggregates" : `all ${isOne ? "its" : "their"} ${rows}s`
+  return isOne
+    ? `Computes one group from ${from}, and rewrites its row`
+    : `Computes all groups ${same} from ${from}, and rewrites those that changed`
+}

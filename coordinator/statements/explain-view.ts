@@ -1,0 +1,48 @@
+// Answers EXPLAIN CREATE MATERIALIZED VIEW. The statement is evaluated as CREATE would evaluate it, and the resulting
+// schema is described instead of being proposed. A rejection by a guardrail becomes a row.
+import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"
+import { viewPlan } from "../../cql/explain/view-plan.ts"
+import type { Prepared, SchemaPlan } from "../../cql/plan.ts"
+import type { QueryOptions, Reply } from "../../cql/request.ts"
+import { evaluatorOf } from "../../cql/select/computation.ts"
+import { encodedRows } from "../../cql/terms/result-metadata.ts"
+import { resolveSchema } from "../../data/resolve-schema.ts"
+import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import { Explanation } from "../explain/explanation.ts"
+import { viewCosts } from "../explain/view-costs.ts"
+import type { ExplainParts } from "./explain-execution.ts"
+import { evaluateSchema } from "./schema-execution.ts"
+
+export async function explainView(
+  { deps, access, guardrails }: ExplainParts,
+  prepared: Prepared & { readonly plan: SchemaPlan },
+  options: QueryOptions,
+  reply: Reply,
+): Promise<void> {
+  const isNewest = await deps.metadata.catchUpToLatest()
+  const { snapshot, outcome, guard } = evaluateSchema({ ...deps, access }, prepared.plan, reply.client, {
+    nowMicros: deps.clock.nowMicros(),
+    isNewest,
+  })
+  const out = new Explanation(reply.client)
+  const { next, event, warnings } = outcome
+  if (event === null) out.add("stored", null, "Nothing: the view already exists")
+  else {
+    const keyspaces = next.keyspaces.filter(({ name }) => name === event.keyspace)
+    const schema = resolveSchema({ ...next, keyspaces }, [], evaluatorOf)
+    const { tables } = schema.keyspaces.get(event.keyspace) as KeyspaceSchema
+    const created = [...tables.values()].filter(({ id }) => id >= snapshot.schemaDescriptor.nextTableId)
+    out.addAll(
+      viewPlan(
+        created.sort((a, b) => a.id - b.id),
+        schema,
+      ),
+    )
+    out.addAll(viewCosts(tables.get(event.name as string) as TableSchema, schema))
+  }
+  for (const warning of warnings) out.add("warning", null, warning)
+  out.check(null, (checked) => guardrails?.statement(prepared, options, checked))
+  out.check(null, (checked) => (checked.warnings = guard()))
+  const { metadata, count, rows } = encodedRows(EXPLAIN_METADATA, out.rows)
+  reply.rows(metadata, options.skipMetadata, false, null, count, rows)
+}

@@ -1,0 +1,78 @@
+// Describes a view that CREATE would add: its operators, and the tables that would store it.
+import { joinSides } from "../../data/join-sides.ts"
+import type { Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import { type TableLookup, lookupIn } from "../../data/stages.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { conditionColumn } from "../../data/view-shape.ts"
+import type { ExplainRow } from "../plan.ts"
+import { columnNode, expressionCql, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { Aggregate } from "../views/plan/aggregate.ts"
+import { decodeView } from "../views/plan/decode.ts"
+import { Join } from "../views/plan/join.ts"
+import { type Operator, type Print, operatorsIn } from "../views/plan/operator.ts"
+import { Scan } from "../views/plan/scan.ts"
+import { Unnest } from "../views/plan/unnest.ts"
+import { Window } from "../views/plan/window.ts"
+import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
+
+/** `created` are the new tables and views of `schema`, each after those that it reads. */
+export function viewPlan(created: readonly TableSchema[], schema: Schema): ExplainRow[] {
+  const byId = lookupIn(schema)
+  const views = created.filter(({ view }) => view !== null && view.partOf === undefined)
+  return [
+    ...views.flatMap((view) =>
+      planLines(decodeView(view.descriptor, byId)).map((line) => explainRow("plan", view, line)),
+    ),
+    ...created.map((table) => explainRow("stored", table, `${keyText(table)}: ${contentOf(table, byId)}`)),
+  ]
+}
+
+/** Returns the operators that produce a view's rows from stored tables, including those of the views that it scans. */
+export function operatorsOf(view: TableDescriptor, byId: TableLookup): Operator[] {
+  return operatorsIn(decodeView(view, byId)).flatMap((operator) =>
+    operator instanceof Scan && operator.table.view !== null ? operatorsOf(byId(operator.table.id), byId) : operator,
+  )
+}
+
+/** Lists the operators in the order in which rows pass them. Numbers stand for indentation, which shells misalign. */
+function planLines(plan: Operator): string[] {
+  const fullNames = new Set(operatorsIn(plan).flatMap((each) => (each instanceof Join ? each.names : [])))
+  const print: Print = (node) =>
+    expressionCql(replaceColumns(node, (name) => (fullNames.has(name) ? parseExpression(name) : columnNode(name))))
+  const lines: string[] = []
+  const add = (operator: Operator): number => {
+    const inputs = operator.inputs.map(add)
+    const from = inputs.length > 1 ? ` (inputs ${inputs.join(", ")})` : ""
+    return lines.push(`${lines.length + 1}. ${operator.describe(print)}${from}`)
+  }
+  add(plan)
+  return lines
+}
+
+/** Hidden columns only tell apart rows that users see as equal. */
+function keyText({ partitionKey, clustering }: TableSchema): string {
+  const visible = clustering.filter(({ hidden }) => hidden === null)
+  return `PRIMARY KEY ((${columnList(partitionKey)})${visible.length === 0 ? "" : `, ${columnList(visible)}`})`
+}
+
+function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
+  if (descriptor.stage !== undefined) {
+    const source = byId(descriptor.stage.source)
+    const row = decodeView(source, byId) instanceof Aggregate ? "group" : "row"
+    return `one row for each ${row} that ${qualifiedName(source)} returns`
+  }
+  const { baseTable, filters, partOf, groups } = descriptor.view as ViewDescriptor
+  const side = joinSides(byId(partOf ?? descriptor.id)).find(({ table }) => table === descriptor.id)
+  const operators = side !== undefined && partOf !== undefined ? [] : operatorsOf(descriptor, byId)
+  const unnest = operators.find((each) => each instanceof Unnest)?.clause
+  const element = unnest === undefined ? "" : `${unnest.hop === undefined ? "element" : "window"} of each `
+  const parts = [
+    `one row for each ${element}row of ${qualifiedName(byId(baseTable))}${filters.length > 0 ? " that meets its conditions" : ""}`,
+  ]
+  if (conditionColumn(descriptor) !== null) parts.push("part of WHERE is tested only when reading")
+  if (side !== undefined) parts.push(`joined as ${quoteIdentifier(side.alias)} when reading`)
+  if (groups?.isSorted === true) parts.push("sorted for count(DISTINCT)")
+  else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
+  else if (operators[0] instanceof Window) parts.push("ranked when reading")
+  return parts.join("; ")
+}
