@@ -2,6 +2,7 @@
 // CPU time should be too.
 import assert from "node:assert/strict"
 import { IndexSweeper } from "../coordinator/indexes/index-sweeper.ts"
+import { throwBug } from "../runtime/simulated/loud-bugs.ts"
 import type { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import type { ClientResult, SimulatedClient } from "../simulation/cluster/simulated-client.ts"
 import { int32 } from "./cql-connection.ts"
@@ -167,7 +168,14 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
         metadata,
         process: { clock },
       } = cluster.node(1)
-      const sweeper = new IndexSweeper({ store: () => store, metadata, clock, log: assert.fail, minGrowthBytes: 0 })
+      const sweeper = new IndexSweeper({
+        store: () => store,
+        metadata,
+        clock,
+        log: assert.fail,
+        reportBug: throwBug,
+        minGrowthBytes: 0,
+      })
       return async () => assert.equal(await cluster.wait(sweeper.sweep()), 1)
     },
   },

@@ -454,3 +454,8 @@ export interface TableStats {
   readonly quarantinedFiles?: number
   readonly diskBytes: number
 }
+
+/** Resolves once everything that the store has applied is durable. It never settles if the commit log has failed. */
+export function allDurable(store: Pick<LocalStore, "onDurable" | "lastPosition">): Promise<void> {
+  return new Promise((resolve) => store.onDurable(store.lastPosition(), resolve))
+}

@@ -17,11 +17,12 @@ import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.t
 import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
-import { type Timer, turnEnd } from "../../runtime/clock.ts"
+import { turnEnd } from "../../runtime/clock.ts"
+import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
+import { reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
@@ -54,8 +55,7 @@ export class BatchReplay {
    * sent again until that value changes. A batch whose updates are all too old is removed regardless.
    */
   readonly #sentToLive = new Map<string, string>()
-  #timer: Timer | null = null
-  #stopped = false
+  readonly #task: ScheduledTask
 
   /**
    * `isCoordinating` returns whether this node is still coordinating the batch. `remove` deletes a batch from this
@@ -75,29 +75,22 @@ export class BatchReplay {
     this.#tracker = kept
     this.#isCoordinating = isCoordinating
     this.#remove = remove
-    this.#schedule()
+    const policy = { reportBug: deps.reportBug, doing: ACTIVITY, periodMs: INTERVAL_MS }
+    this.#task = new ScheduledTask(deps.clock, () => this.#replayOverdue(), policy)
+    this.#task.runAfter(INTERVAL_MS)
   }
 
   stop(): void {
-    this.#stopped = true
-    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
+    this.#task.stop()
   }
 
-  #schedule(): void {
-    this.#timer = this.#deps.clock.after(INTERVAL_MS, () => {
-      this.replay(this.#tracker.takeOverdue((id) => this.#isOverdue(id))).then(
-        () => {
-          if (!this.#stopped) this.#schedule()
-        },
-        (error: unknown) => {
-          this.#tracker.requireFullScan()
-          // A failed disk read is retried in the next pass. A bug is reported, not thrown: one bad batch must not crash
-          // every node that stores it.
-          failureCodeOf(error, this.#deps.reportBug, ACTIVITY)
-          if (!this.#stopped) this.#schedule()
-        },
-      )
-    })
+  async #replayOverdue(): Promise<void> {
+    try {
+      await this.replay(this.#tracker.takeOverdue((id) => this.#isOverdue(id)))
+    } catch (error) {
+      this.#tracker.requireFullScan()
+      throw error
+    }
   }
 
   /**
@@ -121,12 +114,12 @@ export class BatchReplay {
       await this.#deps.store.read(batchesCommand(table, batchLogPage, after), page)
       yield page
       after = page.count < batchLogPage && !page.isFull ? null : page.last
-    } while (after !== null && !this.#stopped)
+    } while (after !== null && !this.#task.isStopped)
   }
 
   async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
     const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
-    for (let next = 0; next < ids.length && !this.#stopped;) {
+    for (let next = 0; next < ids.length && !this.#task.isStopped;) {
       const page = new BatchSink(table, (id) => this.#tracker.seen(id), batchLogPageBytes)
       for (const end = Math.min(ids.length, next + batchLogPage); next < end && !page.isFull; next++) {
         await this.#deps.store.read(batchCommand(table, ids[next] as Buffer), page)
@@ -137,7 +130,7 @@ export class BatchReplay {
 
   async #finishEach(batches: Iterable<LoggedBatch>): Promise<void> {
     for (const batch of batches) {
-      if (this.#stopped) return
+      if (this.#task.isStopped) return
       if (!this.#isOverdue(batch.id)) continue
       if (this.bytesPerSecond > 0) await this.#throttle(batch)
       if (await this.#write(batch)) this.#remove(batch.id)

@@ -107,7 +107,8 @@ function parts(
   return { metadata: metadata as ClusterMetadata, store: store as LocalStore, proposed, walks: () => walks, written }
 }
 
-async function build(refusals: number, failures: number): Promise<ReturnType<typeof parts>> {
+async function build(refusals: number, failures: number): Promise<ReturnType<typeof parts> & { bugs: string[] }> {
+  const bugs: string[] = []
   const simulation = createSimulation(1)
   const { clock } = simulation.start(1)
   const made = parts(refusals, failures)
@@ -117,11 +118,12 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
     metadata: made.metadata,
     clock,
     log: () => undefined,
+    reportBug: (error) => void bugs.push(String(error)),
   })
   builder.start()
   await simulation.run(10_000)
   builder.stop()
-  return made
+  return { ...made, bugs }
 }
 
 test("a build writes the entries of every row and is recorded in the metadata", async () => {
@@ -139,4 +141,8 @@ test("a build that cannot be recorded is recorded later, without another scan", 
 test("a failed build is repeated", async () => {
   const { proposed, walks } = await build(0, 2)
   expect([walks(), proposed.length]).toEqual([3, 1])
+})
+
+test("a bug in a build is reported", async () => {
+  expect((await build(0, 1)).bugs).toEqual(["Error: the disk is slow today"])
 })

@@ -9,11 +9,11 @@
 //
 // Builds are not resumable. After a restart a build starts from the beginning, which is safe because it writes
 // identical entries.
-import type { LocalStore } from "../../data/local-store.ts"
+import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import { kindOfError } from "../../runtime/bugs.ts"
+import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
@@ -28,7 +28,6 @@ const ENTRIES_PER_TURN = 1000
 const ROWS_PER_REPORT = 100_000
 /** The pause between two steps, which lets client requests run. */
 const PAUSE_MS = 1
-const RETRY_MS = 1000
 
 export interface IndexBuilderOptions {
   readonly self: number
@@ -36,6 +35,7 @@ export interface IndexBuilderOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly log: (line: string) => void
+  readonly reportBug: ReportBug
 }
 
 interface IndexedTable {
@@ -46,12 +46,17 @@ interface IndexedTable {
 export class IndexBuilder {
   readonly #options: IndexBuilderOptions
   readonly #watch: BuildWatch
-  #stopped = false
+  /** The indexes that are built, but not yet recorded. A retry repeats only the proposal for them. */
+  readonly #built = new Set<TableId>()
 
   constructor(options: IndexBuilderOptions) {
     this.#options = options
-    const { self, metadata } = options
-    this.#watch = new BuildWatch({ self, metadata, builds: indexTablesOf, run: (table) => this.#run(table) })
+    this.#watch = new BuildWatch({
+      ...options,
+      doing: "Index build",
+      builds: indexTablesOf,
+      run: (id) => this.#run(id),
+    })
   }
 
   start(): void {
@@ -59,26 +64,17 @@ export class IndexBuilder {
   }
 
   stop(): void {
-    this.#stopped = true
     this.#watch.stop()
   }
 
   async #run(id: TableId): Promise<void> {
-    const { clock, log, metadata, self } = this.#options
-    let isBuilt = false
-    while (!this.#stopped) {
-      try {
-        isBuilt ||= await this.build(id)
-        if (isBuilt && this.#find(id) !== null)
-          await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
-        break
-      } catch (error) {
-        if (kindOfError(error) === "sharedState") throw error
-        // Retry only the part that failed: the scan, or the proposal, which needs a leader of the metadata log.
-        log(`Index build ${isBuilt ? "not announced" : "interrupted"}, retrying: ${String(error)}`)
-        await clock.sleep(RETRY_MS)
-      }
+    const { metadata, self } = this.#options
+    if (this.#built.has(id) || (await this.build(id))) {
+      this.#built.add(id)
+      if (this.#find(id) !== null)
+        await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
     }
+    this.#built.delete(id)
     this.#watch.forget(id)
   }
 
@@ -104,7 +100,7 @@ export class IndexBuilder {
     let count = 0
     try {
       for (let isMore = true; isMore;) {
-        if (this.#stopped || this.#find(id) === null) return false
+        if (this.#watch.isStopped || this.#find(id) === null) return false
         isMore = await cursor.next(rowsPerStep, sink)
         const rows = sink.take()
         count += rows.length
@@ -118,7 +114,7 @@ export class IndexBuilder {
     } finally {
       cursor.close()
     }
-    await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
+    await allDurable(store)
     log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
     return true
   }

@@ -20,7 +20,9 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import type { ReportBug } from "../../runtime/bugs.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
@@ -44,6 +46,7 @@ export interface IndexSweeperOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly log: (line: string) => void
+  readonly reportBug: ReportBug
   /** Overrides MIN_GROWTH_BYTES in tests. */
   readonly minGrowthBytes?: number
   readonly sizes?: InternalSizes
@@ -67,32 +70,20 @@ export class IndexSweeper {
   readonly #options: IndexSweeperOptions
   /** Bytes of each index after its last sweep. */
   readonly #swept = new Map<TableId, number>()
-  #timer: Timer | null = null
-  #stopped = false
+  readonly #task: ScheduledTask
 
   constructor(options: IndexSweeperOptions) {
     this.#options = options
+    const policy = { ...options, doing: "Sweep of indexes", periodMs: SWEEP_MS }
+    this.#task = new ScheduledTask(options.clock, () => this.sweep(), policy)
   }
 
   start(): void {
-    this.#timer = this.#options.clock.after(SWEEP_MS, () => {
-      this.sweep().then(
-        () => this.#next(),
-        (error: unknown) => {
-          this.#options.log(`Sweep of indexes interrupted: ${String(error)}`)
-          this.#next()
-        },
-      )
-    })
+    this.#task.runAfter(SWEEP_MS)
   }
 
   stop(): void {
-    this.#stopped = true
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
-  }
-
-  #next(): void {
-    if (!this.#stopped) this.start()
+    this.#task.stop()
   }
 
   /** Sweeps all indexes that have grown; resolves with the number of entries deleted. */
@@ -101,7 +92,7 @@ export class IndexSweeper {
     for (const keyspace of this.#options.metadata.current().schema.keyspaces.values()) {
       for (const table of keyspace.tables.values()) {
         for (const index of table.indexes)
-          if (!this.#stopped && this.#hasGrown(index)) deleted += await this.#sweepIndex(table, index)
+          if (!this.#task.isStopped && this.#hasGrown(index)) deleted += await this.#sweepIndex(table, index)
       }
     }
     return deleted
@@ -148,7 +139,7 @@ export class IndexSweeper {
    */
   #isOver({ index: { table } }: Sweep): boolean {
     const current = this.#options.metadata.current().schema.tableById(table.id)
-    return this.#stopped || current?.descriptor.truncationEpoch !== table.descriptor.truncationEpoch
+    return this.#task.isStopped || current?.descriptor.truncationEpoch !== table.descriptor.truncationEpoch
   }
 
   async #checkCollected(sweep: Sweep): Promise<void> {

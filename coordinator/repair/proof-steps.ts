@@ -7,7 +7,7 @@
 // A limit is the time of the oldest unfinished conditional update, or the u32 maximum. That update may still be written,
 // so the proof must not cover the tombstones that came after it.
 import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
-import type { LocalStore } from "../../data/local-store.ts"
+import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { RepairProofs } from "./repair-proofs.ts"
@@ -52,7 +52,7 @@ export async function takeStep(
     return proofs.confirm(table.id, id, range, limitSeconds) ? { boundSeconds, limitSeconds } : null
   // A write that was accepted long ago may still be waiting for the store. It must meet its tombstone before a purge.
   await writesSettled()
-  await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
+  await allDurable(store)
   return proofs.isOpen(table.id, id) ? { boundSeconds, limitSeconds } : null
 }
 

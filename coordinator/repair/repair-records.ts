@@ -13,8 +13,9 @@ import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
@@ -42,18 +43,18 @@ export interface RepairRecordsOptions {
 export class RepairRecords {
   readonly #options: RepairRecordsOptions
   readonly #tables = new Map<TableId, RepairedRanges>()
-  #timer: Timer | null = null
-  #isSaving = false
+  readonly #saving: ScheduledTask
 
   /** Registers the message handler. REQUIRES: the router has not started yet. */
   constructor(options: RepairRecordsOptions) {
     this.#options = options
+    this.#saving = new ScheduledTask(options.clock, () => this.#save())
     for (const { id, parts } of options.saved?.tables ?? []) this.#tables.set(id, new RepairedRanges(parts))
     options.router.handle(VERB.repaired, (message) => this.#onRepairedMessage(message))
   }
 
   stop(): void {
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+    this.#saving.stop()
   }
 
   /** Records a completed repair that started at `at` (seconds since 1970), and notifies the other replicas. */
@@ -73,7 +74,7 @@ export class RepairRecords {
   /** The oldest repair time within the range, in seconds since 1970, or 0 if part of it has never been repaired. */
   repairedAt(table: TableId, range: TokenRange): number {
     const ranges = this.#tables.get(table)
-    if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saveSoon()
+    if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saving.runAfter(WRITE_AFTER_MS)
     return ranges?.oldest(range) ?? 0
   }
 
@@ -91,7 +92,7 @@ export class RepairRecords {
     const { self, metadata } = this.#options
     const keyspace = metadata.current().schema.tableById(table)?.keyspace ?? ""
     ranges.add(range, at, ownReplicaSet(metadata.current(), keyspace, self).ringRanges)
-    this.#saveSoon()
+    this.#saving.runAfter(WRITE_AFTER_MS)
   }
 
   /** The latest repair time that is plausible, allowing for clock skew. */
@@ -99,22 +100,9 @@ export class RepairRecords {
     return this.#options.clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
   }
 
-  #saveSoon(): void {
-    this.#timer ??= this.#options.clock.after(WRITE_AFTER_MS, () => this.#save())
-  }
-
-  #save(): void {
-    const { clock, metadata, save } = this.#options
-    this.#timer = null
-    if (this.#isSaving) {
-      this.#timer = clock.after(WRITE_AFTER_MS, () => this.#save())
-      return
-    }
-    this.#isSaving = true
-    const { schema } = metadata.current()
+  #save(): Promise<void> {
+    const { schema } = this.#options.metadata.current()
     for (const id of this.#tables.keys()) if (schema.tableById(id) === null) this.#tables.delete(id)
-    void save({ tables: [...this.#tables].map(([id, { parts }]) => ({ id, parts })) }).finally(() => {
-      this.#isSaving = false
-    })
+    return this.#options.save({ tables: [...this.#tables].map(([id, { parts }]) => ({ id, parts })) })
   }
 }

@@ -21,9 +21,9 @@ import { allowsScheduledRepair, repairPriority } from "../../data/cassandra-6-op
 import { maxOf, minOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
-import { kindOfError } from "../../runtime/bugs.ts"
-import type { Timer } from "../../runtime/clock.ts"
+import type { ReportBug } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
@@ -46,6 +46,7 @@ export interface RepairScheduleOptions extends ReplicaChangesOptions {
   /** Whether this node keeps tombstones of the table or view beyond gc_grace_seconds. */
   hasHeldTombstones(table: TableId): boolean
   readonly log: (line: string) => void
+  readonly reportBug: ReportBug
   /** Overrides the repair interval in tests, and removes the delay before the first repair. */
   readonly everySeconds?: number | undefined
 }
@@ -69,8 +70,8 @@ export class RepairSchedule {
   readonly #logged = new Map<number, Set<string>>()
   #ringEpoch: number
   #ringSinceMs: number
-  #timer: Timer | null = null
-  #isStopped = false
+  readonly #task: ScheduledTask
+  readonly #periodMs: number
 
   constructor(options: RepairScheduleOptions) {
     this.#options = options
@@ -78,27 +79,16 @@ export class RepairSchedule {
     this.#ringEpoch = options.metadata.current().ringEpoch
     this.#ringSinceMs = this.#startedMs
     this.#changes = new ReplicaChanges(options)
+    this.#periodMs = options.everySeconds === undefined ? CHECK_INTERVAL_MS : options.everySeconds * 1000
+    const policy = { ...options, doing: "Scheduled repair", periodMs: this.#periodMs }
+    this.#task = new ScheduledTask(options.clock, () => this.#round(), policy)
   }
 
   start(): void {
-    const { clock, everySeconds, log } = this.#options
-    this.#timer = clock.after(everySeconds === undefined ? CHECK_INTERVAL_MS : everySeconds * 1000, () => {
-      this.#round().then(
-        () => this.#next(),
-        (error: unknown) => {
-          if (kindOfError(error) === "sharedState") throw error
-          log(`Scheduled repair interrupted: ${String(error)}`)
-          this.#next()
-        },
-      )
-    })
+    this.#task.runAfter(this.#periodMs)
   }
   stop(): void {
-    this.#isStopped = true
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
-  }
-  #next(): void {
-    if (!this.#isStopped) this.start()
+    this.#task.stop()
   }
 
   /** Repairs every range that is due. */
@@ -123,7 +113,7 @@ export class RepairSchedule {
           (a, b) => repairPriority(b.session.table.options) - repairPriority(a.session.table.options) || a.at - b.at,
         )
       // Check again before each repair, because another replica may have repaired the range in the meantime.
-      for (const candidate of due) if (!this.#isStopped && this.#isDue(candidate)) await this.#repair(candidate)
+      for (const candidate of due) if (!this.#task.isStopped && this.#isDue(candidate)) await this.#repair(candidate)
     }
   }
 

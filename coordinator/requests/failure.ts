@@ -3,7 +3,7 @@
 import { type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { UnexpectedError, requestErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
+import { type ReportBug, reportIfBug } from "../../runtime/bugs.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 
 /** Codes below 0x100 are the CQL protocol's RequestFailureReason. The others are used only between nodes. */
@@ -59,9 +59,7 @@ export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: strin
   if (error instanceof ViewTimeoutError) return FAILURE.viewTimeout
   if (error instanceof MetadataUnavailableError) return FAILURE.incompatibleSchema
   if (isOverload(error)) return FAILURE.overloaded
-  const kind = kindOfError(error)
-  if (kind === "sharedState") throw error
-  if (kind === "request") reportBug(error, doing)
+  reportIfBug(error, reportBug, doing)
   return error instanceof CorruptionError ? FAILURE.corrupt : FAILURE.unknown
 }
 

@@ -23,7 +23,7 @@ import { IndexBuilder } from "../indexes/index-builder.ts"
 import { IndexSweeper } from "../indexes/index-sweeper.ts"
 import { BuildAgreement } from "./backfill/build-agreement.ts"
 import { ViewBuilder } from "./backfill/builder.ts"
-import { ViewMessenger, type ViewMessengerOptions } from "./outbox/delivery.ts"
+import { ViewMessenger } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
 import { type DirtyFile, DirtyRanges } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
@@ -100,17 +100,20 @@ export class ViewManager {
 
   constructor(options: ViewManagerOptions) {
     this.#options = options
-    const { self, metadata, liveness, clock, store, log } = options
+    const { self, metadata, liveness, clock, store } = options
     const current = metadata.current.bind(metadata)
     this.#maxOpen = options.maxOpen ?? MAX_OPEN
     const { sizes = DEFAULT_SIZES } = options
     const partials = new PartialEntries()
     const counter = new ObligationCounter(options.incarnation)
     this.derive = createDerive(self, current, counter, partials, this.failedRows)
-    const messenger = createMessenger(options, (target, batch, refused) => {
-      this.#outbox.handleAck(target, batch, refused)
-      batchSender.handleAck(target, batch, refused)
-      this.synchronous.checkWaiters()
+    const messenger = new ViewMessenger({
+      ...options,
+      onAck: (target, batch, refused) => {
+        this.#outbox.handleAck(target, batch, refused)
+        batchSender.handleAck(target, batch, refused)
+        this.synchronous.checkWaiters()
+      },
     })
     this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
@@ -138,22 +141,17 @@ export class ViewManager {
       delivery: messenger,
       nextNumber: (target) => this.#outbox.nextNumber(target),
     })
-    const agreement = new BuildAgreement(options)
     this.#builder = new ViewBuilder({
-      self,
-      store,
-      metadata,
+      ...options,
       outbox: this.#outbox,
       batchSender,
-      agreement,
-      clock,
-      log,
+      agreement: new BuildAgreement(options),
       file: options.buildFile,
       maxOpenBytes: sizes.viewBuildBytes,
       failedRows: this.failedRows,
     })
     this.synchronous = new SynchronousViews({ clock, store, outbox: this.#outbox, dirty: this.dirty, quorums })
-    this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
+    this.#indexBuilder = new IndexBuilder(options)
     this.#indexSweeper = new IndexSweeper({ ...options, sizes })
   }
 
@@ -289,20 +287,4 @@ export class ViewManager {
     this.#indexSweeper.stop()
     this.#outbox.stop()
   }
-}
-
-function createMessenger(options: ViewManagerOptions, onAck: ViewMessengerOptions["onAck"]): ViewMessenger {
-  const { incarnation, router, store, metadata, clock, truncationBarrier, waiting, log, reportBug } = options
-  return new ViewMessenger({
-    incarnation,
-    router,
-    store,
-    metadata,
-    clock,
-    truncationBarrier,
-    waiting,
-    log,
-    reportBug,
-    onAck,
-  })
 }

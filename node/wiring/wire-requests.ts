@@ -7,6 +7,7 @@ import { Mover } from "../../coordinator/moves/mover.ts"
 import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import type { StatementExecutor } from "../../coordinator/statements/execute.ts"
+import { allDurable } from "../../data/local-store.ts"
 import { snapshotBeforeCleanup } from "./auto-snapshot.ts"
 import { releaseVersionOf } from "../settings/reported-versions.ts"
 import { settingRows } from "../settings/config.ts"
@@ -193,7 +194,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     writesSettled: () => local.writesSettled(),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
-    durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)),
+    durable: () => allDurable(store),
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
     diskSpace: () => diskSpaceOf(base, metadata, store),

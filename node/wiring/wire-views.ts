@@ -8,19 +8,15 @@
 import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
-import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
+import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
 import { Stages } from "../../coordinator/views/stages/stages.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
-import { kindOfError } from "../../runtime/bugs.ts"
-import { readStateFile, stateFile, writeStateFile } from "../support/state-file.ts"
+import { stateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
-
-/** The state file in the data directory that records the progress of view scrubs. */
-const SCRUB_FILE = "scrub"
 
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
@@ -63,7 +59,7 @@ export function wireViewWork(
     truncationBarrier,
     store: () => local,
     read: coordinator.read.bind(coordinator),
-    file: scrubFile(base),
+    file: stateFile(disk, config.dataDirectory, "scrub"),
     rateLimiter,
     hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
@@ -87,21 +83,5 @@ export function wireViewWork(
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewJobs: new ViewJobs({ ...shared, store: local, scrubber, stages, file, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending }),
-  }
-}
-
-function scrubFile({ ports: { disk }, config: { dataDirectory }, log }: Base): ScrubFile {
-  return {
-    read: () => {
-      try {
-        return (readStateFile(disk, `${dataDirectory}/${SCRUB_FILE}`) ?? {}) as Record<string, ScrubRecord>
-      } catch (error) {
-        // A bug that may have corrupted shared state must end the process.
-        if (kindOfError(error) === "sharedState") throw error
-        log.warn(`View scrubs restart from the beginning: ${String(error)}`)
-        return {}
-      }
-    },
-    write: (records) => writeStateFile(disk, dataDirectory, SCRUB_FILE, records),
   }
 }

@@ -8,7 +8,7 @@
 // The messages have the outbox's format (outbox/delivery.ts) and follow its rule: they are sent only after the base
 // data that they were built from is durable.
 import { ByteWriter, copyOf } from "../../../data/bytes.ts"
-import type { LocalStore } from "../../../data/local-store.ts"
+import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
@@ -100,7 +100,7 @@ export class BackfillSender {
     const hasSameOwners = (): boolean =>
       current().placement(keyspace, 0, 0).since === snapshot.placement(keyspace, 0, 0).since
     const store = this.#options.store()
-    await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
+    await allDurable(store)
     if (
       this.#stopped ||
       !hasSameOwners() ||

@@ -17,10 +17,9 @@
 // the job `build-ID` (job-throttle.ts).
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { fractionWalked, rangeFromToken, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
-import { kindOfError } from "../../../runtime/bugs.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { BuildWatch } from "../../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -29,8 +28,9 @@ import { type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import { type JobOrder, jobId } from "../../cluster/view-jobs.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { allReplicasSendUpdates } from "../entries/base-replicas.ts"
+import { RangeJob, unwrapPlaced } from "../state/range-job.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
-import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import { InFlightUpdates } from "./in-flight-updates.ts"
@@ -44,7 +44,6 @@ import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
  * them, can serve all view replicas from one read of each row.
  */
 const MAX_OPEN = 2000
-const RETRY_MS = 1000
 
 export interface ViewBuilderOptions {
   readonly self: number
@@ -59,10 +58,10 @@ export interface ViewBuilderOptions {
   /** The limit on the size of pending updates. See `InFlightUpdatesOptions.maxOpenBytes`. */
   readonly maxOpenBytes: number
   readonly log: (line: string) => void
+  readonly reportBug: ReportBug
 }
 
-interface OwnedRange {
-  readonly range: TokenRange
+interface OwnedRange extends TokenRange {
   /** The range's primary replica, which builds it first. */
   readonly primary: number
 }
@@ -84,13 +83,11 @@ export class ViewBuilder {
   readonly #throttles = new Map<string, JobThrottle>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
-  #stopped = false
 
   constructor(options: ViewBuilderOptions) {
     this.#options = options
-    const { self, metadata } = options
     this.#checkpoints = new Checkpoints(options.file, options.log)
-    this.#watch = new BuildWatch({ self, metadata, builds: viewsOf, run: (table) => this.#run(table) })
+    this.#watch = new BuildWatch({ ...options, doing: "View build", builds: viewsOf, run: (id) => this.#run(id) })
   }
 
   start(): void {
@@ -98,7 +95,6 @@ export class ViewBuilder {
   }
 
   stop(): void {
-    this.#stopped = true
     this.#watch.stop()
     this.#options.batchSender.stop()
   }
@@ -109,28 +105,21 @@ export class ViewBuilder {
   }
 
   async #run(view: number): Promise<void> {
-    const { self, metadata, clock, log } = this.#options
+    const { self, metadata } = this.#options
     const id = jobId("build", view)
-    const throttle = new JobThrottle(id, this.#options)
+    const throttle = this.#throttles.get(id) ?? new JobThrottle(id, this.#options)
     this.#throttles.set(id, throttle)
-    while (this.#isWanted(view) && metadata.current().viewBuilds.get(view)?.get(self) !== "SUCCESS") {
-      try {
-        if (await this.#build(view, throttle)) await this.#report(view, "SUCCESS")
-      } catch (error) {
-        if (kindOfError(error) === "sharedState") throw error
-        log(`View build interrupted, retrying: ${String(error)}`)
-        await clock.sleep(RETRY_MS)
-      }
-    }
+    while (this.#isWanted(view) && metadata.current().viewBuilds.get(view)?.get(self) !== "SUCCESS")
+      if (await this.#build(view, throttle)) await this.#report(view, "SUCCESS")
     this.#throttles.delete(id)
-    if (!this.#stopped) this.#checkpoints.keepOnly((job) => job !== id)
+    if (!this.#watch.isStopped) this.#checkpoints.keepOnly((job) => job !== id)
     this.#options.agreement.forget(view)
     this.#watch.forget(view)
   }
 
   #isWanted(id: TableId): boolean {
     const view = this.#options.metadata.current().schema.tableById(id)
-    return !this.#stopped && view !== null && !maintenanceOf(view).isDeferred
+    return !this.#watch.isStopped && view !== null && !maintenanceOf(view).isDeferred
   }
 
   async #report(view: number, status: "STARTED" | "SUCCESS"): Promise<void> {
@@ -143,9 +132,6 @@ export class ViewBuilder {
    */
   async #build(viewId: number, throttle: JobThrottle): Promise<boolean> {
     const { self, metadata, agreement, clock, log } = this.#options
-    // Once false, `shouldContinue` stays false, because a range has been left unfinished.
-    let isUninterrupted = true
-    const shouldContinue = (): boolean => (isUninterrupted &&= this.#isWanted(viewId))
     // A non-immediate view shows its table as of the last refresh. This one has been refreshed before, so this node
     // joined after it was built. The node's base rows are newer than that refresh, so it does not build from them. It
     // receives the view's rows by streaming instead.
@@ -159,39 +145,41 @@ export class ViewBuilder {
     const saved = this.#checkpoints.get(id)
     const from = saved !== undefined && isUnchanged(snapshot, base, saved.epoch) ? saved : null
     log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
-    const owned = this.#ownedRanges(base)
-    const ranges = owned.map(({ range }) => range)
+    const ranges = this.#ownedRanges(base)
+    let work: InFlightUpdates | null = null
+    const job = new RangeJob({
+      clock,
+      ranges,
+      position: { left: [...ranges.keys()].slice(from?.index), token: from?.token ?? null },
+      throttle,
+      shouldContinue: () => this.#isWanted(viewId),
+      checkpoint: async (index, token) => {
+        await work?.waitUntilAtMost(0)
+        await this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token })
+      },
+    })
+    for (const range of ranges.slice(0, from?.index ?? 0)) if (range.primary === self) agreement.built(viewId, range)
     // Stop waiting for primary replicas when the ring changes. Nodes may then disagree on who is primary, and two of
     // them could wait for each other forever.
-    const mayWait = (): boolean => shouldContinue() && metadata.current().ringEpoch === snapshot.ringEpoch
-    let [rows, savedMs] = [0, clock.monotonicMs()]
+    const mayWait = (): boolean => job.shouldContinue() && metadata.current().ringEpoch === snapshot.ringEpoch
     const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
     const changesBefore = changes()
     let mayDiffer = saved !== undefined
-    for (const [index, { range, primary }] of owned.entries()) {
-      const left =
-        from === null || index > from.index ? range : index === from.index ? rangeFromToken(range, from.token) : null
-      const step = async (work: InFlightUpdates, newRows: number): Promise<boolean> => {
-        const token = work.sink.token ?? range.start
-        throttle.reached(fractionWalked(ranges, index, token))
-        if (clock.monotonicMs() - savedMs >= CHECKPOINT_MS) {
-          await work.waitUntilAtMost(0)
-          await this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token })
-          savedMs = clock.monotonicMs()
-        }
-        return throttle.wait(newRows, shouldContinue)
+    let rows = 0
+    const isDone = await job.run(async (range, rest) => {
+      const { primary } = range
+      if (!(await job.wait())) return false
+      const isBuilt = primary !== self && (await agreement.hasBuilt(primary, viewId, base, range, mayWait))
+      mayDiffer ||= primary !== self && !isBuilt
+      if (!isBuilt && job.shouldContinue()) {
+        work = new InFlightUpdates(base, view, this.#options)
+        await this.#scan(base, work, rest, job)
+        rows += work.sink.rows
       }
-      if (left !== null) {
-        throttle.reached(fractionWalked(ranges, index, left.start))
-        if (!(await throttle.wait(0, shouldContinue))) return false
-        const isBuilt = primary !== self && (await agreement.hasBuilt(primary, viewId, base, range, mayWait))
-        mayDiffer ||= primary !== self && !isBuilt
-        if (!isBuilt && shouldContinue())
-          rows += await this.#buildRange(base, new InFlightUpdates(base, view, this.#options), left, step)
-      }
-      if (!shouldContinue()) return false
-      if (primary === self) agreement.built(viewId, range)
-    }
+      if (primary === self && job.shouldContinue()) agreement.built(viewId, range)
+      return job.shouldContinue()
+    })
+    if (!isDone) return false
     const hasRingChanged = metadata.current().ringEpoch > view.descriptor.epoch
     if (hasRingChanged || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasRingChanged)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
@@ -231,43 +219,30 @@ export class ViewBuilder {
   ): Promise<boolean> {
     const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
     if (base === null) return false
-    // Once false, this stays false, because a range has been left unfinished.
-    let isUninterrupted = true
-    const parts = this.#ownedRanges(base).flatMap(({ range }) => partsWithin(range, buckets))
-    const step = async (_: InFlightUpdates, rows: number): Promise<boolean> => {
-      await rateLimiter.take(rows)
-      return (isUninterrupted &&= shouldContinue())
-    }
-    for (const part of parts)
-      if (isUninterrupted)
-        await this.#buildRange(
-          base,
-          new InFlightUpdates(base, view, { ...this.#options, batchSender: null }),
-          part,
-          step,
-        )
-    return isUninterrupted
+    const options = { ...this.#options, batchSender: null }
+    const ranges = this.#ownedRanges(base).flatMap((range) => partsWithin(range, buckets))
+    const throttle = { wait: (rows: number) => rateLimiter.take(rows) }
+    const job = new RangeJob({ clock: options.clock, ranges, throttle, shouldContinue })
+    return job.run((range) => this.#scan(base, new InFlightUpdates(base, view, options), range, job))
   }
 
-  /**
-   * Scans one range and resolves with its number of rows once all of its obligations are complete. `step` is called
-   * after each page of rows, and stops the scan by returning false.
-   */
-  async #buildRange(
+  /** Resolves with true once all obligations of the range are complete, and with false if the job was interrupted. */
+  async #scan(
     base: TableSchema,
     work: InFlightUpdates,
     range: TokenRange,
-    step: (work: InFlightUpdates, rows: number) => Promise<boolean>,
-  ): Promise<number> {
+    job: RangeJob<TokenRange>,
+  ): Promise<boolean> {
     let rowsReported = 0
     const pause = async (): Promise<boolean> => {
       await work.waitUntilAtMost(MAX_OPEN)
       const rows = work.sink.rows - rowsReported
       rowsReported = work.sink.rows
-      return step(work, rows)
+      return job.pageDone(work.sink.token ?? range.start, rows)
     }
-    if (await walkRows(this.#options.store(), base, range, work.sink, pause)) await work.waitUntilAtMost(0)
-    return work.sink.rows
+    if (!(await walkRows(this.#options.store(), base, range, work.sink, pause))) return false
+    await work.waitUntilAtMost(0)
+    return true
   }
 
   /**
@@ -275,16 +250,14 @@ export class ViewBuilder {
    * ring.
    */
   #ownedRanges(base: TableSchema): OwnedRange[] {
-    const owned: OwnedRange[] = []
-    const snapshot = this.#options.metadata.current()
-    for (const { startHigh, startLow, endHigh, endLow, placement } of snapshot.ranges(base.keyspace)) {
-      const senders = allReplicasSendUpdates(snapshot, base.keyspace) ? placement.write : placement.read
-      if (!senders.includes(this.#options.self)) continue
-      const range = { start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }
-      for (const part of unwrap(range)) owned.push({ range: part, primary: placement.read[0] ?? this.#options.self })
-    }
-    const isOwn = ({ primary }: OwnedRange): boolean => primary === this.#options.self
-    return [...owned.filter(isOwn), ...owned.filter((each) => !isOwn(each))]
+    const { self, metadata } = this.#options
+    const snapshot = metadata.current()
+    const senders = allReplicasSendUpdates(snapshot, base.keyspace) ? "write" : "read"
+    const owned = snapshot
+      .ranges(base.keyspace)
+      .filter(({ placement }) => placement[senders].includes(self))
+      .flatMap((range) => unwrapPlaced(range).map((part) => ({ ...part, primary: range.placement.read[0] ?? self })))
+    return [...owned.filter(({ primary }) => primary === self), ...owned.filter(({ primary }) => primary !== self)]
   }
 }
 

@@ -14,8 +14,9 @@
 // WAIT FOR VIEW skips both delays.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
-import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
-import type { Clock, Timer } from "../../../runtime/clock.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { ScheduledTask, backoffMs } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
@@ -23,6 +24,7 @@ import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import type { ViewManager } from "../view-manager.ts"
 import { allViews, baseTableOf } from "../state/view-state.ts"
 
+const ACTIVITY = "dirty ranges of a view"
 const POLL_MS = 5000
 const MAX_PAUSE_MS = 3_600_000
 const LATE_PAUSE_MS = 60_000
@@ -45,14 +47,17 @@ export interface DirtyRangeRepairOptions {
 export class DirtyRangeRepair {
   readonly #options: DirtyRangeRepairOptions
   readonly #running = new Map<TableId, Promise<boolean>>()
-  readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
+  readonly #pauses = new Map<TableId, { readonly failures: number; readonly untilMs: number }>()
   /** For each view, the earliest time at which late writes alone may trigger the next repair. */
   readonly #lateDueMs = new Map<TableId, number>()
-  #timer: Timer | null = null
+  readonly #task: ScheduledTask
+  /** Null before `start`. */
   #unsubscribe: (() => void) | null = null
 
   constructor(options: DirtyRangeRepairOptions) {
     this.#options = options
+    const policy = { reportBug: options.reportBug, doing: ACTIVITY, periodMs: POLL_MS }
+    this.#task = new ScheduledTask(options.clock, async () => this.#poll(), policy)
     options.scrubs.onHurry((view) => {
       if (!this.#running.has(view)) void this.repair(view)
     })
@@ -61,12 +66,11 @@ export class DirtyRangeRepair {
   start(): void {
     this.#unsubscribe = this.#options.metadata.subscribe(() => this.#noteOwners())
     this.#noteOwners()
-    this.#poll()
+    this.#task.start()
   }
   stop(): void {
     this.#unsubscribe?.()
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
-    this.#timer = null
+    this.#task.stop()
   }
 
   /**
@@ -97,15 +101,15 @@ export class DirtyRangeRepair {
 
   #poll(): void {
     const { clock, metadata } = this.#options
-    this.#timer = clock.after(POLL_MS, () => this.#poll())
     for (const { id: view } of allViews(metadata.current()).filter((each) => this.#hasWork(each))) {
       const pause = this.#pauses.get(view)
       if (this.#repairableView(view) === null) this.#pauses.delete(view)
       else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
         void this.repair(view).then((isClean) => {
-          const ms = Math.min(MAX_PAUSE_MS, 2 * (pause?.ms ?? POLL_MS / 2))
+          const failures = (pause?.failures ?? 0) + 1
+          const untilMs = clock.monotonicMs() + backoffMs(failures, POLL_MS, MAX_PAUSE_MS)
           if (isClean) this.#pauses.delete(view)
-          else this.#pauses.set(view, { ms, untilMs: clock.monotonicMs() + ms })
+          else this.#pauses.set(view, { failures, untilMs })
         })
       }
     }
@@ -126,8 +130,8 @@ export class DirtyRangeRepair {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
-    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null)
-      return null
+    if (this.#unsubscribe === null || this.#task.isStopped) return null
+    if (view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null) return null
     return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
   }
 
@@ -160,9 +164,7 @@ export class DirtyRangeRepair {
   }
 
   #failed(error: unknown): false {
-    const kind = kindOfError(error)
-    if (kind === "sharedState") throw error
-    if (kind === "request") this.#options.reportBug(error, "dirty ranges of a view")
+    reportIfBug(error, this.#options.reportBug, ACTIVITY)
     return false
   }
 }

@@ -11,33 +11,35 @@
 //    before they can be replaced safely (scrub/entry-scrub.ts). Such steps are repeated in another round, after the
 //    held entries have been replaced.
 // 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
-import type { LocalStore } from "../../../data/local-store.ts"
+import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
-import { commonRange, compareTokens, fractionWalked, rangeFromToken } from "../../../data/token.ts"
+import { commonRange, compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isInScope } from "../../../data/view-scope.ts"
-import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
+import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
-import { CHECKPOINT_MS, type Checkpoints } from "../state/checkpoints.ts"
+import type { Checkpoints } from "../state/checkpoints.ts"
 import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import type { RefreshRound } from "../scrub/row-refresh.ts"
 import { mismatchIn } from "../scrub/scrub-finding.ts"
-import { rangesOf, scrubObstacle } from "../scrub/scrub-pass.ts"
+import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkParams, noCounts } from "../scrub/scrub-walk.ts"
 import type { Scrubber } from "../scrub/scrubber.ts"
+import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from "../state/range-job.ts"
 import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import { checkStage } from "../stages/stage-check.ts"
 import type { Stages } from "../stages/stages.ts"
 
-const RETRY_MS = 250
-const AFTER_ERROR_MS = 1000
+const POLL_MS = 250
+const UNSETTLED_PAUSE_MS = 1000
 /**
  * A task gives up after this many rounds without progress, because a row may never stop changing. Catch-up jobs, the
  * automatic repairs of a view that has missed updates, are exempt.
@@ -57,17 +59,14 @@ export interface TaskDeps {
 }
 
 /** The position that a task has reached. Serialized as JSON in checkpoints; property names are part of the format. */
-interface TaskPosition {
+interface TaskPosition extends RangePosition {
   readonly ringEpoch: Epoch
-  /** The indexes of the steps that remain in this round. `again` holds those to repeat in the next round. */
-  readonly left: readonly number[]
-  readonly again: readonly number[]
-  /** The token reached within the first step of `left`. */
-  readonly token: Token | null
-  readonly counts: JobCounts
+  /** The indexes of the steps to repeat in the next round. */
+  again: readonly number[]
+  counts: JobCounts
   /** The lowest number of unsettled entries that any round has left. Null during the first round. */
-  readonly leastUnsettled: number | null
-  readonly idleRounds: number
+  leastUnsettled: number | null
+  idleRounds: number
 }
 
 /** The saved state of a task. Serialized as JSON; property names are part of the format. */
@@ -105,11 +104,10 @@ export class JobTask {
   readonly #deps: TaskDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
   readonly #throttle: JobThrottle
+  readonly #task: ScheduledTask
   #position: TaskPosition
   #findingsBytes = 0
-  #savedMs: number
   #waitsFor: string | null = null
-  #isStopped = false
   /** The state of the current round if the job works row by row (`isByRow`), and null otherwise. */
   #refresh: RefreshRound | null = null
 
@@ -118,40 +116,38 @@ export class JobTask {
     this.#deps = deps
     this.#checkpoints = checkpoints
     this.#throttle = new JobThrottle(job.id, deps)
-    this.#position = checkpoints.get(job.id)?.place ?? beginning(-1, [])
+    this.#position = { ...(checkpoints.get(job.id)?.place ?? beginning(-1, [])) }
     this.findings = new Set(checkpoints.get(job.id)?.findings)
     for (const { length } of this.findings) this.#findingsBytes += length
-    this.#savedMs = deps.clock.monotonicMs()
+    const policy = { reportBug: deps.reportBug, doing: `job ${job.id}`, periodMs: POLL_MS }
+    this.#task = new ScheduledTask(deps.clock, () => this.#poll(), policy)
   }
 
   get report(): TaskReport {
     return { ...this.#throttle.progress, counts: this.#position.counts, waitsFor: this.#waitsFor }
   }
 
-  stop(): void {
-    this.#isStopped = true
+  /**
+   * The task keeps polling after it is reported, because it must be redone if range ownership changes before the whole
+   * job ends.
+   */
+  start(): void {
+    this.#task.start()
   }
 
-  /**
-   * Runs until `stop` is called. It keeps polling after the task is reported, because the task must be redone if range
-   * ownership changes before the whole job ends.
-   */
-  async run(): Promise<void> {
-    const { self, metadata, clock, reportBug } = this.#deps
-    while (!this.#isStopped) {
-      const snapshot = metadata.current()
-      const isReported =
-        snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
-      try {
-        const work = isReported ? null : this.#planTask(snapshot)
-        if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
-        await clock.sleep(RETRY_MS)
-      } catch (error) {
-        if (kindOfError(error) === "sharedState") throw error
-        if (kindOfError(error) === "request") reportBug(error, `job ${this.#job.id}`)
-        this.#waitsFor = error instanceof Error ? error.message : String(error)
-        await clock.sleep(AFTER_ERROR_MS)
-      }
+  stop(): void {
+    this.#task.stop()
+  }
+
+  async #poll(): Promise<void> {
+    const snapshot = this.#deps.metadata.current()
+    const report = snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[this.#deps.self]
+    try {
+      const work = report?.ringEpoch === snapshot.ringEpoch ? null : this.#planTask(snapshot)
+      if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
+    } catch (error) {
+      this.#waitsFor = error instanceof Error ? error.message : String(error)
+      throw error
     }
   }
 
@@ -177,7 +173,7 @@ export class JobTask {
       this.#clearFindings()
     }
     const shouldContinue = (): boolean =>
-      !this.#isStopped &&
+      !this.#task.isStopped &&
       bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) &&
       !owners.some(isDown)
     return { views, within, steps, shouldContinue }
@@ -185,32 +181,35 @@ export class JobTask {
 
   /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: TaskPlan): Promise<boolean> {
-    for (;;) {
-      while (this.#position.left.length > 0) {
-        if (!(await this.#walk(work))) return false
-        const left = this.#job.isByRow === true ? [] : this.#position.left.slice(1)
-        this.#position = { ...this.#position, left, token: null }
-      }
+    const { clock } = this.#deps
+    const position = this.#position
+    const job = new RangeJob({
+      clock,
+      ranges: work.steps,
+      position,
+      shouldContinue: work.shouldContinue,
+      checkpoint: () => this.#save(),
+      throttle: {
+        reached: (fraction) => this.#throttle.reached(position.leastUnsettled === null ? fraction : 1),
+        wait: (rows, shouldContinue) => this.#throttle.wait(rows, shouldContinue),
+      },
+    })
+    while (await job.run((step, rest) => this.#walk(work, job, step, rest))) {
       this.#endRound()
-      const { again, counts, leastUnsettled: minUnsettled } = this.#position
-      const isBetter = counts.unsettled < (minUnsettled ?? Infinity)
-      const idleRounds = this.#position.idleRounds + (isBetter ? 0 : 1)
+      const { again, counts } = position
+      const isBetter = counts.unsettled < (position.leastUnsettled ?? Infinity)
+      const idleRounds = position.idleRounds + (isBetter ? 0 : 1)
       if (again.length === 0) return true
       if (idleRounds >= MAX_IDLE_ROUNDS) {
         // A catch-up job never gives up, because its completion declares that the view is complete.
         if (this.#job.isCatchUp !== true) return true
-        await this.#deps.clock.sleep(AFTER_ERROR_MS)
+        await clock.sleep(UNSETTLED_PAUSE_MS)
       }
       if (!this.#job.isDryRun && !(await this.#untilReplaced(work))) return false
-      this.#position = {
-        ...this.#position,
-        left: again,
-        again: [],
-        counts: { ...counts, unsettled: 0 },
-        idleRounds,
-        leastUnsettled: isBetter ? counts.unsettled : minUnsettled,
-      }
+      if (isBetter) position.leastUnsettled = counts.unsettled
+      Object.assign(position, { left: again, again: [], counts: { ...counts, unsettled: 0 }, idleRounds })
     }
+    return false
   }
 
   #endRound(): void {
@@ -219,23 +218,15 @@ export class JobTask {
   }
 
   /** Runs the next step or, if the job works row by row, all remaining steps, which are often tiny. */
-  async #walk({ within, steps, shouldContinue }: TaskPlan): Promise<boolean> {
+  async #walk({ within, steps }: TaskPlan, job: RangeJob<Step>, step: Step, range: TokenRange): Promise<boolean> {
     const { kind, isDryRun, concurrency, scope } = this.#job
     const { walk, refresh } = this.#deps.scrubber
-    const step = steps[this.#position.left[0] as number] as Step
     const { view, base } = step
-    const range = rangeFromToken(step, this.#position.token ?? step.start)
     const counts = noCounts()
-    const reportAndWait = (token: Token, rows: number): Promise<boolean> => {
-      const number = this.#position.left[0] as number
-      this.#throttle.reached(this.#position.leastUnsettled === null ? fractionWalked(steps, number, token) : 1)
-      return this.#throttle.wait(rows, shouldContinue)
-    }
-    const onPageDone = async (token: Token, rows: number): Promise<boolean> => {
+    const onPageDone = (token: Token, rows: number): Promise<boolean> => {
       this.#note(this.#advance(steps, token), counts)
       Object.assign(counts, noCounts(), { findingsBytes: 0 })
-      if (this.#deps.clock.monotonicMs() - this.#savedMs >= CHECKPOINT_MS) await this.#save()
-      return reportAndWait(token, rows)
+      return job.pageDone(token, rows)
     }
     const wants = (place: EntryKey): boolean => {
       if (scope === undefined) return true
@@ -243,19 +234,20 @@ export class JobTask {
       return isInScope(scope, scope.of === "view" ? view : base, key, clustering)
     }
     if (this.#isSuperseded()) return true
-    if (!(await reportAndWait(range?.start ?? step.end, 0))) return false
+    if (!(await job.wait())) return false
     const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, onPageDone }
     const withKind: WalkParams = kind === "prune" ? { ...params, only: "ghosts" } : params
     if (this.#job.isByRow === true) {
       this.#refresh ??= refresh.round(base, view)
       const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
-      return this.#refresh.walk(range === null ? later : [range, ...later], {
+      const isDone = await this.#refresh.walk([range, ...later], {
         ...withKind,
         filtersByViewKey: scope?.of === "view",
         hasRateLimit: () => this.#throttle.rate > 0,
       })
+      if (isDone) this.#position.left = []
+      return isDone
     }
-    if (range === null) return true
     if (isResult(view)) {
       const stage = this.#deps.stages.of(view.id)
       return stage !== undefined && checkStage(stage, range, withKind)
@@ -274,16 +266,12 @@ export class JobTask {
     return this.#deps.metadata.current().viewJobs.jobs.some((job) => isCatchUp(job) && job.isByRow === true)
   }
 
-  /** Moves the position to the token, and returns the steps to which the rows of the last page may belong. */
+  /** Drops the steps that a row-by-row walk has passed. Returns those to which the last page may belong. */
   #advance(steps: readonly Step[], token: Token): number[] {
     const { left } = this.#position
-    if (this.#refresh === null) {
-      this.#position = { ...this.#position, token }
-      return left.slice(0, 1)
-    }
+    if (this.#refresh === null) return left.slice(0, 1)
     const { readUntil } = this.#refresh
-    const unfinished = left.filter((number) => compareTokens(token, (steps[number] as Step).end) <= 0)
-    this.#position = { ...this.#position, left: unfinished, token }
+    this.#position.left = left.filter((number) => compareTokens(token, (steps[number] as Step).end) <= 0)
     return left.filter((number) => compareTokens((steps[number] as Step).start, readUntil) < 0)
   }
 
@@ -299,13 +287,10 @@ export class JobTask {
         this.#findingsBytes += finding.length
       }
     }
-    const { again, counts } = this.#position
+    const position = this.#position
     const unsettled = held + unsure
-    this.#position = {
-      ...this.#position,
-      counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
-      again: unsettled === 0 ? again : [...new Set([...again, ...numbers])].sort((a, b) => a - b),
-    }
+    position.counts = sumCounts([position.counts, { ...mismatches, checked, unsettled }])
+    if (unsettled > 0) position.again = [...new Set([...position.again, ...numbers])].sort((a, b) => a - b)
   }
 
   #clearFindings(): void {
@@ -315,13 +300,11 @@ export class JobTask {
 
   /** Waits until the held entries have been replaced. Resolves with false if the task was interrupted. */
   async #untilReplaced({ views, shouldContinue }: TaskPlan): Promise<boolean> {
-    const {
-      clock,
-      scrubber: { entries },
-    } = this.#deps
+    const { clock } = this.#deps
+    const { entries } = this.#deps.scrubber
     while (views.some(({ id }) => entries.heldOf(id) > 0) && shouldContinue()) {
       this.#waitsFor = "entries with data that the base table never had are replaced two minutes after they were found"
-      await clock.sleep(AFTER_ERROR_MS)
+      await clock.sleep(UNSETTLED_PAUSE_MS)
       await entries.replaceHeld()
     }
     this.#waitsFor = null
@@ -329,29 +312,23 @@ export class JobTask {
   }
 
   async #save(): Promise<void> {
-    await this.#durable()
-    if (!this.#isStopped)
+    await allDurable(this.#deps.store)
+    if (!this.#task.isStopped)
       await this.#checkpoints.set(this.#job.id, {
-        place: this.#position,
+        place: { ...this.#position },
         findings: this.#job.isDryRun ? [...this.findings] : [],
       })
-    this.#savedMs = this.#deps.clock.monotonicMs()
   }
 
   async #end(): Promise<void> {
     const { self, metadata, clock } = this.#deps
     const { counts, ringEpoch } = this.#position
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
-    else await this.#durable()
+    else await allDurable(this.#deps.store)
     // Clients fetch findings only for dry runs, so the others can be freed.
     if (!this.#job.isDryRun) this.#clearFindings()
     const atMs = Math.floor(clock.nowMicros() / 1000)
     await metadata.propose({ kind: "viewJob", step: "report", id: this.#job.id, node: self, counts, ringEpoch, atMs })
-  }
-
-  #durable(): Promise<void> {
-    const { store } = this.#deps
-    return new Promise((resolve) => store.onDurable(store.lastPosition(), resolve))
   }
 }
 
@@ -381,19 +358,7 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
     const ordered = isByRow === true ? wanted.toSorted((a, b) => compareTokens(a.start, b.start)) : wanted
     return ordered.map((range) => ({ ...range, of, view, base }))
   }
-  const ofView =
-    isByRow === true
-      ? []
-      : steps(
-          "view",
-          rangesOf(snapshot, keyspace, (owners) => owners.includes(self)),
-        )
+  const ofView = isByRow === true ? [] : steps("view", replicatedRanges(snapshot, keyspace, self))
   if (isResult(view) || (kind === "prune" && isByRow !== true)) return ofView
-  return [
-    ...ofView,
-    ...steps(
-      "base",
-      rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)),
-    ),
-  ]
+  return [...ofView, ...steps("base", primaryRanges(snapshot, keyspace, self, within))]
 }

@@ -4,8 +4,8 @@
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
-import { kindOfError } from "../../../runtime/bugs.ts"
-import type { Timer } from "../../../runtime/clock.ts"
+import { reportIfBug } from "../../../runtime/bugs.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { allViews, buildState, refreshedAt } from "../state/view-state.ts"
 import type { TaskDeps } from "./job-task.ts"
@@ -18,26 +18,21 @@ export class RefreshSchedule {
   readonly #deps: ScheduleDeps
   readonly #refresh: (view: TableSchema) => Promise<unknown>
   #views: readonly TableSchema[] = []
-  /** Null while no view has a schedule. */
-  #timer: Timer | null = null
+  readonly #task: ScheduledTask
 
   constructor(deps: ScheduleDeps, refresh: (view: TableSchema) => Promise<unknown>) {
     this.#deps = deps
     this.#refresh = refresh
+    this.#task = new ScheduledTask(deps.clock, () => this.#poll())
   }
 
   follow(snapshot: Snapshot): void {
     this.#views = allViews(snapshot).filter((view) => periodMs(view) < Infinity)
-    if (this.#timer === null) this.#schedulePoll()
+    if (this.#views.length > 0) this.#task.runAfter(POLL_MS)
   }
 
   stop(): void {
-    this.#views = []
-    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
-  }
-
-  #schedulePoll(): void {
-    this.#timer = this.#views.length === 0 ? null : this.#deps.clock.after(POLL_MS, () => void this.#poll())
+    this.#task.stop()
   }
 
   async #poll(): Promise<void> {
@@ -46,12 +41,11 @@ export class RefreshSchedule {
       if (!isLeader() || !isDue(metadata.current(), view, clock.nowMicros() / 1000)) continue
       // If the refresh cannot start, for example because a replica is down, the view stays due and the next poll
       // retries.
-      await this.#refresh(view).catch((error: unknown) => {
-        if (kindOfError(error) === "sharedState") throw error
-        if (kindOfError(error) === "request") reportBug(error, `the scheduled refresh of ${view.keyspace}.${view.name}`)
-      })
+      await this.#refresh(view).catch((error: unknown) =>
+        reportIfBug(error, reportBug, `the scheduled refresh of ${view.keyspace}.${view.name}`),
+      )
     }
-    this.#schedulePoll()
+    if (this.#views.length > 0) this.#task.runAfter(POLL_MS)
   }
 }
 

@@ -272,7 +272,7 @@ export class ViewJobs {
       if (job.state !== "running" || this.#tasks.has(job.id)) continue
       const task = new JobTask(job, this.#deps, this.#checkpoints)
       this.#tasks.set(job.id, task)
-      void task.run()
+      task.start()
     }
     // Just after a restart the local metadata may be older than the checkpoints. Keep the checkpoint of a job whose id
     // contains an epoch that this node has not reached yet.

@@ -6,9 +6,8 @@ import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
 import { wholeViews } from "../../../cql/views/stored/copies.ts"
 import { unappliedConditions } from "../../../cql/views/stored/rules.ts"
 import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
-import { kindOfError } from "../../../runtime/bugs.ts"
-import type { Timer } from "../../../runtime/clock.ts"
-import { MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import type { TaskDeps } from "./job-task.ts"
 import { type Rebuild, type RebuildStep, isOutdated, nextRebuildStep, openRebuilds } from "./rebuild-steps.ts"
@@ -30,22 +29,21 @@ export class ViewRebuilds {
   #rebuilds: readonly Rebuild[] = []
   /** When this node, as the leader, first saw each predecessor. A new leader restarts the lifetime. */
   readonly #seenAtMs = new Map<TableId, number>()
-  /** Null while there is nothing to rebuild. */
-  #timer: Timer | null = null
-  #isStopped = false
+  readonly #task: ScheduledTask
 
   constructor(deps: RebuildDeps) {
     this.#deps = deps
+    const policy = { reportBug: deps.reportBug, doing: "the rebuild of views" }
+    this.#task = new ScheduledTask(deps.clock, () => this.#poll(), policy)
   }
 
   follow(snapshot: Snapshot): void {
     if (this.#schema === null) this.#logUnappliedConditions(snapshot.schemaDescriptor)
-    if (this.#rebuildsOf(snapshot).length > 0 && this.#timer === null) this.#schedule()
+    if (this.#rebuildsOf(snapshot).length > 0) this.#task.runAfter(POLL_MS)
   }
 
   stop(): void {
-    this.#isStopped = true
-    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
+    this.#task.stop()
   }
 
   /** Whether the view is outdated and can be rebuilt now. */
@@ -83,31 +81,20 @@ export class ViewRebuilds {
     }
   }
 
-  #schedule(): void {
-    if (!this.#isStopped) this.#timer = this.#deps.clock.after(POLL_MS, () => void this.#poll())
-  }
-
   async #poll(): Promise<void> {
-    const { metadata, log, reportBug } = this.#deps
-    try {
-      for (let step = this.#nextStep(); step !== null; step = this.#nextStep()) {
-        await metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema: step.schema })
-        log(step.text)
-      }
-    } catch (error) {
-      if (kindOfError(error) === "sharedState") throw error
-      const isExpected = error instanceof StaleSchemaError || error instanceof MetadataUnavailableError
-      if (!isExpected && kindOfError(error) === "request") reportBug(error, "the rebuild of views")
+    const { metadata, log } = this.#deps
+    for (let step = this.#nextStep(); step !== null; step = this.#nextStep()) {
+      await metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema: step.schema })
+      log(step.text)
     }
-    this.#timer = null
-    if (this.#rebuildsOf(metadata.current()).length > 0) this.#schedule()
+    if (this.#rebuildsOf(metadata.current()).length > 0) this.#task.runAfter(POLL_MS)
     else this.#seenAtMs.clear()
   }
 
   #nextStep(): RebuildStep | null {
     const { metadata, clock, isLeader } = this.#deps
     const snapshot = metadata.current()
-    if (this.#isStopped || !isLeader() || metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return null
+    if (this.#task.isStopped || !isLeader() || metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return null
     return nextRebuildStep(this.#rebuildsOf(snapshot), {
       snapshot,
       nowSeconds: Math.floor(clock.nowMicros() / 1e6),

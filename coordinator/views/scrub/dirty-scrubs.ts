@@ -163,7 +163,7 @@ export class DirtyScrubs {
   }
 
   async #pass(id: TableId, tickets: readonly Ticket[]): Promise<boolean> {
-    const { self, metadata, clock, store, rateLimiter, entries, walk, isStopped } = this.#options
+    const { self, metadata, clock, store, rateLimiter, entries, isStopped } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
     if (view === null || store().scrub === undefined || scrubObstacle(snapshot, [view]) !== null) return false
@@ -176,22 +176,14 @@ export class DirtyScrubs {
     }
     const counts = noCounts()
     let entriesCharged = 0
-    const onPageDone = async (): Promise<boolean> => {
-      await rateLimiter.take(ROWS_PER_CHECK * (counts.checked - entriesCharged))
+    const wait = (): Promise<void> => {
+      const uncharged = counts.checked - entriesCharged
       entriesCharged = counts.checked
-      return shouldContinue()
+      return rateLimiter.take(ROWS_PER_CHECK * uncharged)
     }
     const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
-    if (
-      !(await runScrubPass(self, snapshot, base, [view], walk, {
-        shouldRepair: true,
-        counts,
-        from: null,
-        onPageDone,
-        within,
-      }))
-    )
-      return false
+    const params = { ...this.#options, counts, from: null, within, throttle: { wait }, shouldContinue }
+    if (!(await runScrubPass(snapshot, base, [view], params))) return false
     while (entries.heldOf(id) > 0 && shouldContinue()) {
       await entries.fenceHeld(id, () => this.#raiseFence())
       await entries.replaceHeld()

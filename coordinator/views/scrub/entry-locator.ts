@@ -17,11 +17,11 @@ import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-buckets.ts"
+import { replicatedRanges } from "../state/range-job.ts"
 import { NotAgreedError } from "./agreed-row.ts"
 import { EntryKeyScan, type KeyPage, copyKeys } from "./entry-key-scan.ts"
 import type { EntryKey, EntryScrub } from "./entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
-import { rangesOf } from "./scrub-pass.ts"
 import { baseTableOf } from "../state/view-state.ts"
 
 const REQUEST_TIMEOUT_MS = 30_000
@@ -163,7 +163,7 @@ export class EntryLocator {
     const isHeld = (entryKey: EntryKey): boolean => entries.isHeld(entryKey)
     const version = `${view.id} ${snapshot.ringEpoch} ${entries.heldOf(view.id)} ${store().scrub?.changes(view.id)}`
     if (this.#latestKeys?.mayJoin(version) === true) return this.#latestKeys
-    const ranges = rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self))
+    const ranges = replicatedRanges(snapshot, view.keyspace, self)
     const cursors = ranges.map((range) => store().cursor(view.id, range, null))
     return (this.#latestKeys = new EntryKeyScan({ base, view, version, cursors, stepEntries, isHeld }))
   }

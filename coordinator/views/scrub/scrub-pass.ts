@@ -4,10 +4,11 @@
 // The pass visits token ranges in an order that the metadata determines, so that its position can be saved and resumed.
 // No pass runs while ranges are moving between nodes or a view is being built, because differences are expected then.
 import type { TableSchema } from "../../../data/schema.ts"
-import { compareTokens, rangeFromToken, unwrap } from "../../../data/token.ts"
+import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
+import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
+import { RangeJob, type RangeJobOptions, primaryRanges, replicatedRanges } from "../state/range-job.ts"
 import type { ScrubCounts, ScrubWalk, WalkParams } from "./scrub-walk.ts"
 
 /**
@@ -19,15 +20,19 @@ export interface PassPosition {
   readonly token: Token
 }
 
-export interface PassParams extends Pick<WalkParams, "yieldToClients"> {
-  readonly shouldRepair: boolean
+export interface PassParams
+  extends
+    Pick<WalkParams, "yieldToClients">,
+    Pick<RangeJobOptions<TokenRange>, "clock" | "throttle" | "shouldContinue"> {
+  readonly self: number
+  readonly walk: ScrubWalk
   readonly counts: ScrubCounts
   /** The position to resume from, or null to start at the beginning. */
   readonly from: PassPosition | null
   /** Restricts the pass to base rows in these token buckets (equal slices of the ring). The default is all buckets. */
   readonly within?: Buckets
-  /** Called after each page. It may wait, and resolves with whether to continue. */
-  onPageDone(place: PassPosition, rows: number): Promise<boolean>
+  /** Called after each page. */
+  reached?(place: PassPosition): Promise<void>
 }
 
 /** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
@@ -43,61 +48,33 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
 }
 
 /**
- * Runs one pass. Resolves with false if `onPageDone` stopped it, and rejects with a RequestError if a replica does not
+ * Runs one pass. Resolves with false if it was interrupted, and rejects with a RequestError if a replica does not
  * respond. REQUIRES: `scrubObstacle` returns null.
  */
-export async function runScrubPass(
-  self: number,
+export function runScrubPass(
   snapshot: Snapshot,
   base: TableSchema,
   views: readonly TableSchema[],
-  walk: ScrubWalk,
   params: PassParams,
 ): Promise<boolean> {
-  const { shouldRepair, counts, from, yieldToClients, within = ALL_BUCKETS } = params
-  const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) =>
-    partsWithin(range, within),
+  const { self, walk, counts, from, yieldToClients, within = ALL_BUCKETS } = params
+  const ranges = [
+    ...views.map(({ keyspace }) => replicatedRanges(snapshot, keyspace, self)),
+    primaryRanges(snapshot, base.keyspace, self, within),
+  ].flatMap((ofWalk, number) => ofWalk.map((range) => ({ ...range, number })))
+  const left = ranges.flatMap(({ number, end }, index) =>
+    from === null || (number - from.walk || compareTokens(end, from.token)) >= 0 ? [index] : [],
   )
-  const walks = [
-    ...views.map((view) => ({
-      ranges: rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self)),
-      run: walk.fromView.bind(walk, view),
-    })),
-    { ranges: ofBase, run: walk.fromBase.bind(walk, base, views) },
-  ]
-  for (const [number, { ranges, run }] of walks.entries()) {
-    if (from !== null && number < from.walk) continue
-    for (const range of ranges) {
-      const left = from !== null && number === from.walk ? rangeFromToken(range, from.token) : range
-      if (left === null) continue
-      if (
-        !(await run(left, {
-          shouldRepair,
-          counts,
-          within,
-          yieldToClients,
-          onPageDone: (token, rows) => params.onPageDone({ walk: number, token }, rows),
-        }))
-      )
-        return false
-    }
-  }
-  return true
-}
-
-/**
- * Returns the token ranges whose read replicas satisfy `isOurs`, in ascending order. No range wraps around the ring.
- */
-export function rangesOf(
-  snapshot: Snapshot,
-  keyspace: string,
-  isOurs: (owners: readonly number[]) => boolean,
-): TokenRange[] {
-  return snapshot
-    .ranges(keyspace)
-    .filter(({ placement }) => isOurs(placement.read))
-    .flatMap(({ startHigh, startLow, endHigh, endLow }) =>
-      unwrap({ start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }),
-    )
-    .toSorted((a, b) => compareTokens(a.start, b.start))
+  const job = new RangeJob({
+    ...params,
+    ranges,
+    position: { left, token: from !== null && ranges[left[0] ?? -1]?.number === from.walk ? from.token : null },
+    checkpointMs: 0,
+    checkpoint: async (index, token) => params.reached?.({ walk: ranges[index]?.number as number, token }),
+  })
+  const walkParams = { shouldRepair: true, counts, within, yieldToClients, onPageDone: job.pageDone }
+  return job.run(({ number }, rest) => {
+    const view = views[number]
+    return view === undefined ? walk.fromBase(base, views, rest, walkParams) : walk.fromView(view, rest, walkParams)
+  })
 }

@@ -10,7 +10,7 @@
 // more. Only an entry that differs gets the full check (entry-scrub.ts), on the node that stores it.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
-import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
+import { type LocalStore, type RowSink, type KeyedRow, allDurable } from "../../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import { decodeRow } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
@@ -427,7 +427,7 @@ export class ScrubWalk {
       (flags & COMPARE.given) !== 0,
     )
     // Make the repairs durable before responding, because the requester will not return to these rows.
-    if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
+    if (counts.mended > 0) await allDurable(store())
     return counts
   }
 }

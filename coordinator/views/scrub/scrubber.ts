@@ -13,16 +13,18 @@
 // Scrubs on demand run on all nodes at once and without these pauses; see ../jobs/. This class also creates the
 // components that they use.
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
-import type { LocalStore } from "../../../data/local-store.ts"
+import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
-import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
-import { type Clock, type Timer, turnEnd } from "../../../runtime/clock.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
+import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { AgreedRows, type CoordinatedRead } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryLocator } from "./entry-locator.ts"
@@ -36,6 +38,7 @@ import { isUnchanged } from "../state/view-state.ts"
 import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 
+const ACTIVITY = "a scrub of views"
 const POLL_MS = 10_000
 /**
  * The delay before the first pass. A node that has just started is busy, and so are the nodes that were waiting for it.
@@ -59,12 +62,6 @@ export interface ScrubRecord {
   readonly mismatches: Readonly<Record<Mismatch, number>>
 }
 
-/** The file that keeps the scrub records across restarts, by base table id. */
-export interface ScrubFile {
-  read(): Readonly<Record<string, ScrubRecord>>
-  write(records: Readonly<Record<string, ScrubRecord>>): Promise<void>
-}
-
 export interface ScrubberOptions {
   readonly self: number
   /** Identifies this start of the node. */
@@ -76,7 +73,8 @@ export interface ScrubberOptions {
   readonly clock: Clock
   readonly store: () => LocalStore
   readonly read: CoordinatedRead
-  readonly file: ScrubFile
+  /** Keeps the scrub records across restarts, by base table id. */
+  readonly file: CheckpointFile
   readonly views: {
     readonly dirty: DirtyRanges
     readonly failedRows: FailedRows
@@ -99,7 +97,7 @@ export class Scrubber {
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
   readonly refresh: RowRefresh
-  readonly #records: Map<string, ScrubRecord>
+  readonly #records: Checkpoints<ScrubRecord>
   /**
    * By base table, the value of `#changes` at the start of the last pass that ran uninterrupted and compared every
    * entry.
@@ -109,8 +107,7 @@ export class Scrubber {
   readonly #throttles = new Map<TableId, JobThrottle>()
   #nodeUpCount = 0
   #savedMs = -Infinity
-  #timer: Timer | null = null
-  #isStopped = false
+  readonly #task: ScheduledTask
 
   /** Registers request handlers, so it must run before the router starts. */
   constructor(options: ScrubberOptions) {
@@ -146,26 +143,27 @@ export class Scrubber {
       ...options,
       entries: this.entries,
       walk: this.walk,
-      failed: (error) => this.#failed(error),
-      isStopped: () => this.#isStopped,
+      failed: this.#failed,
+      isStopped: () => this.#task.isStopped,
     })
-    this.#records = new Map(Object.entries(options.file.read()))
+    this.#records = new Checkpoints(options.file, options.log)
+    const policy = { reportBug: options.reportBug, doing: ACTIVITY, periodMs: POLL_MS }
+    this.#task = new ScheduledTask(clock, () => this.#poll(), policy)
     messages.answer(SCRUB_REQUEST.hasPending, async () => Buffer.from([options.hasPendingUpdates() ? 1 : 0]))
-    messages.answer(SCRUB_REQUEST.sync, () => {
+    messages.answer(SCRUB_REQUEST.sync, async () => {
       // A sync request means that a scrub suspects an entry. If its row keeps changing, only a write that sends the
       // whole entry can repair it, so make the next write to each large row do that (outbox/partial-entries.ts).
       store().scrub?.deriveInFull()
-      // If the commit log has failed, the callback never runs and the requester gets no response.
-      return new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0))))
+      await allDurable(store())
+      return Buffer.alloc(0)
     })
   }
 
   start(): void {
-    if (this.#options.store().scrub !== undefined) this.#schedulePoll(FIRST_POLL_MS)
+    if (this.#options.store().scrub !== undefined) this.#task.runAfter(FIRST_POLL_MS)
   }
   stop(): void {
-    this.#isStopped = true
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+    this.#task.stop()
   }
 
   /** Notes that a node has come back. It may have lost data, so every table gets another pass. */
@@ -188,33 +186,18 @@ export class Scrubber {
     return Object.fromEntries(known.map(([base, throttle]) => [jobId("scrub", base), throttle.progress]))
   }
 
-  #schedulePoll(ms: number): void {
-    this.#timer = this.#options.clock.after(ms, () => {
-      void this.#poll().then(() => {
-        if (!this.#isStopped) this.#schedulePoll(POLL_MS)
-      })
-    })
-  }
-
   async #poll(): Promise<void> {
     const { keyspaces } = this.#options.metadata.current().schema
     const bases = [...keyspaces.values()]
       .flatMap(({ tables }) => [...tables.values()])
       .filter(({ immediateViews }) => immediateViews.length > 0)
-    for (const { id } of bases) {
-      if (this.#isStopped) return
-      try {
-        await this.#scrub(id)
-      } catch (error) {
-        this.#failed(error)
-      }
-    }
-    if (!this.#isStopped) await this.entries.replaceHeld().catch((error: unknown) => this.#failed(error))
+    for (const { id } of bases) if (!this.#task.isStopped) await this.#scrub(id).catch(this.#failed)
+    if (!this.#task.isStopped) await this.entries.replaceHeld()
   }
 
   /** Runs or resumes a pass over the table's views, unless nothing has changed since the last one. */
   async #scrub(id: TableId): Promise<void> {
-    const { self, metadata } = this.#options
+    const { self, metadata, clock } = this.#options
     const snapshot = metadata.current()
     const base = snapshot.schema.tableById(id)
     if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
@@ -227,37 +210,31 @@ export class Scrubber {
     const { place: from } = this.#record(base)
     // A paused pass returns instead of waiting, so that it does not block the scrubs of other tables.
     const shouldContinue = (): boolean =>
-      !this.#isStopped && !throttle.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
-    const onPageDone = async (place: PassPosition, rows: number): Promise<boolean> => {
-      await this.#note(base, { ...this.#record(base), place }, false)
-      throttle.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
+      !this.#task.isStopped && !throttle.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
+    const wait = async (rows: number): Promise<void> => {
       await throttle.wait(Math.max(rows, MIN_ROWS_PER_PAGE), shouldContinue)
       // A pass can take hours, so replace held entries (wrong ones that had to wait; see entry-scrub.ts) along the way
       // instead of at its end.
       if (shouldContinue()) await this.entries.replaceHeld()
-      return shouldContinue()
     }
-    // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
-    const yieldToClients = (): Promise<void> => turnEnd(this.#options.clock)
-    if (
-      !(await runScrubPass(self, snapshot, base, base.immediateViews, this.walk, {
-        shouldRepair: true,
-        counts,
-        from,
-        yieldToClients,
-        onPageDone,
-      }))
-    )
-      return
+    const isDone = await runScrubPass(snapshot, base, base.immediateViews, {
+      self,
+      clock,
+      walk: this.walk,
+      counts,
+      from,
+      shouldContinue,
+      throttle: { wait, reached: (fraction) => throttle.reached(fraction) },
+      reached: (place) => this.#note(base, { ...this.#record(base), place }),
+      // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
+      yieldToClients: () => turnEnd(clock),
+    })
+    if (!isDone) return
     // A pass that was resumed, or could not compare every entry, is followed by another one.
     if (from === null && counts.unsure === 0) this.#changesAtLastPass.set(id, changes)
     this.#throttles.delete(id)
     this.#logRepairs(base, counts)
-    await this.#note(
-      base,
-      { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches },
-      true,
-    )
+    await this.#note(base, { place: null, endedAtMicros: clock.nowMicros(), mismatches: counts.mismatches })
   }
 
   /**
@@ -266,7 +243,7 @@ export class Scrubber {
    */
   #markDirty(place: EntryKey): void {
     const bucket = bucketOf(tokenOf(baseKeyOf(this.entries.baseOf(place.view), place).key).high)
-    this.#options.views.dirty.suspect(place.view.id, bucket).catch((error: unknown) => this.#failed(error))
+    this.#options.views.dirty.suspect(place.view.id, bucket).catch(this.#failed)
   }
 
   /** Returns a counter that increases when the table or its views are written, or when a node comes back. */
@@ -279,15 +256,13 @@ export class Scrubber {
     return this.#records.get(String(base.id)) ?? NEVER
   }
 
-  async #note(base: TableSchema, record: ScrubRecord, isOver: boolean): Promise<void> {
-    const { clock, file, metadata } = this.#options
-    this.#records.set(String(base.id), record)
-    if (!isOver && clock.monotonicMs() - this.#savedMs < SAVE_MS) return
+  async #note(base: TableSchema, record: ScrubRecord): Promise<void> {
+    const { clock, metadata } = this.#options
+    if (record.place !== null && clock.monotonicMs() - this.#savedMs < SAVE_MS)
+      return this.#records.note(String(base.id), record)
     this.#savedMs = clock.monotonicMs()
-    for (const id of this.#records.keys())
-      if (metadata.current().schema.tableById(Number(id)) === null) this.#records.delete(id)
-    // A failed write is harmless: after a restart the pass resumes from an earlier position.
-    await file.write(Object.fromEntries(this.#records)).catch((error: unknown) => this.#failed(error))
+    this.#records.keepOnly((id) => metadata.current().schema.tableById(Number(id)) !== null)
+    await this.#records.set(String(base.id), record)
   }
 
   #logRepairs(base: TableSchema, { mended: repaired, held, mismatches }: ScrubCounts): void {
@@ -301,13 +276,6 @@ export class Scrubber {
     )
   }
 
-  /**
-   * Ignores expected failures, such as a replica that is down or a disk error, because a later pass retries. Reports
-   * bugs.
-   */
-  #failed(error: unknown): void {
-    const kind = kindOfError(error)
-    if (kind === "sharedState") throw error
-    if (kind === "request") this.#options.reportBug(error, "a scrub of views")
-  }
+  /** Expected failures, such as a replica that is down or a disk error, are left to a later pass. */
+  readonly #failed = (error: unknown): void => reportIfBug(error, this.#options.reportBug, ACTIVITY)
 }

@@ -1,10 +1,10 @@
 // Compares and updates whole token ranges, page by page: for the build of a stage, and for marked ring buckets.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
-import { fractionWalked } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
+import { RangeJob } from "../state/range-job.ts"
 import { type StageParts, differingGroups } from "./group-batch.ts"
 import type { Comparison } from "./row-differences.ts"
 import { type Failure, RETRY_MS, nextFailure, retryAtMs } from "./stage-failures.ts"
@@ -45,14 +45,16 @@ export class StageScan {
       pages,
     } = this.#parts
     const { build, isComplete } = this.#options
-    for (const [index, range] of ranges.entries()) {
+    const throttle = build ?? { wait: () => turnEnd(clock) }
+    const job = new RangeJob({ clock, ranges, throttle, shouldContinue: () => !pages.isStopped })
+    await job.run(async (range) => {
       const extents = [extentOfRange(range)]
-      while (extents.length > 0 && !pages.isStopped) {
+      while (extents.length > 0 && job.shouldContinue()) {
         const rows = isComplete() ? await this.attempt(() => this.#page(extents)) : await clock.sleep(RETRY_MS)
-        build?.reached(fractionWalked(ranges, index, extents[0]?.after?.token ?? range.end))
-        if (rows !== undefined) await (build?.wait(rows, () => !pages.isStopped) ?? turnEnd(clock))
+        if (rows !== undefined) await job.pageDone(extents[0]?.after?.token ?? range.end, rows)
       }
-    }
+      return extents.length === 0
+    })
   }
 
   /** Runs one step. If it fails, resolves with undefined once the next attempt is due. */

@@ -1,10 +1,6 @@
-// Stores the progress of this node's view builds, or of its view jobs (such as verify and refresh), in one small file,
-// by job id. A checkpoint only avoids repeating work: if the file cannot be read or written, jobs resume from an
-// earlier position.
+// Stores the progress of this node's view builds, view jobs or view scrubs in one small file, by id. A checkpoint only
+// avoids repeating work: if the file cannot be read or written, the work resumes from an earlier position.
 import { kindOfError } from "../../../runtime/bugs.ts"
-
-/** The interval between two checkpoints of a job. */
-export const CHECKPOINT_MS = 5000
 
 /** A small file that is replaced as a whole. `read` returns null if it does not exist. */
 export interface CheckpointFile {
@@ -34,8 +30,13 @@ export class Checkpoints<T> {
 
   /** Saves a job's checkpoint. REQUIRES: `checkpoint` can be serialized as JSON and is not modified afterwards. */
   set(job: string, checkpoint: T): Promise<void> {
-    this.#byJob[job] = checkpoint
+    this.note(job, checkpoint)
     return this.#write()
+  }
+
+  /** Like `set`, but leaves the checkpoint for the next write of the file. */
+  note(job: string, checkpoint: T): void {
+    this.#byJob[job] = checkpoint
   }
 
   keepOnly(isWanted: (job: string) => boolean): void {
