@@ -2,8 +2,8 @@
 // @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
-import { EntryKeyScan } from "../../coordinator/views/scrub/entry-key-scan.ts"
-import { EntryLocator } from "../../coordinator/views/scrub/entry-locator.ts"
+import { EntryKeyScan } from "../../coordinator/views/refresh/entry-key-scan.ts"
+import { EntryLocator } from "../../coordinator/views/refresh/entry-locator.ts"
 import { EntryScrub } from "../../coordinator/views/scrub/entry-scrub.ts"
 import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"

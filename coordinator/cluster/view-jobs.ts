@@ -1,8 +1,7 @@
 // The state of view jobs in the metadata log; see docs/decisions/0047-view-jobs.md. A view job is a cluster-wide
-// operation on a materialized view: verify, repair, prune or refresh. An entry is a stored view row, and an immediate
-// view is one that every write updates. For other terms, see docs/reference/glossary.md.
-// The functions are pure, so every node computes the same state. The state and the steps are serialized as JSON;
-// property names are part of the format.
+// operation on a materialized view: verify, repair, prune or refresh. An immediate view is one that every write
+// updates. For other terms, see docs/reference/glossary.md. The functions are pure, so every node computes the same
+// state. The state and the steps are serialized as JSON; property names are part of the format.
 //
 // The log records which jobs were requested and their outcomes. Progress is kept on the nodes. A requested job is named
 // by its kind and the epoch of its log entry (`repair-57`). Builds and the view scrub (the background comparison of
@@ -63,7 +62,7 @@ export interface JobOrder {
    */
   readonly isCatchUp?: true
   /**
-   * The job runs row by row (views/scrub/row-refresh.ts). Set only if every node supports that, because all tasks of a
+   * The job runs row by row (views/refresh/row-refresh.ts). Set only if every node supports that, because all tasks of a
    * job must use the same method.
    */
   readonly isByRow?: true

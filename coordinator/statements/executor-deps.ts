@@ -13,7 +13,7 @@ import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import type { GuardrailDeps } from "../guardrails/request-guardrails.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
-import type { ViewPressure } from "../views/scrub/pressure.ts"
+import type { ViewPressure } from "../views/outbox/pressure.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId

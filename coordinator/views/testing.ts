@@ -225,7 +225,7 @@ export class FakeStore implements LocalStore {
   obligationsTaken(): void {
     this.isTaken = true
   }
-  /** The obligations (pending view updates) that the test has placed in each log segment. */
+  /** The obligations that the test has placed in each log segment. */
   readonly obligationsBySegment = new Map<number, Buffer[]>()
   async obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     if (this.reading !== null) await this.reading

@@ -1,6 +1,5 @@
 // Wires up materialized view maintenance on one node: deriving view updates from base writes (entries/), delivering and
-// receiving them (outbox/), and backfilling new views (backfill/). A pending view update is called an obligation, and
-// the outbox is the component that holds and delivers them. See docs/reference/glossary.md for other terms, and
+// receiving them (outbox/), and backfilling new views (backfill/). See docs/reference/glossary.md for the terms, and
 // docs/internals/views.md for the design.
 //
 // It also runs the builder and the sweeper of secondary indexes, which are likewise derived from existing rows.

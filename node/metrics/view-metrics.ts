@@ -6,7 +6,7 @@
 import { chainOf } from "../../coordinator/cluster/view-chain.ts"
 import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
 import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
-import type { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
+import type { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import type { StageReport } from "../../coordinator/views/stages/stages.ts"
 import { allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
 import { maxOf } from "../../data/arrays.ts"

@@ -6,13 +6,17 @@
 // - stages, which store the results of views that other views read;
 // - back-pressure, which throttles writes while views are behind.
 import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
+import type { FailedRows } from "../../coordinator/views/entries/failed-rows.ts"
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
+import { EntryLocator, type LocatorOptions } from "../../coordinator/views/refresh/entry-locator.ts"
+import { RowRefresh } from "../../coordinator/views/refresh/row-refresh.ts"
 import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
-import { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
+import { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import { Stages } from "../../coordinator/views/stages/stages.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { stateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
@@ -64,6 +68,7 @@ export function wireViewWork(
     hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
   })
+  const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base.sizes, views.failedRows)
   const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
   const stages = new Stages({
@@ -81,7 +86,26 @@ export function wireViewWork(
     scrubber,
     stages,
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
-    viewJobs: new ViewJobs({ ...shared, store: local, scrubber, stages, file, isLeader: () => metadata.isLeader }),
+    viewJobs: new ViewJobs({
+      ...shared,
+      store: local,
+      scrubber,
+      refresh,
+      stages,
+      file,
+      isLeader: () => metadata.isLeader,
+    }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending }),
   }
+}
+
+function wireRefresh(
+  options: Omit<LocatorOptions, "entries" | "stepEntries">,
+  { rows, entries, walk }: Scrubber,
+  sizes: InternalSizes,
+  failedRows: FailedRows,
+): RowRefresh {
+  const locator = new EntryLocator({ ...options, entries, stepEntries: sizes.refreshStepEntries })
+  const limits = { windowBytes: sizes.refreshWindowBytes, batchBytes: sizes.scrubPageBytes }
+  return new RowRefresh({ rows, locator, walk, failedRows, ...limits })
 }

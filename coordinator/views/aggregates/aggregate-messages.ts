@@ -1,7 +1,6 @@
 // The wire format in which a coordinator asks replicas for the partial aggregates of one group of a GROUP BY view. A
-// partial aggregate is the state of the aggregate functions over a span, which is a run of consecutive entries (stored
-// view rows).
-// These requests travel as ordinary reads, so they get the read path's timeouts, speculative retries and epoch checks.
+// partial aggregate is the state of the aggregate functions over a span, which is a run of consecutive entries. These
+// requests travel as ordinary reads, so they get the read path's timeouts, speculative retries and epoch checks.
 //
 // The request is a ReadCommand that names the level of the wanted spans (see spans.ts) and has one slice, which covers
 // a range of entries within one group. A bound of the slice is the group's prefix if the range reaches that edge of the

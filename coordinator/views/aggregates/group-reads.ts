@@ -1,8 +1,8 @@
-// The coordinator's side of reading one group of a GROUP BY view. It returns the aggregates of the entries (stored view
-// rows) that an ordinary read at the same consistency level would merge, but transfers entries only where the replicas
-// differ. The search for differences works like the descent of a Merkle tree, over spans. A span is a run of
-// consecutive entries, summarized by a partial aggregate and a fingerprint (a hash of its entries). Lower levels have
-// shorter spans (spans.ts).
+// The coordinator's side of reading one group of a GROUP BY view. It returns the aggregates of the entries that an
+// ordinary read at the same consistency level would merge, but transfers entries only where the replicas differ. The
+// search for differences works like the descent of a Merkle tree, over spans. A span is a run of consecutive entries,
+// summarized by a partial aggregate and a fingerprint (a hash of its entries). Lower levels have shorter spans
+// (spans.ts).
 //
 // 1. The coordinator asks as many replicas as the consistency level needs for the spans of a range. The first request
 //    is for the whole group as one span.

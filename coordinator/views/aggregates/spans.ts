@@ -1,6 +1,6 @@
 // The partial aggregates that a replica caches for one group of a GROUP BY view. A partial aggregate is the state of
-// the aggregate functions over some entries (stored view rows). Each covers a span, which is a run of consecutive
-// entries. Spans form four levels, like the lanes of a skip list:
+// the aggregate functions over some entries. Each covers a span, which is a run of consecutive entries. Spans form four
+// levels, like the lanes of a skip list:
 //
 //   level 3   |-----------------------------------------------|    the whole group
 //   level 2   |---------------------|-------------------------|    131,072 entries on average

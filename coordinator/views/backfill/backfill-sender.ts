@@ -1,6 +1,6 @@
-// The fast path of a view backfill. Entries (view rows) that the scan has already built are sent to their view replicas
-// in batches, and acknowledgements are tracked per batch. This bypasses the outbox, the node's queue of obligations
-// (pending view updates), which would keep an object for each entry and read its base row a second time.
+// The fast path of a view backfill. Entries that the scan has already built are sent to their view replicas in batches,
+// and acknowledgements are tracked per batch. This bypasses the outbox, the node's queue of obligations, which would
+// keep an object for each entry and read its base row a second time.
 //
 // There are no retries here. Unless every replica acknowledges the whole batch in time and range ownership is
 // unchanged, the caller hands the batch's obligations to the outbox (in-flight-updates.ts).

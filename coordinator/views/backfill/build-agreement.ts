@@ -1,8 +1,7 @@
-// An optimization of view builds that saves every base replica from sending every entry (view row). The primary replica
-// of a token range builds it first. Each other replica then asks the primary for a digest of its base rows in the
-// range. If the digest equals its own, it skips the range, because it would send exactly the same entries. If the
-// digests differ or the primary does not respond, it builds the range itself. See section 4.8 of
-// docs/internals/views.md.
+// An optimization of view builds that saves every base replica from sending every entry. The primary replica of a token
+// range builds it first. Each other replica then asks the primary for a digest of its base rows in the range. If the
+// digest equals its own, it skips the range, because it would send exactly the same entries. If the digests differ or
+// the primary does not respond, it builds the range itself. See section 4.8 of docs/internals/views.md.
 //
 // VERB.buildDigest: u32 view, i64 start token, i64 end token.
 // VERB.buildDigestAnswer, with the same request id: u8 state (0: not built yet, 1: built), then a digest of 16 bytes if

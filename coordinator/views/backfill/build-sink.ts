@@ -1,6 +1,6 @@
 // Turns the stored rows of a base table into updates for one view, during a backfill. For each row it produces the
-// obligation (pending view update) that a write of the row would create. For simple rows it also produces the finished
-// entry (the view row to store), which saves reading the row a second time.
+// obligation that a write of the row would create. For simple rows it also produces the finished entry, which saves
+// reading the row a second time.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
 import { FlatRow } from "../../../data/flat-row.ts"

@@ -1,6 +1,6 @@
 // Backfills a new view from the rows that its base table already holds. For every local row it creates the obligation
-// (pending view update) that a write of the row would create. Concurrent writes create their own obligations, because
-// the view is in the schema before the scan begins.
+// that a write of the row would create. Concurrent writes create their own obligations, because the view is in the
+// schema before the scan begins.
 //
 // 1. The node scans the token ranges for which it is the primary replica. A range is built once all of its obligations
 //    are complete, which means that the view replicas have acknowledged them.

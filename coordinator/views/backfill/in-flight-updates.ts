@@ -1,8 +1,7 @@
 // Tracks the view updates that one scan of base rows has produced and that are not yet acknowledged, so that the scan
 // can wait when it gets too far ahead. Every update has an obligation, which names the base row and the view key. An
-// update that also comes with its entry (the finished view row) is sent in a backfill batch (backfill-sender.ts). All
-// other updates, and those of a failed batch, go through the outbox, which builds their entries and retries until they
-// are acknowledged.
+// update that also comes with its entry is sent in a backfill batch (backfill-sender.ts). All other updates, and those
+// of a failed batch, go through the outbox, which builds their entries and retries until they are acknowledged.
 import { type ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { DEFAULT_SIZES } from "../../../data/internal-sizes.ts"
 import type { TableSchema } from "../../../data/schema.ts"

@@ -1,5 +1,5 @@
 // Tests what a write adds to its own commit log record: view entries for the keys that this node owns, and obligations
-// (pending view updates) for the other view replicas.
+// for the other view replicas.
 import { describe, expect, test } from "vitest"
 import { ByteReader } from "../../../data/bytes.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"

@@ -2,9 +2,8 @@
 // write is appended to the commit log. It finds the view keys that the write affects in each immediate view, that is,
 // each view that is updated by every write and not by refreshes.
 //
-// If this node is a replica of such a key, the entry (the view row to store) goes into the same commit log record as
-// the write. For the key's other replicas the record carries an obligation (a pending view update), which the outbox
-// (outbox/outbox.ts) delivers later.
+// If this node is a replica of such a key, the entry goes into the same commit log record as the write. For the key's
+// other replicas the record carries an obligation, which the outbox (outbox/outbox.ts) delivers later.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
@@ -66,7 +65,7 @@ export function createDerive(
     merged: KeyedRow,
     out: ObligationWriter,
   ): void => plain.derive(base, existing, incoming, merged, out)
-  return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
+  return Object.assign(derive, { flat: new FlatViewUpdates(self, current, counter) })
 }
 
 /** The general derivation, which handles any row and any view by working on decoded row objects. */
@@ -156,7 +155,7 @@ class ObjectDerivation {
  * The fast path, which gives the same output as `ObjectDerivation` without allocating an object per row or cell. It
  * handles simple rows of simple views (see flat-entry.ts), which covers nearly all writes, at less than half the cost.
  */
-class FlatDerivation implements FlatDerive {
+class FlatViewUpdates implements FlatDerive {
   readonly #self: number
   readonly #current: () => Snapshot
   readonly #counter: ObligationCounter

@@ -1,5 +1,4 @@
-// The binary format of an obligation. An obligation is a pending view update: it records that this base replica must
-// send the current state of one base row to the replicas of one view key (docs/internals/views.md, section 4).
+// The binary format of an obligation (`ObligationRecord`).
 //
 // It is written to the commit log in the same record as the mutation that caused it, and is read back on replay. The
 // outbox (outbox/outbox.ts) keeps it in this encoded form until it is sent. Big-endian:
@@ -20,8 +19,8 @@
 //           viewKey               to the end: the view row's full primary key, each value as [bytes]
 //
 // The view id and the view key are adjacent and come last, because together they form the key by which the outbox
-// coalesces obligations. An obligation holds no cell values or timestamps: the entry (the view row to store) is built
-// from the base row as it is at the time of sending.
+// coalesces obligations. An obligation holds no cell values or timestamps: the entry is built from the base row as it
+// is at the time of sending.
 //
 // Versions: this is version 2. Version 1 had the view id further up and no token, and was never released. The enclosing
 // commit log record provides the length and the CRC. testdata/obligation.hex is an annotated example.
@@ -46,6 +45,10 @@ const SELF_WRITTEN = 1
 const KEY_SIZE_AT = 22
 const KEY_AT = 24
 
+/**
+ * An obligation is a pending view update: a base replica must send the current state of one base row to the replicas
+ * of one view key (docs/internals/views.md, section 4).
+ */
 export interface ObligationRecord {
   readonly selfWritten: boolean
   readonly base: TableId

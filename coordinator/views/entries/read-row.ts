@@ -1,6 +1,5 @@
 // Reads one base row together with the partition and range deletions that cover it. The rows of materialized views are
-// built from the result. A `KeyedRow` is a row with its partition key and token; despite the name, it need not belong
-// to a view.
+// built from the result.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"

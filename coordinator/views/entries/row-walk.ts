@@ -1,6 +1,5 @@
 // Paged scans over this node's rows of a table in a token range. The view builder uses one scan to produce view
-// updates, and another to compute a digest that it compares with another replica's. A `KeyedRow` is a row with its
-// partition key and token; despite the name, it need not belong to a view.
+// updates, and another to compute a digest that it compares with another replica's.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { copyTombstone } from "../../../data/range-tombstones.ts"
@@ -42,15 +41,15 @@ export async function walkRows(
 }
 
 /** Calls back with each non-static row, after folding any covering partition or range deletion into it. */
-export class RowViewSink implements RowSink {
+export class KeyedRowSink implements RowSink {
   readonly #table: TableSchema
-  readonly #row: (view: KeyedRow) => void
+  readonly #row: (row: KeyedRow) => void
   #token: Token = { high: 0, low: 0 }
   #key: Buffer = Buffer.alloc(0)
   #deletion: Deletion | null = null
   #tombstones: RangeTombstone[] = []
 
-  constructor(table: TableSchema, row: (view: KeyedRow) => void) {
+  constructor(table: TableSchema, row: (row: KeyedRow) => void) {
     this.#table = table
     this.#row = row
   }

@@ -2,9 +2,8 @@
 // its table (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range
 // movement is in progress.
 //
-// 1. For buckets whose obligations (pending view updates) were dropped, every row is sent again to its current view
-//    key. These are ordinary view messages, so their maximum age and the purge delay apply (rules F1 and F3 in
-//    docs/internals/views.md).
+// 1. For buckets whose obligations were dropped, every row is sent again to its current view key. These are ordinary
+//    view messages, so their maximum age and the purge delay apply (rules F1 and F3 in docs/internals/views.md).
 // 2. All nodes scrub the dirty buckets, that is, compare the view with its table there (scrub/dirty-scrubs.ts). Only
 //    this step finds ghost rows, which remain at view keys that a row has left, so only this step clears the marks.
 //

@@ -1,7 +1,7 @@
 // This node's task (its part of the work) in one view job: a verify, repair, prune or refresh. The task checks the view
-// entries (stored view rows) on this node. Unless it prunes, it then checks the base rows for which this node is the
-// primary replica (scrub/scrub-walk.ts). A job that updates a non-immediate view, which writes do not update, scans
-// only the base rows and updates all entries of each row together (scrub/row-refresh.ts).
+// entries on this node. Unless it prunes, it then checks the base rows for which this node is the primary replica
+// (scrub/scrub-walk.ts). A job that updates a non-immediate view, which writes do not update, scans only the base rows
+// and updates all entries of each row together (refresh/row-refresh.ts).
 //
 // 1. The task is a list of steps, each of them a token range. The list depends only on the job and on range ownership.
 //    If ownership changes, the task restarts.
@@ -27,7 +27,7 @@ import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { Checkpoints } from "../state/checkpoints.ts"
 import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
-import type { RefreshRound } from "../scrub/row-refresh.ts"
+import type { RefreshRound, RowRefresh } from "../refresh/row-refresh.ts"
 import { mismatchIn } from "../scrub/scrub-finding.ts"
 import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkParams, noCounts } from "../scrub/scrub-walk.ts"
@@ -54,6 +54,7 @@ export interface TaskDeps {
   readonly store: LocalStore
   readonly messages: ScrubMessages
   readonly scrubber: Scrubber
+  readonly refresh: RowRefresh
   readonly stages: Stages
   readonly reportBug: ReportBug
 }
@@ -220,7 +221,7 @@ export class JobTask {
   /** Runs the next step or, if the job works row by row, all remaining steps, which are often tiny. */
   async #walk({ within, steps }: TaskPlan, job: RangeJob<Step>, step: Step, range: TokenRange): Promise<boolean> {
     const { kind, isDryRun, concurrency, scope } = this.#job
-    const { walk, refresh } = this.#deps.scrubber
+    const { walk } = this.#deps.scrubber
     const { view, base } = step
     const counts = noCounts()
     const onPageDone = (token: Token, rows: number): Promise<boolean> => {
@@ -238,7 +239,7 @@ export class JobTask {
     const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, onPageDone }
     const withKind: WalkParams = kind === "prune" ? { ...params, only: "ghosts" } : params
     if (this.#job.isByRow === true) {
-      this.#refresh ??= refresh.round(base, view)
+      this.#refresh ??= this.#deps.refresh.round(base, view)
       const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
       const isDone = await this.#refresh.walk([range, ...later], {
         ...withKind,

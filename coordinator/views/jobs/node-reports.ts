@@ -18,10 +18,7 @@ const REQUEST_TIMEOUT_MS = 2000
 export interface ViewReport extends ViewBacklog {
   /** When the background scrub last finished a full pass over the base table's views, or 0 if it never has. */
   readonly scrubbedAtMicros: number
-  /**
-   * The mismatches that scrubs and repairing jobs have found in this node's entries (stored view rows) since it
-   * started.
-   */
+  /** The mismatches that scrubs and repairing jobs have found in this node's entries since it started. */
   readonly mismatches: Readonly<Record<Mismatch, number>>
   /** The number of wrong entries that are waiting to be replaced. */
   readonly held: number

@@ -1,7 +1,7 @@
 // Implements WAIT FOR VIEW. It polls all nodes until the view is built and every base replica has delivered the
-// obligations (pending view updates) that it had when the wait began. Later writes are not waited for, so the wait also
-// ends under load. It also waits for the view jobs, such as a repair or refresh, that were running when it began, and
-// for any automatic catch-up repair.
+// obligations that it had when the wait began. Later writes are not waited for, so the wait also ends under load. It
+// also waits for the view jobs, such as a repair or refresh, that were running when it began, and for any automatic
+// catch-up repair.
 //
 // Dirty ranges are token ranges in which the view may be wrong although no obligation records that
 // (outbox/dirty-ranges.ts). They are waited for like obligations, and the nodes that have them are asked to repair them

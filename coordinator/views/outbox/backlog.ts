@@ -1,5 +1,5 @@
-// Statistics on the obligations (pending view updates) that one node has not delivered yet, for status reports and WAIT
-// FOR VIEW. The node's outbox (outbox.ts) holds them, and numbers them with increasing versions.
+// Statistics on the obligations that one node has not delivered yet, for status reports and WAIT FOR VIEW. The node's
+// outbox (outbox.ts) holds them, and numbers them with increasing versions.
 import type { TableId } from "../../../data/schema.ts"
 import type { ClaimCounts } from "./dirty-ranges.ts"
 import { viewOf } from "../entries/obligation.ts"

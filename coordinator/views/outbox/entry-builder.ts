@@ -1,6 +1,5 @@
-// Builds the view entry (the view row to store) for an obligation (pending view update) from the current state of its
-// base row. A row's obligations usually arrive consecutively (the old key and the new key, for each view), so each
-// path reads the row once for all of them.
+// Builds the view entry for an obligation from the current state of its base row. A row's obligations usually arrive
+// consecutively (the old key and the new key, for each view), so each path reads the row once for all of them.
 //
 // 1. The fast path reads and projects simple rows of simple views without allocating objects (flat-entry.ts).
 // 2. The general path decodes the row into objects. It handles collections, rows covered by a deletion, and reads that

@@ -1,5 +1,4 @@
-// Prevents the deletion of commit log segments that contain obligations (pending view updates), so that the obligations
-// survive a restart.
+// Prevents the deletion of commit log segments that contain obligations, so that the obligations survive a restart.
 //
 // Each obligation holds one segment, at first the one with its first record. When a newer record replaces it, the hold
 // moves to the newer segment only after that record is durable. Until then a power loss would need the older record.

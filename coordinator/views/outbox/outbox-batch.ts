@@ -1,6 +1,5 @@
-// A batch of view entries (view rows to store) for one view replica, sent as one message. It records the obligation
-// (pending view update) behind each entry and that obligation's version, so that the acknowledgement can be matched to
-// them.
+// A batch of view entries for one view replica, sent as one message. It records the obligation behind each entry and
+// that obligation's version, so that the acknowledgement can be matched to them.
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { TracePart } from "../../requests/trace.ts"

@@ -1,6 +1,4 @@
-// The in-memory state of one obligation in the outbox (outbox.ts). An obligation is a pending view update: this node
-// must send one base row's current state to the replicas (owners) of one view key. The states, with the methods that
-// lead to them:
+// The in-memory state of one obligation in the outbox (outbox.ts). The states, with the methods that lead to them:
 //
 //   unresolved  it has a new record; its view replicas are looked up at the end of the event loop iteration (`renew`)
 //   pending     the replicas in `missing` have not acknowledged `version` (`resolve`, `changeOwners`)
@@ -27,6 +25,7 @@ type State = (typeof STATE)[keyof typeof STATE]
 /** A shared empty list, which must never be modified. */
 const NO_NODES: number[] = []
 
+/** A pending view update. `ObligationRecord` defines it, and is its form in the commit log. */
 export class Obligation {
   /** The key by which the outbox coalesces obligations: the view id and the view key (`nameOf` in obligation.ts). */
   readonly name: string

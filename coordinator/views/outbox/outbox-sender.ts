@@ -1,7 +1,7 @@
-// Turns the outbox's obligations (pending view updates) into messages. It builds each entry (the view row to store)
-// from the current base row and adds it to the open batch of each view replica. When the outbox has no more entries to
-// build, the batches are sealed, or closed to further entries. They are sent once all base data that they were built
-// from is durable, so one log sync serves all of them.
+// Turns the outbox's obligations into messages. It builds each entry from the current base row and adds it to the open
+// batch of each view replica. When the outbox has no more entries to build, the batches are sealed, or closed to
+// further entries. They are sent once all base data that they were built from is durable, so one log sync serves all of
+// them.
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"

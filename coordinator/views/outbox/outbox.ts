@@ -1,13 +1,12 @@
-// The outbox holds a base replica's obligations (pending view updates) and delivers them to the view replicas, retrying
-// until each is acknowledged (docs/internals/views.md, section 4). The code calls the replicas of a view key its
-// owners.
+// The outbox holds a base replica's obligations and delivers them to the view replicas, retrying until each is
+// acknowledged (docs/internals/views.md, section 4). The code calls the replicas of a view key its owners.
 //
 // 1. `add` takes an obligation from a commit log record, and `addBuilt` from the view builder. There is at most one per
 //    view, base row and view key. A newer one replaces the older one, gets a new version, and must reach all replicas
 //    again.
-// 2. At the end of the event loop iteration, the entry (the view row to store) is built once from the current base row
-//    and added to the open batch of each replica. Little is built while a log sync is awaited, so a row that changes
-//    often is sent once per sync.
+// 2. At the end of the event loop iteration, the entry is built once from the current base row and added to the open
+//    batch of each replica. Little is built while a log sync is awaited, so a row that changes often is sent once per
+//    sync.
 // 3. The batches are then sealed. They are sent once everything that they were built from is durable: the records of
 //    their obligations and any other writes to those rows. One sync serves all batches.
 // 4. A replica acknowledges a batch once it is durable there. The ack counts for each obligation that still has the

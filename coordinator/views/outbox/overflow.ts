@@ -1,5 +1,5 @@
-// Tracks the obligations (pending view updates) that the outbox (outbox.ts) does not keep in memory. They are already
-// in the commit log, so only their segment numbers are recorded, and those segments are held. There are two kinds:
+// Tracks the obligations that the outbox (outbox.ts) does not keep in memory. They are already in the commit log, so
+// only their segment numbers are recorded, and those segments are held. There are two kinds:
 //
 //   unsent   the outbox was full when they arrived, so no replica has received them
 //   parked   all live replicas have acknowledged them; the others are down, possibly for a long time

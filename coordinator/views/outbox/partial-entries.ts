@@ -1,8 +1,8 @@
-// An optimization for large rows. An entry is the view row that a base replica sends to fulfil an obligation (a pending
-// view update). Each write to the row gives the obligation a new version. A partial entry holds only the cells that one
-// write added, plus the row's context, that is, its view key and filter cells (docs/internals/views.md, 4.4). A view
-// replica that has acknowledged all earlier versions of the obligation is sent the partial entry, and the base row is
-// not read. An append to a collection thus costs the same regardless of the collection's size.
+// An optimization for large rows. Each write to a row gives its obligation a new version. A partial entry holds only
+// the cells that one write added, plus the row's context, that is, its view key and filter cells
+// (docs/internals/views.md, 4.4). A view replica that has acknowledged all earlier versions of the obligation is sent
+// the partial entry, and the base row is not read. An append to a collection thus costs the same regardless of the
+// collection's size.
 //
 // Partial entries exist only in memory and may be dropped at any time. The whole entry is then sent instead.
 import { ByteReader } from "../../../data/bytes.ts"

@@ -1,5 +1,5 @@
-// Finds the open obligations (pending view updates) of the base rows that a write touches. The outbox itself knows them
-// only by view key, which a row no longer reveals once it has left that key. Only synchronous views are indexed.
+// Finds the open obligations of the base rows that a write touches. The outbox itself knows them only by view key,
+// which a row no longer reveals once it has left that key. Only synchronous views are indexed.
 import type { Consistency } from "../../../cql/errors.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"

@@ -1,6 +1,6 @@
 // Implements views with synchronous_updates (docs/internals/views.md, 4.7). A base replica acknowledges a client's
-// write only when every obligation (pending view update) of the rows that it touches meets the write's consistency
-// level. That includes the obligations of earlier writes: a repeated write no longer finds the row's old view key.
+// write only when every obligation of the rows that it touches meets the write's consistency level. That includes the
+// obligations of earlier writes: a repeated write no longer finds the row's old view key.
 //
 // 1. The write is applied. A waiter then collects the rows' obligations with their current versions, as soon as all
 //    that matter are in memory. Until then, some may be underived, only in the commit log, or replaced by a dirty

@@ -1,7 +1,7 @@
-// The outbox's send queue and flow-control window for one view replica. The window limits the entries (view rows) in
-// flight, and with that the work that one event loop iteration causes on either side.
+// The outbox's send queue and flow-control window for one view replica. The window limits the entries in flight, and
+// with that the work that one event loop iteration causes on either side.
 //
-// An obligation (a pending view update) that this replica has not acknowledged is always in one of these stages:
+// An obligation that this replica has not acknowledged is always in one of these stages:
 //
 //   stage       meaning                                                       methods
 //   waiting     queued until the window has room and the replica is up        wait, take

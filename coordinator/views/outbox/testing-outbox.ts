@@ -1,5 +1,5 @@
 // A test fixture: a real outbox with a fake store, network and view replicas, all controlled by the test. The outbox
-// (outbox.ts) holds obligations (pending view updates) and sends an entry (a view row) for each.
+// (outbox.ts) holds obligations and sends an entry for each.
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { LogPosition } from "../../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"

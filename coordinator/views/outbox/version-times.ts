@@ -1,6 +1,5 @@
-// Estimates the age of the obligations (pending view updates) in the outbox from their version numbers, which one
-// increasing counter assigns. The outbox samples its latest version periodically, which avoids reading the clock for
-// every obligation.
+// Estimates the age of the obligations in the outbox from their version numbers, which one increasing counter assigns.
+// The outbox samples its latest version periodically, which avoids reading the clock for every obligation.
 
 const MAX_SAMPLES = 1024
 

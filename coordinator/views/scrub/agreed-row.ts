@@ -107,9 +107,9 @@ export class AgreedRows {
   }
 }
 
-function bytesOf(view: KeyedRow | null): Buffer {
-  if (view === null) return NOTHING
+function bytesOf(keyed: KeyedRow | null): Buffer {
+  if (keyed === null) return NOTHING
   const out = new ByteWriter(256)
-  encodeRow(view.row, out)
+  encodeRow(keyed.row, out)
   return out.take()
 }

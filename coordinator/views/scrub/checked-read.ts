@@ -74,10 +74,7 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
     return rows
   }
 
-  /**
-   * Returns the entry (stored view row) that the base row produces at this view key, or null if the view row is a
-   * ghost.
-   */
+  /** Returns the entry that the base row produces at this view key, or null if the view row is a ghost. */
   async #fromBase(found: FoundEntry, command: ReadCommand, consistency: Consistency): Promise<Row | null> {
     const { nowSeconds } = command
     const { key, clustering } = baseKeyOf(this.#base, found)

@@ -5,8 +5,8 @@
 // tickets for a view with one pass over the union of their buckets, because the replicas of a range tend to have the
 // same marks at the same time.
 //
-// An entry (stored view row) that must be replaced is normally held until all older view messages have expired (rule F3
-// in docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
+// An entry that must be replaced is normally held until all older view messages have expired (rule F3 in
+// docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
 // that node's batches that were built up to that time.
 //
 // INVARIANT: a ticket is reported as done only by a pass that began after the ticket arrived, left no entry unresolved,

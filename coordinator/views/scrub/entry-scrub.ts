@@ -1,4 +1,4 @@
-// Checks one local view entry (a stored view row) against its base row, and repairs it safely under concurrent writes
+// Checks one local view entry against its base row, and repairs it safely under concurrent writes
 // (docs/internals/views.md, section 6). The order of the steps matters:
 //
 // 1. Put a watch on the entry, which detects any later write or purge, and read the entry. Then read the base row from
@@ -40,7 +40,7 @@ const MAX_REPLACED_BYTES = 16 << 20
 /** A margin for clock skew, because each replica purges tombstones by its own clock. */
 const PURGE_SLACK_SECONDS = 60
 
-/** Identifies one view entry by its view and primary key. */
+/** Identifies an entry, which is a stored view row that may be invisible to readers (data/view-entry.ts). */
 export interface EntryKey {
   readonly view: TableSchema
   readonly key: Buffer

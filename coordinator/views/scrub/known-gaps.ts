@@ -1,5 +1,5 @@
 // The places where this node's storage engine knows that a view may differ from its base table, although no obligation
-// (pending view update) covers the difference:
+// covers the difference:
 //
 //   late writes   a write is older than a deletion that the table has purged but the view may still have
 //   lost files    an SSTable of the view was quarantined because it cannot be read

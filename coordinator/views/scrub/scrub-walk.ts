@@ -1,8 +1,8 @@
 // The two walks that make up one node's part of a view scrub, which compares a view with its base table
 // (docs/internals/views.md, section 6):
 //
-// - From the view: every local entry (stored view row) is compared with its base row. This finds stale rows, and ghost
-//   rows, which have no matching base row.
+// - From the view: every local entry is compared with its base row. This finds stale rows, and ghost rows, which have
+//   no matching base row.
 // - From the base: for every row in this node's primary ranges, the view replicas are asked whether they have the row's
 //   entry. This finds missing rows.
 //
@@ -28,7 +28,7 @@ import { ScanPage } from "../../reads/scan-page.ts"
 import type { AgreedRows } from "./agreed-row.ts"
 import { mutationOf, viewPartitionKey } from "../entries/entry-mutation.ts"
 import { type CheckResult, type EntryKey, type EntryScrub, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
-import { RowViewSink } from "../entries/row-walk.ts"
+import { KeyedRowSink } from "../entries/row-walk.ts"
 import { findingText, mismatchIn } from "./scrub-finding.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
@@ -319,7 +319,7 @@ export class ScrubWalk {
     } = this.#options
     const found: KeyedRow[] = []
     const options = { table: base, nowSeconds: rows.nowSeconds, range, limit, pageBytes }
-    const page = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
+    const page = new ScanPage(options, from, new KeyedRowSink(base, (row) => found.push(row)))
     await rows.read(page.command, page)
     return { rows: found, end: page.end }
   }

@@ -1,6 +1,6 @@
 // The background view scrub. It continuously compares immediate views (those that every write updates) with their base
-// tables at a low rate, and repairs any entry (stored view row) that differs (docs/internals/views.md, section 6). It
-// is unrelated to `nodetool scrub`. Each node checks its own part (scrub-pass.ts).
+// tables at a low rate, and repairs any entry that differs (docs/internals/views.md, section 6). It is unrelated to
+// `nodetool scrub`. Each node checks its own part (scrub-pass.ts).
 //
 // 1. A base table gets a new pass if it or its views were written since the last full pass began, or if a node has come
 //    back since then, because that node may have lost data. It also gets one if the last pass was interrupted or could
@@ -27,16 +27,13 @@ import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { AgreedRows, type CoordinatedRead } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
-import { EntryLocator } from "./entry-locator.ts"
 import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
-import { RowRefresh } from "./row-refresh.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { type PassPosition, scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import { isUnchanged } from "../state/view-state.ts"
 import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
-import type { FailedRows } from "../entries/failed-rows.ts"
 
 const ACTIVITY = "a scrub of views"
 const POLL_MS = 10_000
@@ -77,7 +74,6 @@ export interface ScrubberOptions {
   readonly file: CheckpointFile
   readonly views: {
     readonly dirty: DirtyRanges
-    readonly failedRows: FailedRows
     refuseBuiltUntil(node: number, micros: number): void
   }
   /** Returns whether this node has any pending view updates. */
@@ -96,7 +92,7 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
-  readonly refresh: RowRefresh
+  readonly rows: AgreedRows
   readonly #records: Checkpoints<ScrubRecord>
   /**
    * By base table, the value of `#changes` at the start of the last pass that ran uninterrupted and compared every
@@ -114,6 +110,7 @@ export class Scrubber {
     this.#options = options
     const { self, metadata, clock, messages, store, truncationBarrier, sizes = DEFAULT_SIZES } = options
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
+    this.rows = rows
     const foundAhead = (place: EntryKey): void => this.#markDirty(place)
     this.entries = new EntryScrub({ store, rows, metadata, truncationBarrier, clock, foundAhead })
     this.walk = new ScrubWalk({
@@ -125,19 +122,6 @@ export class Scrubber {
       messages,
       sizes,
       sleep: (ms) => clock.sleep(ms),
-    })
-    const locator = new EntryLocator({
-      ...options,
-      stepEntries: sizes.refreshStepEntries,
-      entries: this.entries,
-    })
-    this.refresh = new RowRefresh({
-      rows,
-      locator,
-      walk: this.walk,
-      windowBytes: sizes.refreshWindowBytes,
-      batchBytes: sizes.scrubPageBytes,
-      failedRows: options.views.failedRows,
     })
     this.dirty = new DirtyScrubs({
       ...options,

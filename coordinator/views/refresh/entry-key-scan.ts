@@ -1,5 +1,5 @@
-// A scan of the keys of this node's entries (stored view rows), for entry-locator.ts. In a refresh all nodes ask for
-// one at about the same time, so they share it: it keeps its latest pages, and each requester filters them.
+// A scan of the keys of this node's entries, for entry-locator.ts. In a refresh all nodes ask for one at about the same
+// time, so they share it: it keeps its latest pages, and each requester filters them.
 //
 // INVARIANT: a requester joins a scan only if the view was not written, and no range has moved, since it began. The
 // pages that were already read then have every key that a new scan would find.
@@ -14,7 +14,7 @@ import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import { isWitnessed } from "../../../data/view-entry.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { type EntryKey, baseKeyOf } from "./entry-scrub.ts"
+import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
 
 const MAX_PAGE_BYTES = 1 << 20
 const MAX_KEPT_PAGES = 8

@@ -27,10 +27,10 @@ import type { Token, TokenRange } from "../../../data/topology.ts"
 import { entryVisible, isWitnessed } from "../../../data/view-entry.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { ALL_BUCKETS } from "../../cluster/ring-buckets.ts"
-import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
+import { type AgreedRows, NotAgreedError } from "../scrub/agreed-row.ts"
 import type { EntryLocator } from "./entry-locator.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
-import { type EntryKey, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import { type EntryKey, baseKeyOf, viewKeyOf } from "../scrub/entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import {
@@ -40,7 +40,7 @@ import {
   type WalkParams,
   filterConcurrently,
   projectedAt,
-} from "./scrub-walk.ts"
+} from "../scrub/scrub-walk.ts"
 import { SparseScan } from "./sparse-scan.ts"
 
 /**

@@ -7,7 +7,7 @@ import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { bucketIndex } from "../../cluster/ring-buckets.ts"
 import type { ReadPosition } from "../../reads/read-position.ts"
-import type { BasePage } from "./scrub-walk.ts"
+import type { BasePage } from "../scrub/scrub-walk.ts"
 
 /** The widest gap that one read crosses. */
 const MAX_GAP_BUCKETS = 32

@@ -1,6 +1,5 @@
-// An in-memory map from the base rows of a token range to the view keys at which they have entries (stored view rows).
-// entry-locator.ts fills it, and a refresh (row-refresh.ts) uses it to hide the entries at the view keys that a row has
-// left.
+// An in-memory map from the base rows of a token range to the view keys at which they have entries. entry-locator.ts
+// fills it, and a refresh (row-refresh.ts) uses it to hide the entries at the view keys that a row has left.
 //
 // The window is bounded in bytes. When it overflows, it drops its highest tokens and its range ends earlier. It always
 // keeps at least one whole base partition.

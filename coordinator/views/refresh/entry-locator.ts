@@ -1,6 +1,6 @@
-// Finds the view keys at which base rows have entries (stored view rows), for a refresh (row-refresh.ts). A view has no
-// index by base key, so every view replica scans its own entries. It returns the keys of those entries whose base row
-// has the requester as its primary replica.
+// Finds the view keys at which base rows have entries, for a refresh (row-refresh.ts). A view has no index by base key,
+// so every view replica scans its own entries. It returns the keys of those entries whose base row has the requester as
+// its primary replica.
 //
 // The request, SCRUB_REQUEST.locate, is a `LocateRequest` as JSON. The requester repeats it under one ticket (the
 // scan's id) until the scan has ended. The response is big-endian:
@@ -18,9 +18,9 @@ import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.t
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-buckets.ts"
 import { replicatedRanges } from "../state/range-job.ts"
-import { NotAgreedError } from "./agreed-row.ts"
+import { NotAgreedError } from "../scrub/agreed-row.ts"
 import { EntryKeyScan, type KeyPage, copyKeys } from "./entry-key-scan.ts"
-import type { EntryKey, EntryScrub } from "./entry-scrub.ts"
+import type { EntryKey, EntryScrub } from "../scrub/entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { baseTableOf } from "../state/view-state.ts"
 
