@@ -20,6 +20,7 @@ import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
 import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { SQL_LATER_WRITES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
+import { ROWS_FILE, SHAPE_LATER_WRITES, SHAPE_RELEASES, type ShapeRows, shapesOf } from "./view-shapes.ts"
 
 const DAY_MS = 86_400_000
 /** The expected rows of ks.t, as "k c v". */
@@ -192,6 +193,35 @@ test("the views of feature level 4 open, agree with their tables and follow new 
   for (const { name } of SQL_VIEWS) await session.run(`WAIT FOR VIEW ks.${name}`)
   await expectViews("later")
 })
+
+test.for(SHAPE_RELEASES)(
+  "views of every shape of %s return its rows, and follow new writes",
+  { tags: ["bulk"] },
+  async (release) => {
+    const archive = `${release}-shapes`
+    const stored = JSON.parse(String(storedDataOf(archive).files.get(ROWS_FILE))) as ShapeRows
+    const session = new ViewSession(install(archive, 60_000, { hasViewExtensions: true }))
+    await startBoth(session.cluster)
+    const rowsOf = async (name: string, node: number): Promise<string[]> => {
+      const { rows } = await session.run(`SELECT JSON * FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
+      return rows.map(String).sort()
+    }
+    const names = shapesOf(release).map(([name]) => name)
+    for (const name of names) {
+      expect(stored[name], name).not.toEqual([])
+      for (const node of [1, 2]) expect(await rowsOf(name, node), `${name} on node ${node}`).toEqual(stored[name])
+    }
+    for (const statement of SHAPE_LATER_WRITES) await session.run(statement)
+    // Each view must equal one that the current release builds from its description.
+    for (const name of names) {
+      const described = String((await session.one(`DESCRIBE MATERIALIZED VIEW ks.${name}`))["create_statement"])
+      await session.run(described.replace(`ks.${name} `, "ks.again "))
+      for (const each of [name, "again"]) await session.run(`WAIT FOR VIEW ks.${each}`)
+      expect(await rowsOf(name, 1), name).toEqual(await rowsOf("again", 1))
+      await session.run("DROP MATERIALIZED VIEW ks.again")
+    }
+  },
+)
 
 test.each(Object.entries(DIALECT_SCHEMAS))("a schema of %s opens in that dialect", async (dialect, { described }) => {
   const cluster = install(`format5-${dialect}`, 60_000, { dialect })

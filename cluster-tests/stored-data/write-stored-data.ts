@@ -11,6 +11,7 @@
 //   --views    instead writes the views of outdated-views.ts and a backup of them
 //   --vectors  instead writes a row whose key has an unsorted set inside a vector
 //   --sql      instead writes the views of sql-views.ts
+//   --shapes   COMMIT instead writes that release's views of view-shapes.ts, and the rows that they return
 //   --dialect  NAME instead writes that dialect's schema of dialect-schemas.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -23,19 +24,20 @@ import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
+import { ROWS_FILE, SHAPE_TABLES, SHAPE_WRITES, shapesOf } from "./view-shapes.ts"
 
 /** Enough tables that the manifest is written with a base. */
 const MANY_TABLES = 130
 /** Long enough for failure detection, the periodic commit log sync and the flush of hints. */
 const SETTLE_MS = 12_000
 
-const [checkout = "", archive = "", flag, dialect] = process.argv.slice(2)
+const [checkout = "", archive = "", flag, value] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
   throw new Error(
-    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --dialect NAME]",
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME]",
   )
 }
-const isBasic = flag === "--basic" || flag === "--vectors"
+const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
 const launcher = resolve(checkout, "node/launch.mjs")
 const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
 const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "datacenter1" })
@@ -45,7 +47,8 @@ try {
   if (flag === "--views") await writeViews()
   else if (flag === "--vectors") await writeVectors()
   else if (flag === "--sql") await writeSqlViews()
-  else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[dialect].statements) await run("all", each)
+  else if (flag === "--shapes") await writeShapes()
+  else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await run("all", each)
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
@@ -60,7 +63,7 @@ async function startNode(node: number): Promise<void> {
   const address = `127.0.0.${node}`
   const args = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
-  if (flag === "--dialect") more.push(flag, dialect)
+  if (flag === "--dialect") more.push(flag, value)
   const child = spawn(process.execPath, [launcher, "node", ...args, "--no-auto-snapshot", ...more], {
     cwd: directory,
     stdio: ["ignore", "ignore", "inherit"],
@@ -106,6 +109,23 @@ async function writeSqlViews(): Promise<void> {
   await kill(nodes[1] as ChildProcess)
   await setTimeout(SETTLE_MS)
   for (const statement of SQL_LOGGED_WRITES) await run("one", statement)
+}
+
+async function writeShapes(): Promise<void> {
+  const views = shapesOf(value)
+  const creates = views.map(([name, query]) => `CREATE MATERIALIZED VIEW ks.${name} AS ${query}`)
+  for (const statement of [...SHAPE_TABLES, ...creates, ...SHAPE_WRITES]) await run("all", statement)
+  // The first release has no WAIT FOR VIEW.
+  if (value === "9a3a0e9") await setTimeout(SETTLE_MS)
+  else for (const [name] of views) await run("all", `WAIT FOR VIEW ks.${name}`)
+  const rows: Record<string, string[]> = {}
+  for (const [name] of views) {
+    const result = await client.execute(`SELECT JSON * FROM ks.${name}`, [], { consistency: types.consistencies.all })
+    rows[name] = result.rows.map((row) => String(row.get(0))).sort()
+  }
+  writeFileSync(join(directory, ROWS_FILE), JSON.stringify(rows))
+  // Node 2 keeps its rows in the commit log.
+  belvedere("nodetool", "flush", "ks")
 }
 
 async function writeVectors(): Promise<void> {
