@@ -1,0 +1,202 @@
+// @module-tag bulk
+// Operators compose: each works over each other, whether its input is a subquery or a named view, and names resolve
+// alike over a table and over a join. Every view is compared with SQLite after its build and after each kind of write.
+import { expect, test } from "vitest"
+import { RequestError } from "../../cql/errors.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { type Row, expectRows } from "../sql-views/harness/rows.ts"
+import { Session } from "../sql-views/harness/session.ts"
+import { Sqlite, readBase } from "../sql-views/harness/sqlite.ts"
+import { type Table, createTable } from "../sql-views/harness/tables.ts"
+import { CREATE_KEYSPACE } from "./sample-schema.ts"
+
+/** The cases that the compiler refuses. Each is a defect, and its test fails once it is accepted. */
+const REFUSED: readonly string[] = [
+  "distinct over union, as a subquery",
+  "distinct over union, by name",
+  "join over filter, by name",
+  "join over union, by name",
+  "join over unnest, by name",
+  "union over aggregate, as a subquery",
+  "union over distinct, as a subquery",
+  "union over join, as a subquery",
+  "union over rank, as a subquery",
+  "union over union, as a subquery",
+  "union over union, by name",
+  "unnest over aggregate, as a subquery",
+  "unnest over distinct, as a subquery",
+  "unnest over filter, as a subquery",
+  "unnest over join, as a subquery",
+  "unnest over rank, as a subquery",
+  "unnest over union, as a subquery",
+  "unnest over unnest, as a subquery",
+  "unnest over unnest, by name",
+  "a column that the group determines, over a table",
+  "a constant beside groups, over a table",
+  "a group in parentheses, over a table",
+  "a group selected twice, over a table",
+  "a repeated group, over a table",
+  "an alias in WHERE, over a join",
+  "an expression of the group, over a table",
+]
+
+interface Query {
+  readonly cql: string
+  /** The same query for SQLite, which must spell out that views omit rows with a null key. */
+  readonly sqlite: string
+}
+
+const query = (cql: string, sqlite = cql): Query => ({ cql, sqlite })
+const grouped = (cql: string): Query => query(cql, `SELECT * FROM (${cql}) WHERE k IS NOT NULL`)
+const best = (columns: string, from: string, ties: string): Query =>
+  query(
+    `SELECT DISTINCT ON (k) ${columns} FROM ${from} ORDER BY k, v DESC`,
+    `SELECT ${columns} FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY v DESC${ties}) AS place FROM ${from}
+      WHERE k IS NOT NULL AND v IS NOT NULL) WHERE place = 1`,
+  )
+
+/** Each has the columns id, k, v and tags. */
+const INPUTS: Readonly<Record<string, Query>> = {
+  filter: query("SELECT id, k, v, tags FROM a WHERE v > 0"),
+  aggregate: grouped("SELECT k, max(id) AS id, sum(v) AS v, max(tags) AS tags FROM a GROUP BY k"),
+  distinct: grouped(
+    "SELECT k, max(id) AS id, CAST(count(DISTINCT v) AS int) AS v, max(tags) AS tags FROM a GROUP BY k",
+  ),
+  rank: best("id, k, v, tags", "a", ", id"),
+  join: query("SELECT a.id, a.k, b.v, a.tags FROM a JOIN b ON a.k = b.id"),
+  union: query("SELECT id, k, v, tags, 1 AS side FROM a UNION ALL SELECT id, k, v, tags, 2 FROM b"),
+  unnest: query(
+    "SELECT id, k, e AS v, tags FROM a, UNNEST(tags) AS e",
+    "SELECT a.id, k, e.value AS v, tags FROM a, json_each(tags) AS e",
+  ),
+}
+
+/** Each selects from `source`. */
+const OPERATORS: Readonly<Record<string, Query>> = {
+  filter: query("SELECT * FROM source x WHERE v > 1"),
+  aggregate: grouped("SELECT k, sum(v) AS s FROM source x GROUP BY k"),
+  distinct: grouped("SELECT k, count(DISTINCT v) AS n FROM source x GROUP BY k"),
+  rank: best("k, v", "source x", ""),
+  join: query("SELECT x.k, x.v, c.w FROM source x JOIN c ON x.k = c.cid"),
+  union: query("SELECT k, v, 1 AS s FROM source x UNION ALL SELECT cid, w, 2 FROM c"),
+  unnest: query(
+    "SELECT k, t FROM source x, UNNEST(tags) AS t",
+    "SELECT k, t.value AS t FROM source x, json_each(tags) AS t",
+  ),
+}
+
+/** Each selects from `source`, which is the table a or its join with c on the column `joined`. */
+const NAME_RULES: Readonly<Record<string, Query & { readonly joined?: string }>> = {
+  "a constant beside groups": grouped("SELECT k, 1 AS one, count(*) AS n FROM source GROUP BY k"),
+  "an expression of the group": grouped("SELECT k, k + 1 AS next, count(*) AS n FROM source GROUP BY k"),
+  "a group selected twice": grouped("SELECT k, k AS again, count(*) AS n FROM source GROUP BY k"),
+  "a group in parentheses": grouped("SELECT k, count(*) AS n FROM source GROUP BY (k)"),
+  "a repeated group": grouped("SELECT k, count(*) AS n FROM source GROUP BY k, k"),
+  "a column that the group determines": {
+    ...query("SELECT id, v, count(*) AS n FROM source GROUP BY id"),
+    joined: "id",
+  },
+  "an alias in WHERE": query("SELECT k, v * 2 AS twice FROM source WHERE twice > 1"),
+}
+
+const TABLES = [table("a", "id", "k", "v", "tags"), table("b", "id", "k", "v", "tags"), table("c", "cid", "w")]
+
+const insert = (name: string, ...rows: string[]): string[] =>
+  rows.map((row) => `INSERT INTO ${name} (${name === "c" ? "cid, w" : "id, k, v, tags"}) VALUES (${row})`)
+
+// The sets have elements of one digit and none starts with another, so SQLite orders their JSON as CQL orders them.
+// Every group keeps a value of v, because the sum of no values is 0 in CQL and null in SQLite.
+const STEPS: Readonly<Record<string, readonly string[]>> = {
+  build: [
+    ...insert("a", "1, 1, 2, {1, 2}", "2, 1, 2, {2, 3}", "3, 1, 5, {1, 4}", "4, 2, 0, {5}", "5, 2, 3, null"),
+    ...insert("a", "6, null, 4, {1, 2}", "7, 3, 1, {0, 7}", "8, 2, null, {2, 3}"),
+    ...insert("b", "1, 1, 2, {2, 3}", "2, 4, 7, {6}", "5, null, 1, null"),
+    ...insert("c", "1, 10", "2, null", "4, 40"),
+  ],
+  inserts: [
+    ...insert("a", "9, 4, 6, {3, 4}", "10, 4, 6, {3, 5}", "11, 1, 9, {8}"),
+    ...insert("b", "3, 3, 4, {1, 2}", "4, 2, 2, {5}"),
+    ...insert("c", "3, 30"),
+  ],
+  updates: [
+    "UPDATE a SET k = 3 WHERE id = 3",
+    "UPDATE a SET k = 2, v = 8, tags = {4, 9} WHERE id = 6",
+    "UPDATE a SET v = -1, tags = {0, 7} WHERE id = 11",
+    "UPDATE a SET k = null WHERE id = 2",
+    "UPDATE b SET k = 2, v = 3 WHERE id = 1",
+    "UPDATE c SET w = 11 WHERE cid = 1",
+  ],
+  deletes: [
+    "DELETE FROM a WHERE id IN (6, 9, 10)",
+    "DELETE v, tags FROM a WHERE id = 7",
+    "DELETE FROM b WHERE id = 2",
+    "DELETE FROM c WHERE cid = 2",
+  ],
+}
+
+interface Case extends Query {
+  readonly name: string
+  /** The query of the view `source`, if there is one. */
+  readonly named?: string
+}
+
+function over(outer: Query, source: Query): Query {
+  return query(outer.cql.replace("source", source.cql), outer.sqlite.replace("source", source.sqlite))
+}
+
+const CASES: readonly Case[] = [
+  ...Object.entries(INPUTS).flatMap(([inner, input]) =>
+    Object.entries(OPERATORS).flatMap(([outer, operator]) => {
+      const nested = over(operator, query(`(${input.cql})`, `(${input.sqlite})`))
+      return [
+        { ...nested, name: `${outer} over ${inner}, as a subquery` },
+        { ...nested, name: `${outer} over ${inner}, by name`, cql: operator.cql, named: input.cql },
+      ]
+    }),
+  ),
+  ...Object.entries(NAME_RULES).flatMap(([name, rule]) => [
+    { ...over(rule, query("a")), name: `${name}, over a table` },
+    { ...over(rule, query(`a JOIN c ON a.${rule.joined ?? "k"} = c.cid`)), name: `${name}, over a join` },
+  ]),
+]
+
+function table(name: string, ...names: string[]): Table {
+  const columns = names.map((each) => ({ name: each, type: each === "tags" ? "frozen<set<int>>" : "int", values: [] }))
+  return { name, key: columns.slice(0, 1), regulars: columns.slice(1) }
+}
+
+async function start({ named }: Case): Promise<Session> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
+  const session = new Session(cluster)
+  const views = named === undefined ? [] : [`CREATE MATERIALIZED VIEW source AS ${named}`]
+  await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(createTable), ...STEPS["build"]!, ...views]))
+  return session
+}
+
+async function expectedRows(session: Session, { sqlite: sql }: Case): Promise<Row[]> {
+  using sqlite = new Sqlite(await readBase(TABLES, (text) => session.rows(text)), [])
+  const rows = sqlite.rows(sql)
+  expect(rows).not.toEqual([])
+  return rows
+}
+
+async function check(session: Session, each: Case): Promise<void> {
+  const create = `CREATE MATERIALIZED VIEW m AS ${each.cql}`
+  if (REFUSED.includes(each.name)) {
+    await expectedRows(session, each)
+    return expect(session.send(create)).rejects.toThrow(RequestError)
+  }
+  await session.send(create)
+  for (const [step, writes] of Object.entries(STEPS)) {
+    await session.run([...(step === "build" ? [] : writes), "WAIT FOR VIEW m"])
+    const expected = await expectedRows(session, each)
+    // A view also has the key columns that its query does not select.
+    const rows = await session.rows(`SELECT ${Object.keys(expected[0]!).join()} FROM m`)
+    expectRows(`after the ${step}: ${each.cql}`, rows, expected)
+  }
+}
+
+test.for(CASES.map((each) => [each.name, each] as const))("%s", async ([, each]) => {
+  const session = await start(each)
+  await session.cluster.wait(check(session, each))
+})
