@@ -1,4 +1,5 @@
 // The stored description of a column. Property names are part of the format (schema.ts).
+import type { ComparisonOperator } from "./comparison.ts"
 import type { CqlType } from "./cql-type.ts"
 import type { ColumnId } from "./schema-ids.ts"
 
@@ -42,7 +43,7 @@ export type Constraint = { readonly kind: "NOT_NULL" | "JSON" } | Comparison
 /** A constraint that compares the column's value ("scalar"), or a function of it, with an operand. */
 export interface Comparison {
   readonly kind: "scalar" | "LENGTH" | "OCTET_LENGTH" | "REGEXP"
-  readonly operator: "=" | "!=" | "<" | "<=" | ">" | ">="
+  readonly operator: ComparisonOperator
   /** The operand as CQL. */
   readonly literal: string
   /** The operand, serialized and in base64: a value of the column's type, an int or a pattern. */

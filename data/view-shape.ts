@@ -15,6 +15,7 @@ import type {
   ViewFilter,
   ViewUnnest,
 } from "./schema.ts"
+import { SATISFIES } from "./comparison.ts"
 import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
 import { ValueParts } from "./types/value-parts.ts"
@@ -236,24 +237,11 @@ function filterShape(
 }
 
 function condition(operator: ViewFilter["operator"], type: CqlType, operand: Buffer): (value: Uint8Array) => boolean {
-  const compare = compareValues(type)
-  const order = (value: Uint8Array): number => compare(value, 0, value.length, operand, 0, operand.length)
-  switch (operator) {
-    case "IS NOT NULL":
-      return () => true
-    case "IN": {
-      const values = new ValueParts({ kind: "list", element: type, frozen: true }, operand)
-      return (value) => values.find("values", value) >= 0
-    }
-    case "=":
-      return (value) => order(value) === 0
-    case "<":
-      return (value) => order(value) < 0
-    case "<=":
-      return (value) => order(value) <= 0
-    case ">":
-      return (value) => order(value) > 0
-    case ">=":
-      return (value) => order(value) >= 0
+  if (operator === "IS NOT NULL") return () => true
+  if (operator === "IN") {
+    const values = new ValueParts({ kind: "list", element: type, frozen: true }, operand)
+    return (value) => values.find("values", value) >= 0
   }
+  const [compare, satisfies] = [compareValues(type), SATISFIES[operator]]
+  return (value) => satisfies(compare(value, 0, value.length, operand, 0, operand.length))
 }

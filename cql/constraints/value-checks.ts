@@ -1,4 +1,5 @@
 // Checks one value against the constraints of its column.
+import { SATISFIES } from "../../data/comparison.ts"
 import type { ColumnDescriptor, Comparison, Constraint } from "../../data/column-descriptor.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -6,7 +7,6 @@ import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isNullOrEmpty } from "../functions/user-functions.ts"
-import { SATISFIES } from "../select/sql-logic.ts"
 import { parseJson } from "../values/json-values.ts"
 import { constraintText } from "./constraint-text.ts"
 import { wholeMatcher } from "./java-pattern.ts"

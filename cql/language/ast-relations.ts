@@ -1,7 +1,8 @@
 // Syntax tree types for the relations of a WHERE clause and the conditions of an IF clause.
+import type { ComparisonOperator } from "../../data/comparison.ts"
 import type { Selectable, Term } from "./ast-terms.ts"
 
-export type ComparisonOperator = "=" | "<" | "<=" | ">" | ">=" | "!="
+export type { ComparisonOperator }
 
 /** The right-hand side of IN: a list of terms, or one bind marker for the whole list. */
 export type InValues =

@@ -1,5 +1,6 @@
 // HAVING: conditions on a group's computed values. The coordinator evaluates them when the group is complete. A null
 // value satisfies no condition.
+import { SATISFIES } from "../../data/comparison.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -17,7 +18,6 @@ import type { FilterSource } from "./row-filter.ts"
 import type { Expression } from "./select-expression.ts"
 import { TRUE_NODE, sqlNode } from "../language/conditions.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { SATISFIES } from "./sql-logic.ts"
 import { needsSqlTyping } from "./sql-types.ts"
 import { compilePredicate } from "./where-predicates.ts"
 

@@ -1,7 +1,6 @@
 // SQL's three-valued logic. A condition is an expression of type boolean, and null means unknown.
 import { nativeType } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { ComparisonOperator } from "../language/ast-relations.ts"
 import type { Scope } from "./select-expression.ts"
 
 export type Truth = boolean | null
@@ -10,16 +9,6 @@ export type Test = (scope: Scope) => Truth
 export const BOOLEAN = nativeType("boolean")
 const TRUE = Buffer.of(1)
 const FALSE = Buffer.of(0)
-
-/** For each operator, whether the result of a comparator satisfies it. */
-export const SATISFIES: Readonly<Record<ComparisonOperator, (order: number) => boolean>> = {
-  "=": (order) => order === 0,
-  "!=": (order) => order !== 0,
-  "<": (order) => order < 0,
-  "<=": (order) => order <= 0,
-  ">": (order) => order > 0,
-  ">=": (order) => order >= 0,
-}
 
 export function truthOf(value: Uint8Array | null): Truth {
   return value === null || value.length === 0 ? null : value[0] !== 0

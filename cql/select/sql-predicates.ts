@@ -1,4 +1,5 @@
 // Compiles the SQL operators that test values: comparisons, BETWEEN, IN, LIKE and CONTAINS.
+import { SATISFIES } from "../../data/comparison.ts"
 import { partitionPoint } from "../../data/arrays.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -12,7 +13,7 @@ import { testType } from "../terms/value-compatibility.ts"
 import { referencesDuration } from "../values/types.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { type LikeMatcher, likeMatcher } from "./sql-like.ts"
-import { SATISFIES, type Test, type Truth, combine } from "./sql-logic.ts"
+import { type Test, type Truth, combine } from "./sql-logic.ts"
 import {
   type OperandCompiler,
   described,
