@@ -41,8 +41,6 @@ const PREDICATES = {
   hasConstraints: CASSANDRA_6,
 
   // IF conditions
-  /** An error in the IF clause is reported before errors in the other clauses. */
-  checksConditionsFirst: CASSANDRA_6,
   /** Conditions have Cassandra 6's errors and names of bind markers. */
   hasRewordedConditions: CASSANDRA_6,
   /** `IF c IN ([])` does not hold for a missing collection, although `IF c = []` does. */

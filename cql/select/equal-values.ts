@@ -1,14 +1,12 @@
 // Serializes a partition key or clustering whose columns are all restricted by `=`. Nearly every request takes this
 // path, so values go from the client's frame into the key in one copy, without allocating an object for each.
 import { Buffer } from "../../runtime/pure.ts"
-import type { ColumnSchema } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import type { TypeOperations } from "../../data/types/operations.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
 import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
-import { type Restriction, requiredValue } from "./select-restriction.ts"
-import type { CompiledTerm } from "../terms/term.ts"
+import type { RequiredTerm, Restriction } from "./select-restriction.ts"
 
 const MAX_SIZE = 0xffff
 /** The overhead of each component of a composite key: a u16 size before it and a zero byte after it. */
@@ -30,8 +28,7 @@ export class SizedBuffers {
 }
 
 export class EqualValues {
-  readonly #columns: readonly ColumnSchema[]
-  readonly #terms: readonly CompiledTerm[]
+  readonly #terms: readonly RequiredTerm[]
   /**
    * For each column, the operations that validate a bind variable's bytes in place, or null if the term must be
    * evaluated.
@@ -42,27 +39,24 @@ export class EqualValues {
   readonly #starts: Int32Array
   readonly #lengths: Int32Array
 
-  private constructor(columns: readonly ColumnSchema[], terms: readonly CompiledTerm[]) {
-    this.#columns = columns
+  private constructor(terms: readonly RequiredTerm[]) {
     this.#terms = terms
     this.#operations = terms.map(({ marker, receiver }) =>
       marker < 0 || canonicalFormOf(receiver.type) !== null ? null : operationsOf(receiver.type),
     )
-    this.#sources = columns.map(() => Buffer.alloc(0))
-    this.#starts = new Int32Array(columns.length)
-    this.#lengths = new Int32Array(columns.length)
+    this.#sources = terms.map(() => Buffer.alloc(0))
+    this.#starts = new Int32Array(terms.length)
+    this.#lengths = new Int32Array(terms.length)
   }
 
   /** Returns null unless every restriction has the form `column = term`. */
   static of(restrictions: readonly Restriction[]): EqualValues | null {
-    const columns: ColumnSchema[] = []
-    const terms: CompiledTerm[] = []
+    const terms: RequiredTerm[] = []
     for (const restriction of restrictions) {
       if (restriction.kind !== "eq" || restriction.term === null) return null
-      columns.push(restriction.columns[0] as ColumnSchema)
       terms.push(restriction.term)
     }
-    return new EqualValues(columns, terms)
+    return new EqualValues(terms)
   }
 
   /**
@@ -71,7 +65,7 @@ export class EqualValues {
    */
   key(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
-    const count = this.#columns.length
+    const count = this.#terms.length
     if (size === 0 && count === 1) throw new EmptyKeyError()
     const total = count === 1 ? size : size + KEY_OVERHEAD * count
     if (total > MAX_SIZE) throw keyTooLong(total, this.#lengths)
@@ -95,7 +89,7 @@ export class EqualValues {
    */
   clustering(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
-    const count = this.#columns.length
+    const count = this.#terms.length
     const total = size + 4 * count
     const clustering = buffers === null ? Buffer.allocUnsafe(total) : buffers.get(total)
     let at = 0
@@ -110,7 +104,7 @@ export class EqualValues {
   #locate(values: BoundValues): number {
     let size = 0
     for (let index = 0; index < this.#terms.length; index++) {
-      const term = this.#terms[index] as CompiledTerm
+      const term = this.#terms[index] as RequiredTerm
       const operations = this.#operations[index] as TypeOperations | null
       const length = operations === null ? -1 : (values.lengths[term.marker] as number)
       if (operations !== null && length >= 0) {
@@ -119,7 +113,7 @@ export class EqualValues {
         if (problem !== null) throw new InvalidRequestError(problem)
         this.#set(index, values.buffer, from, length)
       } else {
-        const value = requiredValue(term, (this.#columns[index] as ColumnSchema).name, values)
+        const value = term.value(values)
         this.#set(index, value, 0, value.length)
       }
       size += this.#lengths[index] as number

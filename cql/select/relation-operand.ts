@@ -1,98 +1,105 @@
-// The left-hand side of a relation: a column, a tuple of clustering columns, a token or a map element. With uniform
-// restrictions, it determines the names of bind variables and the wording of errors, whatever the operator is.
+// Compiles the values that a relation compares its operand with. The operand determines the names of bind variables
+// and the errors for null and unset values.
 import type { Buffer } from "../../runtime/pure.ts"
-import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { InValues } from "../language/ast-relations.ts"
 import type { Term } from "../language/ast-terms.ts"
-import type { BoundValues } from "../request.ts"
 import { compileTerm } from "../terms/compile-term.ts"
-import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
-import { type Tuple, type TupleSource, type TuplesSource, clusteringColumns } from "./select-restriction.ts"
+import { termText } from "../terms/term-text.ts"
+import {
+  type CompiledTerm,
+  type TermContext,
+  type TermValue,
+  UNSET,
+  columnReceiver,
+  pseudoReceiver,
+} from "../terms/term.ts"
+import type { RelationOperand, RelationRules, TupleUse } from "./relation-rules.ts"
+import type { KeyRestriction, RequiredTerm, Tuple, TupleSource, TuplesSource } from "./select-restriction.ts"
 
-export interface RelationOperand {
-  readonly columns: readonly ColumnSchema[]
-  readonly isTuple: boolean
-  readonly receiver: CompiledTerm["receiver"]
-  /** How errors refer to it, such as "column c". */
-  readonly description: string
+export function columnOperand(table: TableSchema, column: ColumnSchema, rules: RelationRules): RelationOperand {
+  return { kind: "value", columns: [column], receiver: columnReceiver(table, column), rules }
 }
 
-/** A term that throws InvalidRequestError instead of returning null or unset. */
-export interface RequiredTerm extends CompiledTerm {
-  value(values: BoundValues): Buffer
-}
-
-export function columnOperand(table: TableSchema, column: ColumnSchema): RelationOperand {
-  const description = `column ${quoteIdentifier(column.name)}`
-  return { columns: [column], isTuple: false, receiver: columnReceiver(table, column), description }
-}
-
-export function tupleOperand(table: TableSchema, names: readonly string[]): RelationOperand {
-  const name = `(${names.map(quoteIdentifier).join(", ")})`
-  const columns = clusteringColumns(table, names, (isRepeated) => (isRepeated ? "multi-column" : name))
-  const type: CqlType = { kind: "tuple", elements: columns.map((column) => column.type) }
-  return { ...namedOperand(table, columns, name, type), isTuple: true, description: `tuple ${name}` }
-}
-
-export function namedOperand(
-  table: TableSchema,
-  columns: readonly ColumnSchema[],
-  name: string,
-  type: CqlType,
-): RelationOperand {
-  return {
-    columns,
-    isTuple: false,
-    receiver: { keyspace: table.keyspace, table: table.name, name, type },
-    description: name,
-  }
-}
-
-export function requiredTerm(term: CompiledTerm, description: string, what = "value"): RequiredTerm {
+function requiredTerm(operand: RelationOperand, term: CompiledTerm): RequiredTerm {
   return {
     receiver: term.receiver,
     marker: term.marker,
-    constant: term.constant ?? undefined,
-    value(values) {
-      const value = term.value(values)
-      if (value !== null && value !== UNSET) return value
-      throw new InvalidRequestError(`Invalid ${value === null ? "null" : "unset"} ${what} for ${description}`)
-    },
+    constant: term.constant,
+    value: (values, isFilter) => requiredValue(operand, term.value(values), isFilter),
   }
 }
 
 export function compileValue(operand: RelationOperand, term: Term, context: TermContext): RequiredTerm {
-  return requiredTerm(compileTerm(term, operand.receiver, context), operand.description)
+  return requiredTerm(operand, compileTerm(term, operand.receiver, context))
 }
 
-export function tupleSource(operand: RelationOperand, term: RequiredTerm): TupleSource {
-  return (values) => splitValue(operand, term.value(values))
+/** Returns the restriction `operand = given`. REQUIRES: the operand is not a tuple. */
+export function equalTo(operand: RelationOperand, given: CompiledTerm): Extract<KeyRestriction, { kind: "eq" }> {
+  const term = requiredTerm(operand, given)
+  return { kind: "eq", columns: operand.columns, tuple: (values, isFilter) => [term.value(values, isFilter)], term }
+}
+
+/** Compiles a tuple literal, or a bind marker that holds a whole tuple. REQUIRES: the operand is a tuple. */
+export function compileTuple(operand: RelationOperand, term: Term, use: TupleUse, context: TermContext): TupleSource {
+  const { columns, receiver, rules } = operand
+  if (term.kind !== "tuple" || !rules.splitsTuples) {
+    const whole = compileValue(operand, term, context)
+    return (values) => requiredElements(operand, unpackTuple(whole.value(values)), use)
+  }
+  if (term.elements.length !== columns.length)
+    throw new InvalidRequestError(
+      `Expected ${columns.length} elements in value tuple, but got ${term.elements.length}: ${termText(term)}`,
+    )
+  const elements = columns.map(({ name, type }, index) =>
+    compileTerm(term.elements[index] as Term, pseudoReceiver(receiver, name, type), context),
+  )
+  return (values) =>
+    requiredElements(
+      operand,
+      elements.map((element) => element.value(values)),
+      use,
+    )
 }
 
 /** Compiles the list after IN or NOT IN. */
 export function compileList(operand: RelationOperand, list: InValues, context: TermContext): TuplesSource {
-  if (list.kind === "values") {
-    const terms = list.values.map((term) => compileValue(operand, term, context))
-    return (values) => terms.map((term) => splitValue(operand, term.value(values)))
+  const { kind, receiver, rules } = operand
+  if (list.kind === "marker") {
+    const type = { kind: "list", element: receiver.type, frozen: false } as const
+    const marker = compileTerm(list.marker, pseudoReceiver(receiver, rules.listName(operand), type), context)
+    const tupleOf = (each: Buffer): Tuple =>
+      kind === "tuple" ? requiredElements(operand, unpackTuple(each), "list") : [each]
+    return (values) => {
+      const value = marker.value(values)
+      if (value !== null && value !== UNSET) return unpackCollection(value).map(tupleOf)
+      throw new InvalidRequestError(rules.missingList(operand, value === null ? "null" : "unset"))
+    }
   }
-  const type: CqlType = { kind: "list", element: operand.receiver.type, frozen: false }
-  const receiver = { ...operand.receiver, name: `in(${operand.receiver.name})`, type }
-  const term = compileValue({ ...operand, receiver }, list.marker, context)
-  return (values) => unpackCollection(term.value(values)).map((element) => splitValue(operand, element))
+  if (kind === "tuple") {
+    const tuples = list.values.map((term) => compileTuple(operand, term, "list", context))
+    return (values) => tuples.map((tuple) => tuple(values))
+  }
+  const terms = list.values.map((term) => compileTerm(term, receiver, context))
+  return (values, isFilter) =>
+    terms
+      .filter((term) => isFilter !== true || !rules.toleratesNull || term.value(values) !== null)
+      .map((term) => [requiredValue(operand, term.value(values), isFilter)])
 }
 
-function splitValue({ columns, isTuple, description }: RelationOperand, value: Buffer): Tuple {
-  if (!isTuple) return [value]
-  const parts = unpackTuple(value)
-  return columns.map(({ name }, index) => {
-    const part = parts[index] ?? null
-    if (part === null)
-      throw new InvalidRequestError(`Invalid null value for ${quoteIdentifier(name)} in ${description}`)
-    return part
+function requiredValue(operand: RelationOperand, value: TermValue, isFilter = false): Buffer {
+  if (value !== null && value !== UNSET) return value
+  throw new InvalidRequestError(operand.rules.missingValue(operand, value === null ? "null" : "unset", isFilter))
+}
+
+function requiredElements(operand: RelationOperand, elements: readonly TermValue[], use: TupleUse): Tuple {
+  return operand.columns.map((column, index) => {
+    const element = elements[index] ?? null
+    if (element === null) throw new InvalidRequestError(operand.rules.nullElement(operand, column, use))
+    if (element === UNSET) throw new InvalidRequestError(`Invalid unset value for tuple field number ${index}`)
+    return element
   })
 }

@@ -6,10 +6,8 @@ import type { ColumnSchema, IndexSchema } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import type { CollectionCondition, Limit, Restriction, Tuple } from "./select-restriction.ts"
-import { type CompiledTerm, UNSET } from "../terms/term.ts"
 import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
 import { asBuffer } from "../../data/bytes.ts"
@@ -150,28 +148,20 @@ function compareRow(row: SlotValues, operands: readonly Operand[], tuple: readon
  * Compiles CONTAINS, CONTAINS KEY and `m[k] = v` conditions. Conditions of the same kind on the same column are tested
  * together, in one pass over the collection. `analyzerOf` returns the index whose analyzer defines equality, or null.
  */
-export function compileConditions(
+export function compileCollectionFilters(
   conditions: readonly CollectionCondition[],
   slotOf: (column: ColumnSchema) => number,
   analyzerOf: (condition: CollectionCondition) => IndexSchema | null,
 ): FilterSource[] {
-  const groups = Map.groupBy(conditions, ({ column, kind, isNegated = false }) => `${kind} ${isNegated} ${column.name}`)
+  const groups = Map.groupBy(conditions, ({ column, kind, isNegated }) => `${kind} ${isNegated} ${column.name}`)
   return [...groups.values()].map((group) => {
     const first = group[0] as CollectionCondition
     return compileGroup(group, slotOf(first.column), analyzerOf(first))
   })
 }
 
-export function compileCondition(
-  condition: CollectionCondition,
-  slotOf: (column: ColumnSchema) => number,
-  analyzer: IndexSchema | null = null,
-): FilterSource {
-  return compileGroup([condition], slotOf(condition.column), analyzer)
-}
-
 function compileGroup(group: readonly CollectionCondition[], slot: number, analyzer: IndexSchema | null): FilterSource {
-  const { column, kind, isNegated = false } = group[0] as CollectionCondition
+  const { column, kind, isNegated } = group[0] as CollectionCondition
   const analyzed = (value: Buffer): Buffer => (analyzer === null ? value : asBuffer(analyze(analyzer, value)))
   const type = column.type
   assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
@@ -180,10 +170,9 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
   const types = type.kind !== "map" ? [type.element] : kind === "containsKey" ? [type.key] : [type.value, type.key]
   const comparators = types.map((each) => compareValues(each))
   return (values) => {
-    const tuples = group.map(({ key, value }): Buffer[] => {
-      if (key === null) return [analyzed(filterValue(value, column, values))]
-      const boundKey = filterValue(key, column, values, "map key ")
-      return [analyzed(filterValue(value, column, values, "map value ")), boundKey]
+    const tuples = group.map(({ key, value }): Tuple => {
+      const keys = key === null ? [] : [key.value(values, true)]
+      return copyTuple([analyzed(value.value(values, true)), ...keys])
     })
     const wanted = new SortedTuples(tuples, comparators)
     const keys =
@@ -212,15 +201,4 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
 /** `parts` are a map's keys and values, alternating. */
 function hasAllKeys(parts: readonly Buffer[], keys: SortedTuples): boolean {
   return parts.filter((part, at) => at % 2 === 0 && keys.indexOf([part]) >= 0).length >= keys.size
-}
-
-/**
- * Returns a copy of the term's value. Throws InvalidRequestError for null and unset; `what` names the value in that
- * message.
- */
-export function filterValue(term: CompiledTerm, column: ColumnSchema, values: BoundValues, what = "value "): Buffer {
-  const value = term.value(values)
-  if (value === null) throw new InvalidRequestError(`Unsupported null ${what}for column ${column.name}`)
-  if (value === UNSET) throw new InvalidRequestError(`Unsupported unset ${what}for column ${column.name}`)
-  return Buffer.from(value)
 }

@@ -8,17 +8,15 @@ import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { type Similarity, QueryVector } from "../../data/vector-similarity.ts"
-import { type Buffer, assert } from "../../runtime/pure.ts"
-import { dialectOf } from "../../data/dialect.ts"
+import { Buffer, assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
-import { compileTerm } from "../terms/compile-term.ts"
 import { columnOperand, compileValue } from "./relation-operand.ts"
-import { filterValue } from "./row-filter.ts"
+import { relationRules } from "./relation-rules.ts"
 import { vectorIndex } from "./select-index.ts"
-import { columnNamed } from "./select-restriction.ts"
-import { type CompiledTerm, type TermContext, columnReceiver } from "../terms/term.ts"
+import { type RequiredTerm, columnNamed } from "./select-restriction.ts"
+import type { TermContext } from "../terms/term.ts"
 import { isFloatVector } from "../values/types.ts"
 
 const MAX_LIMIT = 1000
@@ -26,7 +24,7 @@ const MAX_LIMIT = 1000
 export interface AnnOrder {
   readonly column: ColumnSchema
   readonly index: IndexSchema
-  readonly vector: CompiledTerm
+  readonly vector: RequiredTerm
 }
 
 /** Compiles the ANN OF ordering, or returns null if there is none. Throws InvalidRequestError. */
@@ -34,9 +32,7 @@ export function compileAnn(table: TableSchema, orderBy: readonly Ordering[], con
   const found = orderBy.flatMap(({ column: name, ann, descending }) => {
     if (ann === null) return []
     const column = columnNamed(table, name)
-    const vector = dialectOf(context.functions).hasUniformRestrictions
-      ? compileValue(columnOperand(table, column), ann, context)
-      : compileTerm(ann, columnReceiver(table, column), context)
+    const vector = compileValue(columnOperand(table, column, relationRules(context)), ann, context)
     return [{ column, descending, vector }]
   })
   const [first] = found
@@ -138,7 +134,7 @@ export class NearestRows {
 export function wantedVector({ index, column, vector }: AnnOrder, values: BoundValues): QueryVector {
   assert(column.type.kind === "vector", "a vector column")
   const similarity = (index.descriptor.options["similarity_function"] ?? "cosine").toLowerCase() as Similarity
-  const wanted = new QueryVector(filterValue(vector, column, values), column.type.dimension, similarity)
+  const wanted = new QueryVector(Buffer.from(vector.value(values, true)), column.type.dimension, similarity)
   if (similarity === "cosine" && wanted.squaredLength === 0)
     throw new InvalidRequestError("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
   return wanted

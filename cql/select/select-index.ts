@@ -17,7 +17,6 @@ import { packTuple } from "../../data/types/tuples.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
-import { filterValue } from "./row-filter.ts"
 import { likeSearch } from "./select-like.ts"
 import type { CollectionCondition, Limit, Restriction } from "./select-restriction.ts"
 
@@ -57,7 +56,7 @@ function isLiteral({ termType }: IndexSchema): boolean {
 }
 
 function serves(index: IndexSchema, restriction: Searchable): boolean {
-  if ("column" in restriction && restriction.isNegated === true) return false
+  if ("column" in restriction && restriction.isNegated) return false
   if (restriction.kind === "slice" && restriction.lower === null && restriction.upper === null) return false
   if ("columns" in restriction && restriction.columns.length !== 1) return false
   if (index.column !== columnOf(restriction) || !partOf(restriction).includes(index.descriptor.part)) return false
@@ -166,12 +165,9 @@ function termOf(restriction: Exclude<Searchable, { kind: "slice" | "like" }>, va
       return restriction.tuples(values, true)[0]?.[0] as Buffer
     case "contains":
     case "containsKey":
-      return filterValue(restriction.value, restriction.column, values)
+      return restriction.value.value(values, true)
     case "element":
-      return packTuple([
-        filterValue(restriction.key ?? restriction.value, restriction.column, values, "map key "),
-        filterValue(restriction.value, restriction.column, values, "map value "),
-      ])
+      return packTuple([restriction.key?.value(values, true) ?? null, restriction.value.value(values, true)])
   }
 }
 

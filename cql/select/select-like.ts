@@ -44,23 +44,19 @@ const WORDING: Readonly<Record<LikeForm, string>> = {
   contains: "'%<term>%'",
 }
 
-/** Compiles a LIKE relation. With `forWrite` it is always rejected, because indexes serve only reads. */
 export function compileLike(
   table: TableSchema,
   relation: Extract<Relation, { kind: "like" }>,
   context: TermContext,
-  forWrite: boolean,
 ): LikeRestriction {
   const column = columnNamed(table, relation.column)
   checkRestrictable(column, "LIKE")
   const { hasLikeFilter, hasLikeWildcards } = dialectOf(context.functions)
   const pattern = compileTerm(relation.value, columnReceiver(table, column), context)
-  const indexes = forWrite
-    ? []
-    : table.indexes.filter(
-        (index): index is SasiIndexSchema => index.column === column && index.sasi?.isLiteral === true,
-      )
-  if (hasLikeFilter && !forWrite) {
+  const indexes = table.indexes.filter(
+    (index): index is SasiIndexSchema => index.column === column && index.sasi?.isLiteral === true,
+  )
+  if (hasLikeFilter) {
     const hasWildcards = hasLikeWildcards || table.view !== null
     if (hasWildcards && indexes.length === 0) checkLikeOperand(column.name, column.type)
     const escape = table.view === null ? "\\" : ""

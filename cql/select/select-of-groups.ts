@@ -18,7 +18,7 @@ import { conditionOf } from "../language/conditions.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { columnsIn, columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
-import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
+import { type FilterSource, compileCollectionFilters, compileFilter } from "./row-filter.ts"
 import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -162,7 +162,7 @@ function groupFilters(
   const compiled = filters.map((filter) => compileFilter(filter, slotOf))
   return [
     ...compiled,
-    ...compileConditions(conditions, slotOf, () => null),
+    ...compileCollectionFilters(conditions, slotOf, () => null),
     ...(predicate === null ? [] : [predicate.filter(slotOf)]),
   ]
 }

@@ -30,7 +30,6 @@ import {
 } from "./clustering-slices.ts"
 import { keyTooLong } from "./equal-values.ts"
 import type { KeyRestriction, TokenRestriction, Tuple } from "./select-restriction.ts"
-import { type CompiledTerm, UNSET } from "../terms/term.ts"
 
 const MAX_COMBINATIONS = 25_000
 
@@ -120,13 +119,13 @@ function checkedKey(parts: readonly Buffer[]): Buffer {
 
 /** Returns the selected token range, or null if it is empty. */
 export function boundTokenRange(restriction: TokenRestriction, values: BoundValues): TokenRange | null {
-  if (restriction.eq !== null) {
-    const token = tokenValue(restriction.eq, values)
+  if (restriction.kind === "eq") {
+    const token = tokenValue(restriction.tuple(values))
     return equalTokens(token, MIN_TOKEN) ? null : { start: previous(token), end: token }
   }
   const { lower, upper } = restriction
-  const from = lower === null ? MIN_TOKEN : tokenValue(lower.term, values)
-  const to = upper === null ? MIN_TOKEN : tokenValue(upper.term, values)
+  const from = lower === null ? MIN_TOKEN : tokenValue(lower.tuple(values))
+  const to = upper === null ? MIN_TOKEN : tokenValue(upper.tuple(values))
   const start = lower?.inclusive === true && !equalTokens(from, MIN_TOKEN) ? previous(from) : from
   // The minimum token as an upper bound means no bound. No key has that token, and clients that split the ring send it.
   if (equalTokens(to, MIN_TOKEN))
@@ -139,10 +138,8 @@ function previous(token: Token): Token {
   return token.low === 0 ? { high: token.high - 1, low: 0xffffffff } : { high: token.high, low: token.low - 1 }
 }
 
-function tokenValue(term: CompiledTerm, values: BoundValues): Token {
-  const bytes = term.value(values)
-  if (bytes === null) throw new InvalidRequestError("Invalid null token value")
-  if (bytes === UNSET) throw new InvalidRequestError("Invalid unset token value")
+function tokenValue(tuple: Tuple): Token {
+  const bytes = tuple[0] as Buffer
   if (bytes.length !== 8) throw new InvalidRequestError(`Expected 8 or 0 byte long (${bytes.length})`)
   return { high: bytes.readInt32BE(0), low: bytes.readUInt32BE(4) }
 }

@@ -11,7 +11,7 @@ import type { Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { EqualValues } from "./equal-values.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
+import { type FilterSource, compileCollectionFilters, compileFilter } from "./row-filter.ts"
 import type { Grouping, SelectDefinition } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
 import { distinctParts } from "./distinct-plan.ts"
@@ -70,7 +70,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
   const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
     ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(indexed, filter))),
-    ...compileConditions(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
+    ...compileCollectionFilters(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
     ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
   ]
   return new SelectPlan(
@@ -247,7 +247,7 @@ function checkDistinct(
       )
     }
   }
-  if (!where.isRange) return
+  if (where.keys !== null) return
   for (const column of table.partitionKey) {
     if (!selected.includes(column))
       throw new InvalidRequestError(
@@ -264,7 +264,7 @@ function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where
   }))
   if (where.usesIndex)
     throw new InvalidRequestError("ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
-  if (where.isRange)
+  if (where.keys === null)
     throw new InvalidRequestError("ORDER BY is only supported when the partition key is restricted by an EQ or an IN.")
   let reversed: boolean | null = null
   let position = 0

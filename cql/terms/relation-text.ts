@@ -4,9 +4,13 @@ import type { Relation } from "../language/ast-relations.ts"
 import { termText } from "./term-text.ts"
 
 type Comparison = Extract<Relation, { readonly operator: string; readonly value: unknown }>
+type TupleList = Extract<Relation, { readonly kind: "tupleIn" | "tupleNotIn" }>
 
-export function relationText(relation: Comparison): string {
-  return `${leftText(relation)} ${relation.operator} ${termText(relation.value)}`
+export function relationText(relation: Comparison | TupleList): string {
+  if ("operator" in relation) return `${leftText(relation)} ${relation.operator} ${termText(relation.value)}`
+  const { columns, values } = relation
+  const list = values.kind === "marker" ? termText(values.marker) : `(${values.values.map(termText).join(", ")})`
+  return `(${columns.join(", ")}) ${operatorText(relation)} ${list}`
 }
 
 const OPERATORS = {

@@ -3,6 +3,7 @@
 //
 // Unlike in SQL, null can be compared: `IF c = null` holds if the column has no value. Non-frozen collections and user
 // types are compared as whole values, and one without elements equals null.
+import { SATISFIES } from "../../data/comparison.ts"
 import type { DeleteStatement, UpdateStatement } from "../language/ast-dml.ts"
 import { quoteString, termText } from "../terms/term-text.ts"
 import { dialectOf } from "../../data/dialect.ts"
@@ -49,37 +50,24 @@ export type Conditions =
 
 type Operator = ComparisonOperator | "IN" | "CONTAINS" | "CONTAINS KEY"
 
-/** Compiles the IF clause of an UPDATE or DELETE. Returns null if the statement has none. */
+/**
+ * Compiles the IF clause of an UPDATE or DELETE. Returns null if the statement has none. Its errors come before those
+ * of the other clauses, except that the caller checks IF EXISTS after them, with `checkConditional`.
+ */
 export function compileConditions(
   table: TableSchema,
-  ifExists: boolean,
-  conditions: readonly Condition[],
-  hasTimestamp: boolean,
+  { ifExists, conditions, using }: UpdateStatement | DeleteStatement,
   context: TermContext,
 ): Conditions | null {
-  if (!ifExists && conditions.length === 0) return null
-  if (ifExists) {
-    checkConditional(table, hasTimestamp)
-    return { kind: "exists" }
-  }
-  refuseTimestamp(hasTimestamp)
+  if (conditions.length === 0) return ifExists ? { kind: "exists" } : null
+  refuseTimestamp(using.timestamp !== null)
   const compiled = conditions.map((condition) => compileCondition(condition, table, context))
-  checkConditional(table, hasTimestamp)
+  checkConditional(table, false)
   return {
     kind: "columns",
     regulars: compiled.filter(({ column }) => column.kind !== "static"),
     statics: compiled.filter(({ column }) => column.kind === "static"),
   }
-}
-
-/** Compiles the IF clause ahead of the other clauses, in a dialect that checks it first. Otherwise returns null. */
-export function earlyConditions(
-  table: TableSchema,
-  { conditions, using }: UpdateStatement | DeleteStatement,
-  context: TermContext,
-): Conditions | null {
-  if (!dialectOf(context.functions).checksConditionsFirst) return null
-  return compileConditions(table, false, conditions, using.timestamp !== null, context)
 }
 
 export function checkConditional(table: TableSchema, hasTimestamp: boolean): void {
@@ -314,19 +302,5 @@ function holds(operator: ComparisonOperator, type: CqlType, value: Buffer | null
   // fails.
   const left = value ?? (!isOrder && isMultiCell(type) && type.kind !== "udt" ? packCollection(0, []) : null)
   if (left === null) return operator === "!="
-  const order = compareValues(type)(left, 0, left.length, operand, 0, operand.length)
-  switch (operator) {
-    case "=":
-      return order === 0
-    case "!=":
-      return order !== 0
-    case "<":
-      return order < 0
-    case "<=":
-      return order <= 0
-    case ">":
-      return order > 0
-    case ">=":
-      return order >= 0
-  }
+  return SATISFIES[operator](compareValues(type)(left, 0, left.length, operand, 0, operand.length))
 }

@@ -25,7 +25,7 @@ import { setOperation } from "./write-operations.ts"
 import { insertMarksRows } from "./compact.ts"
 import { ModificationPlan } from "./write-plan.ts"
 import { findWritableTable } from "./write-table.ts"
-import { equalTo } from "./write-where.ts"
+import { insertedKey } from "./write-where.ts"
 
 export function compileInsertJson(statement: InsertJsonStatement, compileContext: CompileContext): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
@@ -37,8 +37,8 @@ export function compileInsertJson(statement: InsertJsonStatement, compileContext
   source.check()
   const termOf = (column: ColumnSchema): CompiledTerm => columnTerm(column, source, table, statement.defaultUnset)
   const target = {
-    keys: table.partitionKey.map((column) => equalTo(column, termOf(column), context)),
-    clustering: table.clustering.map((column) => equalTo(column, termOf(column), context)),
+    keys: table.partitionKey.map((column) => insertedKey(table, column, termOf(column), context)),
+    clustering: table.clustering.map((column) => insertedKey(table, column, termOf(column), context)),
   }
   const operations = [...table.statics, ...table.regulars].map((column) =>
     setOperation(column, termOf(column), context),

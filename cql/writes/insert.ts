@@ -13,7 +13,7 @@ import type { Operation } from "./write-operation.ts"
 import { compileSet } from "./write-operations.ts"
 import { ModificationPlan } from "./write-plan.ts"
 import { findColumn, findWritableTable, isKeyColumn } from "./write-table.ts"
-import { equalTo } from "./write-where.ts"
+import { insertedKey } from "./write-where.ts"
 
 export function compileInsert(statement: InsertStatement, compileContext: CompileContext): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
@@ -37,7 +37,12 @@ export function compileInsert(statement: InsertStatement, compileContext: Compil
     columns
       .filter((column) => given.has(column))
       .map((column) =>
-        equalTo(column, compileTerm(given.get(column) as Term, columnReceiver(table, column), context), context),
+        insertedKey(
+          table,
+          column,
+          compileTerm(given.get(column) as Term, columnReceiver(table, column), context),
+          context,
+        ),
       )
   const target = { keys: restrict(table.partitionKey), clustering: restrict(table.clustering) }
   const attributes = new WriteAttributes(statement.using, table, context)

@@ -1,30 +1,35 @@
 // Compiles the WHERE clause of UPDATE and DELETE. It must restrict the whole partition key with = or IN, and may
 // restrict a prefix of the clustering columns.
-import type { Buffer } from "../../runtime/pure.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
+import { dialectOf } from "../../data/dialect.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { dialectOf } from "../../data/dialect.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { DeleteStatement, UpdateStatement } from "../language/ast-dml.ts"
-import { requiredTerm } from "../select/relation-operand.ts"
-import { operatorText } from "../terms/relation-text.ts"
-import { compileUniformWriteWhere } from "./uniform-write-where.ts"
-import { type KeyRestriction, type Restriction, requiredValue } from "../select/select-restriction.ts"
+import type { Relation } from "../language/ast-relations.ts"
 import type { BoundValues } from "../request.ts"
+import { columnOperand, equalTo } from "../select/relation-operand.ts"
+import { relationRules } from "../select/relation-rules.ts"
+import { RestrictionCollector } from "../select/restriction-collector.ts"
+import type { KeyRestriction } from "../select/select-restriction.ts"
 import { boundKeys, boundTokenRange } from "../select/select-targets.ts"
-import { mayLackClusterings } from "./compact.ts"
-import { compileWhere } from "../select/select-where.ts"
+import { inKeyOrder, refuseGap } from "../select/select-where.ts"
+import { operatorText } from "../terms/relation-text.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
+import { mayLackClusterings } from "./compact.ts"
 import type { WriteTarget } from "./write-target.ts"
 
 export type { WriteTarget }
 
+type Write = UpdateStatement | DeleteStatement
+
 /** Returns the restriction `column = term`, which is how an INSERT identifies its row. */
-export function equalTo(column: ColumnSchema, given: CompiledTerm, context: TermContext): KeyRestriction {
-  const term = dialectOf(context.functions).hasUniformRestrictions
-    ? requiredTerm(given, `column ${quoteIdentifier(column.name)}`)
-    : given
-  return { kind: "eq", columns: [column], tuple: (values) => [requiredValue(term, column.name, values)], term }
+export function insertedKey(
+  table: TableSchema,
+  column: ColumnSchema,
+  term: CompiledTerm,
+  context: TermContext,
+): KeyRestriction {
+  return equalTo(columnOperand(table, column, relationRules(context)), term)
 }
 
 /** Returns the serialized keys of the partitions to write. */
@@ -50,56 +55,89 @@ export function namesRows(table: TableSchema, target: WriteTarget): boolean {
   return restricted === table.clustering.length || (restricted > 0 && mayLackClusterings(table))
 }
 
-/** Validates and compiles the WHERE clause. Throws InvalidRequestError. */
-export function compileWriteWhere(
-  table: TableSchema,
-  write: UpdateStatement | DeleteStatement,
-  context: TermContext,
-): WriteTarget {
-  if (dialectOf(context.functions).hasUniformRestrictions) return compileUniformWriteWhere(table, write, context)
-  const statement = write.kind === "update" ? "UPDATE" : "DELETE"
-  const filter = write.where.find(({ kind }) => kind === "contains" || kind === "notIn" || kind === "tupleNotIn")
-  if (filter !== undefined) throw new InvalidRequestError(`Cannot use ${statement} with ${operatorText(filter)}`)
-  // Allow filtering here, so that the checks below can reject it with the error messages that are specific to writes.
-  const where = compileWhere(table, write.where, { allowFiltering: true, forWrite: true }, context)
-  if (where.token !== null)
-    throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${statement} statements`)
-  if (where.keys === null) refuseKeys(table, where.filters, statement)
-  const others = [...where.filters.flatMap(({ columns }) => columns), ...where.conditions.map(({ column }) => column)]
-  const nonKey = others.filter(({ kind }) => kind === "regular" || kind === "static")
-  if (nonKey.length > 0)
+/**
+ * Compiles the WHERE clause, or throws InvalidRequestError. After the relations themselves, it checks the partition
+ * key, then the clustering columns, then that no other column is restricted.
+ */
+export function compileWriteWhere(table: TableSchema, statement: Write, context: TermContext): WriteTarget {
+  const verb = statement.kind.toUpperCase()
+  if (statement.where.some(({ kind }) => kind === "customIndex"))
     throw new InvalidRequestError(
-      `Non PRIMARY KEY columns found in where clause: ${nonKey
-        .map(({ name }) => name)
-        .sort()
-        .join(", ")} `,
+      "Custom index expressions cannot be used in WHERE clauses for UPDATE or DELETE statements",
     )
-  const gap = others.find(({ kind }) => kind === "clustering")
-  if (gap !== undefined) refuseGap(table, gap, where.clustering)
-  return { keys: where.keys, clustering: where.clustering }
-}
-
-function refuseKeys(table: TableSchema, filters: readonly Restriction[], statement: string): never {
-  const filtered = new Set(filters.flatMap(({ columns }) => columns))
-  const missing = table.partitionKey.filter((column) => !filtered.has(column))
-  if (missing.length > 0)
-    throw new InvalidRequestError(`Some partition key parts are missing: ${missing.map(({ name }) => name).join(", ")}`)
-  throw new InvalidRequestError(
-    `Only EQ and IN relation are supported on the partition key (unless you use the token() function) for ${statement} statements`,
+  const collector = new RestrictionCollector(
+    table.indexes.length === 0 ? table : { ...table, indexes: [] },
+    false,
+    context,
   )
+  for (const relation of statement.where) {
+    if (onlyFilters(relation, context))
+      throw new InvalidRequestError(`Cannot use ${verb} with ${operatorText(relation)}`)
+    collector.add(relation)
+  }
+  assert(collector.predicates.length === 0, "writes have no SQL conditions")
+  const all = collector.restrictions().filter((each) => each.kind !== "like")
+  const restricted = new Set(collector.conditions.map(({ column }) => column))
+  for (const { columns } of all) for (const column of columns) restricted.add(column)
+  const keys = inKeyOrder(all, "partition_key")
+  const namesKeys = keys.length === table.partitionKey.length && keys.every(({ kind }) => kind !== "slice")
+  const token = collector.token()
+  if (token !== null && !namesKeys)
+    throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${verb} statements`)
+  requireAll(table.partitionKey, restricted, "partition key parts")
+  if (!namesKeys)
+    throw new InvalidRequestError(
+      `Only EQ and IN relation are supported on the partition key (unless you use the token() function) for ${verb} statements`,
+    )
+  const clustering = inKeyOrder(all, "clustering")
+  checkClustering(table, statement, clustering, restricted)
+  const others = [...restricted].filter(({ kind }) => kind === "regular" || kind === "static").map(({ name }) => name)
+  if (others.length > 0)
+    throw new InvalidRequestError(`Non PRIMARY KEY columns found in where clause: ${others.sort().join(", ")} `)
+  if (token === null) return { keys, clustering }
+  // Without their terms, the keys cannot take the fast paths, which do not test the token.
+  return { keys: keys.map((key) => (key.kind === "eq" ? { ...key, term: null } : key)), clustering, token }
 }
 
-function refuseGap(table: TableSchema, column: ColumnSchema, prefix: readonly Restriction[]): never {
-  const last = prefix.at(-1)
-  if (last?.kind === "slice") {
-    const before = last.columns[0] as ColumnSchema
+/** Whether the dialect rejects the relation as one that can only filter rows, before it is compiled. */
+function onlyFilters({ kind }: Relation, context: TermContext): boolean {
+  const { hasUniformRestrictions, hasLikeFilter } = dialectOf(context.functions)
+  if (kind === "notIn" || kind === "tupleNotIn") return !hasUniformRestrictions
+  if (kind === "isNotNull") return hasUniformRestrictions
+  return kind === "contains" || kind === "notContains" || (kind === "like" && hasLikeFilter)
+}
+
+function checkClustering(
+  table: TableSchema,
+  statement: Write,
+  clustering: readonly KeyRestriction[],
+  restricted: ReadonlySet<ColumnSchema>,
+): void {
+  const changed = statement.kind === "update" ? statement.assignments : statement.targets
+  const isStatic = ({ column }: { readonly column: string }): boolean =>
+    table.columnByName.get(column)?.kind === "static"
+  if (changed.length > 0 && changed.every(isStatic) && statement.conditions.every(isStatic)) {
+    if (clustering.length === 0) return
     throw new InvalidRequestError(
-      `Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`,
+      `Invalid restrictions on clustering columns since the ${statement.kind.toUpperCase()} statement modifies only static columns`,
     )
   }
-  const restricted = prefix.reduce((count, { columns }) => count + columns.length, 0)
-  const expected = table.clustering[restricted] as ColumnSchema
-  throw new InvalidRequestError(
-    `PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`,
+  if (statement.kind === "update") {
+    if (clustering.some(({ kind }) => kind === "slice"))
+      throw new InvalidRequestError(
+        "Slice restrictions are not supported on the clustering columns in UPDATE statements",
+      )
+    if (!mayLackClusterings(table) || clustering.length === 0)
+      requireAll(table.clustering, restricted, "clustering keys")
+  }
+  refuseGap(table, clustering)
+  assert(
+    clustering.slice(0, -1).every(({ kind }) => kind !== "slice"),
+    "only the last restriction is a slice",
   )
+}
+
+function requireAll(columns: readonly ColumnSchema[], restricted: ReadonlySet<ColumnSchema>, what: string): void {
+  const missing = columns.filter((column) => !restricted.has(column)).map(({ name }) => name)
+  if (missing.length > 0) throw new InvalidRequestError(`Some ${what} are missing: ${missing.join(", ")}`)
 }
