@@ -45,6 +45,8 @@ export interface QueryOptions {
   readonly keyspace: string | null
   /** The current time according to the client (protocol v5), or -1 to use the server's clock. */
   readonly nowSeconds: number
+  /** Set for a subscription. A SELECT then fails soon after its result outgrows this, instead of completing it. */
+  readonly maxResultBytes?: number
   /** Set only by fault injection; see `Completion.replicaLimit`. */
   readonly replicaLimit?: number
   /** This and the next option are set by the executor, from USING TIMEOUT and BYPASS CACHE; see `ReadClauses`. */

@@ -15,6 +15,8 @@ export class UnexpectedError extends RequestError {
   }
 }
 
+export class ResponseTooLargeError extends InvalidRequestError {}
+
 /**
  * Returns the error to send to the client, or null for an operational error of this node, such as a failing disk, which
  * callers report as a replica failure. A bug confined to the request becomes an UnexpectedError. A bug that may have
@@ -25,7 +27,7 @@ export function requestErrorOf(error: unknown): RequestError | null {
   const kind = kindOfError(error)
   if (kind === "sharedState") throw error
   if (kind === "request") return new UnexpectedError(error)
-  return error instanceof TooLargeError ? new InvalidRequestError(error.message) : null
+  return error instanceof TooLargeError ? new ResponseTooLargeError(error.message) : null
 }
 
 /**

@@ -114,12 +114,12 @@ export class TooLargeError extends Error {
 export class ByteWriter {
   buffer: Buffer
   length = 0
-  readonly #maxBytes: number
+  /** A write that has to grow the buffer to hold more than this throws TooLargeError. */
+  maxBytes: number
 
-  /** A write that has to grow the buffer to hold more than `maxBytes` throws TooLargeError. */
   constructor(capacity = 256, maxBytes = Infinity) {
     this.buffer = Buffer.allocUnsafe(capacity)
-    this.#maxBytes = maxBytes
+    this.maxBytes = maxBytes
   }
 
   reset(): void {
@@ -184,9 +184,9 @@ export class ByteWriter {
   }
 
   #enlarge(needed: number): void {
-    if (needed > this.#maxBytes)
+    if (needed > this.maxBytes)
       throw new TooLargeError(
-        `A response is limited to ${this.#maxBytes} bytes: request fewer rows or columns, or smaller pages`,
+        `A response is limited to ${this.maxBytes} bytes: request fewer rows or columns, or smaller pages`,
       )
     let capacity = this.buffer.length * 2
     while (capacity < needed) capacity *= 2

@@ -7,6 +7,7 @@ import type { BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
 import { SelectPlan } from "../../cql/select/select-plan.ts"
 import { receivedState } from "../../cql/subscribe/change-pages.ts"
 import { orderValues } from "../../cql/terms/bind-variables.ts"
+import { ResponseTooLargeError } from "../../cql/unexpected.ts"
 import { unpooledCopy } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { isSerial, validateForRead } from "../cluster/consistency.ts"
@@ -34,6 +35,7 @@ export interface SubscribeParts {
 
 const MAX_ROWS = 10_000
 const MAX_RESULT_MEBIBYTES = 4
+const MAX_RESULT_BYTES = MAX_RESULT_MEBIBYTES << 20
 
 export class SubscribeExecution {
   readonly queries: LiveQueries
@@ -96,7 +98,10 @@ export class SubscribeExecution {
     // A query that sorts several partitions cannot be paged.
     const pageSize = plan instanceof SelectPlan && plan.definition.sortColumns > 0 ? 0 : MAX_ROWS + 1
     if (prepared.userFunctions.length > 0) deps.scripts?.begin()
-    const bound = (guardrails?.read(plan, notes) ?? plan).bind({ ...options, pageSize }, nowSeconds)
+    const bound = (guardrails?.read(plan, notes) ?? plan).bind(
+      { ...options, pageSize, maxResultBytes: MAX_RESULT_BYTES },
+      nowSeconds,
+    )
     const select = new TrackedSelect(bound, watch, nowSeconds, metadata.outdatedMember(FEATURE_LEVEL.sqlViews) === null)
     const result = await this.#run(plan, select, options, notes)
     // Nothing expires in a read as of a fixed time, such as that of a view's last refresh.
@@ -116,9 +121,9 @@ export class SubscribeExecution {
       const reply: ReadReply = {
         ...notes,
         client: { acceptsResponses: true },
-        error: reject,
+        error: (error) => reject(error instanceof ResponseTooLargeError ? tooLarge() : error),
         rows: (...[, , , pagingState, count, rows]) => {
-          if (pagingState !== null || count > MAX_ROWS || rows.length > MAX_RESULT_MEBIBYTES << 20) reject(tooLarge())
+          if (pagingState !== null || count > MAX_ROWS || rows.length > MAX_RESULT_BYTES) reject(tooLarge())
           else resolve({ rows: unpooledCopy(rows), warnings: reply.warnings ?? [] })
         },
       }

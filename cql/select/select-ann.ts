@@ -119,7 +119,7 @@ export class NearestRows {
 
   #prune(): void {
     const sorted = this.#rows.toSorted((a, b) => b.similarity - a.similarity).slice(0, this.#max)
-    const out = new ByteWriter(Math.max(this.out.length, 1))
+    const out = new ByteWriter(Math.max(this.out.length, 1), this.out.maxBytes)
     this.#rows = sorted.map(({ similarity, from, to }) => {
       const start = out.length
       out.copy(this.out.buffer, from, to)

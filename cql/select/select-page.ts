@@ -16,6 +16,8 @@ import type { GroupAggregates } from "./view-aggregates.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
+/** A sort also holds the rows that LIMIT will discard, so it may take this many times the size of the result. */
+const SORT_BYTES_FACTOR = 8
 /** The minimum number of rows to read at once when filters may drop most of them. */
 const FILTER_ROWS = 1000
 /** The minimum number of rows to read at once when an index has preselected them. */
@@ -201,6 +203,12 @@ export class Page {
       this.#out = this.#nearest.out
     } else if (this.#sorts) this.#sort()
     return this.#count
+  }
+
+  /** Limits the memory for the rows of the page that has just been started. */
+  limitBytes(maxBytes = MAX_RESPONSE_BYTES): void {
+    const out = this.#nearest?.out ?? this.#out
+    out.maxBytes = this.#sorts ? Math.min(SORT_BYTES_FACTOR * maxBytes, MAX_RESPONSE_BYTES) : maxBytes
   }
 
   /** The number of bytes that stay allocated between requests. */

@@ -157,6 +157,7 @@ export class SelectRun implements Select, AggregatesSink {
     const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
+    this.#page.limitBytes(options.maxResultBytes)
     this.#warnings =
       definition.ann === null
         ? definition.warnings

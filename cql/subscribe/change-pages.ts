@@ -28,6 +28,8 @@ const STATE_MARKER = 0x53
 const STATE_VERSION = 1
 /** Longer keys are hashed, because V8 hashes very long strings by their length alone. */
 const MAX_PLAIN_KEY_BYTES = 1024
+/** Only JSON can reach this, because it repeats the names of the columns in every row. */
+const MAX_PAGE_BYTES = 64 << 20
 const OP = {
   reset: Buffer.from("reset"),
   delete: Buffer.from("delete"),
@@ -59,9 +61,12 @@ export function progressPage(subscription: Subscription): ChangePage {
   return page
 }
 
-/** Returns the page that turns the rows `before` into `after`. If `before` is null, it replaces any copy. */
+/**
+ * Returns the page that turns the rows `before` into `after`. If `before` is null, it replaces any copy. Throws
+ * TooLargeError.
+ */
 export function changePage(subscription: Subscription, before: Buffer | null, after: Buffer): ChangePage {
-  const out = new ByteWriter(256)
+  const out = new ByteWriter(256, MAX_PAGE_BYTES)
   const rows = keyedRows(subscription, after)
   const difference = before === null ? null : rowEdits(keyedRows(subscription, before), rows)
   if (difference === null) writeMarker(subscription, OP.reset, keyNames(subscription), out)
