@@ -101,7 +101,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   if (command.omissions !== undefined) encodeOmissions(command.omissions, out)
 }
 
-function encodeSlices(slices: readonly ClusteringSlice[], out: ByteWriter): void {
+export function encodeSlices(slices: readonly ClusteringSlice[], out: ByteWriter): void {
   out.uint32(slices.length)
   for (const slice of slices) {
     const isLong = slice.start.length > MAX_SHORT || slice.end.length > MAX_SHORT
@@ -215,7 +215,8 @@ function decodeBatch(table: TableSchema, reader: ByteReader): ReadCommand {
   return { ...(lookups[0] as ReadCommand), lookups }
 }
 
-function decodeSlices(reader: ByteReader): ClusteringSlice[] {
+/** The bounds are parts of the reader's buffer, not copies. */
+export function decodeSlices(reader: ByteReader): ClusteringSlice[] {
   const slices: ClusteringSlice[] = []
   for (let left = reader.uint32("slices"); left > 0; left--) {
     const bounds = reader.uint8("bounds")

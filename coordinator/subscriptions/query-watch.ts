@@ -1,19 +1,19 @@
 // Tracks whether the data that a query last read may have changed (watches.ts). One watch serves all runs of the query,
 // one at a time: `begin`, `add` before each read, and `end`.
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { TableSchema } from "../../data/schema.ts"
-import type { Token } from "../../data/topology.ts"
+
+export type WatchedRead = Pick<ReadCommand, "table" | "target" | "slices" | "lookups">
 
 /** What a watch needs from its node. */
 export interface WatchRegistry {
-  /** A run that reads more partitions than this watches the tables of the further ones as a whole. */
-  readonly maxPartitions: number
-  /** Adds the watch to a target that covers the partition, or the table if `token` is null. Returns the target's id. */
-  acquire(watch: QueryWatch, table: TableSchema, token: Token | null): number
+  /** Adds the watch to a target that covers the read, and returns its id. The run has `count` targets so far. */
+  acquire(watch: QueryWatch, read: WatchedRead, count: number): number
   release(watch: QueryWatch, id: number): void
 }
 
 export class QueryWatch {
+  /** True if no earlier run has read anything. */
+  isFirstRun = true
   readonly #registry: WatchRegistry
   readonly #onStale: () => void
   /** The ids of all targets that the watch holds, and of those that the latest run has read. */
@@ -34,17 +34,17 @@ export class QueryWatch {
   begin(): void {
     if (this.#state === "closed") return
     this.#state = "fresh"
+    this.isFirstRun = this.#held.size === 0
     this.#read.clear()
   }
 
   /** Watches what the command reads. REQUIRES: the read has not started yet. */
-  add({ table, target, lookups }: Pick<ReadCommand, "table" | "target" | "lookups">): void {
+  add(read: WatchedRead): void {
     if (this.#state === "closed") return
-    const isNarrow = target.kind === "partition" && this.#read.size < this.#registry.maxPartitions
-    const id = this.#registry.acquire(this, table, isNarrow ? target.token : null)
+    const id = this.#registry.acquire(this, read, this.#read.size)
     this.#held.add(id)
     this.#read.add(id)
-    for (const lookup of lookups ?? []) this.add(lookup)
+    for (const lookup of read.lookups ?? []) this.add(lookup)
   }
 
   /** Stops watching what only earlier runs have read. */

@@ -5,14 +5,17 @@
 //   u32  count, and for each added target:
 //        u32 id, u32 table, u8 1 if an i64 token follows or 0 for the whole table
 //   u32  count, and the u32 id of each removed target
+//   u32  count, and for each added target that is only part of its partition:
+//        u32 id, u32 size, and its slices as in a read command (reads/read-command-codec.ts)
 //
 // VERB.watchNotice, from a replica. With SESSION_ENDED it has no payload: the replica does not have the session.
 //   u32  number       starts at random; each further notice adds 1
 //   u32  sequence     of the last request that the replica has applied
 //   u32  count, and the u32 id of each target that changed since the previous notice
 //
-// Versions: sent only when every member has FEATURE_LEVEL.sqlViews.
-import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
+// Versions: sent only when every member has FEATURE_LEVEL.sqlViews. Releases of that level neither send nor read the
+// slices, which is safe because they then report every write to the partition.
+import { type ByteReader, type ByteWriter, unpooledCopy } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 
@@ -23,6 +26,8 @@ export interface WatchTarget {
   readonly id: number
   readonly table: TableId
   readonly token: Token | null
+  /** The encoded slices to which a partition is narrowed, if any. */
+  readonly slices?: Uint8Array | undefined
 }
 
 export interface WatchRequest {
@@ -49,6 +54,13 @@ export function writeWatchRequest(out: ByteWriter, { sequence, added, removed }:
     out.uint32(token.low)
   }
   writeIds(out, removed)
+  out.uint32(added.filter(({ slices }) => slices !== undefined).length)
+  for (const { id, slices } of added) {
+    if (slices === undefined) continue
+    out.uint32(id)
+    out.uint32(slices.length)
+    out.bytes(slices)
+  }
 }
 
 export function readWatchRequest(reader: ByteReader): WatchRequest {
@@ -60,7 +72,11 @@ export function readWatchRequest(reader: ByteReader): WatchRequest {
     const token = reader.uint8("has token") === 0 ? null : { high: reader.int32("high"), low: reader.uint32("low") }
     added.push({ id, table, token })
   }
-  return { sequence, added, removed: readIds(reader, "removed") }
+  const removed = readIds(reader, "removed")
+  const slices = new Map<number, Uint8Array>()
+  for (let left = reader.remaining === 0 ? 0 : reader.uint32("narrowed"); left > 0; left--)
+    slices.set(reader.uint32("id"), unpooledCopy(reader.bytes(reader.uint32("size"), "slices")))
+  return { sequence, added: added.map((target) => ({ ...target, slices: slices.get(target.id) })), removed }
 }
 
 export function writeWatchNotice(out: ByteWriter, { number, sequence, changed }: WatchNotice): void {

@@ -1,20 +1,30 @@
-// The partitions and tables that one coordinator watches in this node's store. The first change is reported at the end
-// of its turn of the event loop, and further ones together after a pause.
-import type { TableId } from "../../data/schema.ts"
+// The targets that one coordinator watches in this node's store. The first change is reported at the end of its turn of
+// the event loop, and further ones together after a pause.
+import { partitionPoint } from "../../data/arrays.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import { compareToBound, sliceStart } from "../../data/range-tombstones.ts"
+import { type ClusteringSlice, isInSlice } from "../../data/read-command.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import type { PartitionWrite } from "../../data/table-changes.ts"
 import type { Timer } from "../../runtime/clock.ts"
+import { decodeSlices } from "../reads/read-command-codec.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { WatchTarget } from "./watch-messages.ts"
 
 const PAUSE_MS = 10
 
+type Deps = Pick<CoordinatorDeps, "store" | "clock" | "metadata">
+/** The slices of targets by their ids. Null stands for all rows. */
+type Targets = Map<number, readonly ClusteringSlice[] | null>
+
 interface WatchedTable {
-  /** Target ids by the high half of their token, or under null for the whole table. A collision costs only a read. */
-  readonly ids: Map<number | null, Set<number>>
+  /** Targets by the high half of their token, or under null for the whole table. A collision costs only a read. */
+  readonly ids: Map<number | null, Targets>
   readonly stopListening: (() => void) | undefined
 }
 
 export class WatchedData {
-  readonly #deps: Pick<CoordinatorDeps, "store" | "clock">
+  readonly #deps: Deps
   readonly #report: (changed: readonly number[]) => void
   readonly #targets = new Map<number, WatchTarget>()
   readonly #tables = new Map<TableId, WatchedTable>()
@@ -22,7 +32,7 @@ export class WatchedData {
   #isFlushScheduled = false
   #pause: Timer | null = null
 
-  constructor(deps: Pick<CoordinatorDeps, "store" | "clock">, report: (changed: readonly number[]) => void) {
+  constructor(deps: Deps, report: (changed: readonly number[]) => void) {
     this.#deps = deps
     this.#report = report
   }
@@ -31,7 +41,8 @@ export class WatchedData {
     this.#targets.set(target.id, target)
     const { ids } = this.#tables.get(target.table) ?? this.#listen(target.table)
     const key = target.token?.high ?? null
-    ids.set(key, (ids.get(key) ?? new Set<number>()).add(target.id))
+    const slices = target.slices === undefined ? null : decodeSlices(new ByteReader(target.slices))
+    ids.set(key, (ids.get(key) ?? new Map()).set(target.id, slices))
   }
 
   remove(id: number): void {
@@ -57,7 +68,9 @@ export class WatchedData {
     const ids: WatchedTable["ids"] = new Map()
     const stopListening = this.#deps.store.listen?.(id, {
       written: (write) => {
-        this.#mark(ids.get(write.tokenHigh))
+        const ofPartition = ids.get(write.tokenHigh)
+        if (ofPartition !== undefined)
+          this.#mark(ofPartition, overlapTest(this.#deps.metadata.current().schema.tableById(id), write))
         this.#mark(ids.get(null))
       },
       anythingChanged: () => ids.forEach((each) => this.#mark(each)),
@@ -67,10 +80,11 @@ export class WatchedData {
     return table
   }
 
-  #mark(ids: ReadonlySet<number> | undefined): void {
-    if (ids === undefined) return
-    for (const id of ids) this.#changed.add(id)
-    if (this.#isFlushScheduled) return
+  #mark(targets: Targets | undefined, overlaps: (slice: ClusteringSlice) => boolean = () => true): void {
+    targets?.forEach((slices, id) => {
+      if (!this.#changed.has(id) && (slices === null || slices.some(overlaps))) this.#changed.add(id)
+    })
+    if (this.#isFlushScheduled || this.#changed.size === 0) return
     this.#isFlushScheduled = true
     this.#deps.clock.atTurnEnd(this.#flush)
   }
@@ -83,5 +97,19 @@ export class WatchedData {
     const changed = [...this.#changed]
     this.#changed.clear()
     this.#report(changed)
+  }
+}
+
+/** Returns a function that tells whether the write can affect a slice. It decodes the rows when it first needs them. */
+function overlapTest(table: TableSchema | null, write: PartitionWrite): (slice: ClusteringSlice) => boolean {
+  if (table === null) return () => true
+  const compare = table.compareClustering
+  let rows: Uint8Array[] | null | undefined
+  return (slice) => {
+    if (rows === undefined) rows = write.clusterings()?.sort((a, b) => compare(a, 0, a.length, b, 0, b.length)) ?? null
+    if (rows === null) return true
+    const { prefix, side } = sliceStart(slice)
+    const first = rows[partitionPoint(rows, (row) => compareToBound(row, 0, row.length, prefix, side, compare) < 0)]
+    return first !== undefined && isInSlice(table, first, slice)
   }
 }

@@ -1,21 +1,24 @@
-// Change notifications for live queries. A coordinator registers the partitions and tables that its queries have read,
-// called targets, with all of their replicas. A replica reports only which targets have changed, and the coordinator
-// runs the queries again, so a needless notice costs a read but cannot cause a wrong result.
+// Change notifications for live queries. A coordinator registers the slices, partitions and tables that its queries have
+// read, called targets, with all of their replicas. A replica reports only which targets have changed, and the
+// coordinator runs the queries again, so a needless notice costs a read but cannot cause a wrong result.
 //
 // INVARIANT: if a target changes on a reachable replica after a run began to read it, the run's watch becomes stale.
 // Reads do not wait for the registration. Instead, its confirmation counts as a change, as does every possible loss of
 // a notice (watch-session.ts) and every metadata change. Expiry changes nothing stored, and is left to the caller.
 //
 // Without targets, there are no timers, messages or storage listeners.
+import { ByteWriter, unpooledCopy } from "../../data/bytes.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Snapshot, Unsubscribe } from "../cluster/cluster-metadata.ts"
+import { encodeSlices } from "../reads/read-command-codec.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { VERB } from "../requests/messages.ts"
-import { QueryWatch, type WatchRegistry } from "./query-watch.ts"
+import { QueryWatch, type WatchRegistry, type WatchedRead } from "./query-watch.ts"
 import { type WatchTarget, successor } from "./watch-messages.ts"
 import { WatchReplica } from "./watch-replica.ts"
 import { WATCH_TICK_MS, WatchSession } from "./watch-session.ts"
@@ -23,6 +26,8 @@ import { WatchedData } from "./watched-data.ts"
 
 /** Each announcement may start a query, so a change that affects thousands of watches is spread over several turns. */
 const ANNOUNCEMENTS_PER_TURN = 64
+/** Bounds the memory of a target, and the time that it adds to a write. */
+const MAX_SLICES_BYTES = 1024
 
 interface Target extends WatchTarget {
   readonly name: string
@@ -52,8 +57,7 @@ export class Watches {
     this.#deps = deps
     this.#random = deps.random.child("watches")
     this.#registry = {
-      maxPartitions: deps.sizes.watchedPartitionsPerQuery,
-      acquire: (watch, table, token) => this.#acquire(watch, table, token),
+      acquire: (watch, read, count) => this.#acquire(watch, read, count),
       release: (watch, id) => this.#release(watch, id),
     }
     this.#replica = new WatchReplica(deps, this.#random)
@@ -76,18 +80,38 @@ export class Watches {
     this.#replica.stop()
   }
 
-  #acquire(watch: QueryWatch, table: TableSchema, token: Token | null): number {
-    const name = token === null ? `${table.id}` : `${table.id} ${token.high} ${token.low}`
-    const known = this.#targetsByName.get(name)
-    if (known === undefined && token !== null && this.#targets.size >= this.#deps.sizes.watchedPartitionsPerNode)
-      return this.#acquire(watch, table, null)
-    const target = known ?? this.#create(name, table, token)
+  #acquire(watch: QueryWatch, read: WatchedRead, count: number): number {
+    const target = this.#targetFor(watch, read, count)
     target.watches.add(watch)
     for (const node of target.replicas) this.#sessions.get(node)?.noteLiveness()
     return target.id
   }
 
-  #create(name: string, table: TableSchema, token: Token | null): Target {
+  /**
+   * Returns the narrowest target that the limits allow. Slices get half of each, to leave room for partitions. Only a
+   * first run adds slices: if they move, as with now(), each registration would cause a run that needs another.
+   */
+  #targetFor(watch: QueryWatch, { table, target, slices }: WatchedRead, count: number): Target {
+    const { watchedPartitionsPerQuery, watchedPartitionsPerNode } = this.#deps.sizes
+    const within = (fraction: number, name: string, token: Token | null, encoded?: Uint8Array): Target | null => {
+      if (count >= fraction * watchedPartitionsPerQuery) return null
+      const hasRoom = this.#targets.size < fraction * watchedPartitionsPerNode
+      return this.#targetsByName.get(name) ?? (hasRoom ? this.#create(name, table, token, encoded) : null)
+    }
+    let found: Target | null = null
+    if (target.kind === "partition") {
+      const { token } = target
+      const name = `${table.id} ${token.high} ${token.low}`
+      const encoded = encodedSlices(slices)
+      const sliced = `${name} ${encoded?.toString("latin1")}`
+      if (encoded !== null && (watch.isFirstRun || this.#targetsByName.get(sliced)?.watches.has(watch) === true))
+        found = within(0.5, sliced, token, encoded)
+      found ??= within(1, name, token)
+    }
+    return found ?? (within(Infinity, `${table.id}`, null) as Target)
+  }
+
+  #create(name: string, table: TableSchema, token: Token | null, slices: Uint8Array | undefined): Target {
     const { clock, metadata, store } = this.#deps
     do this.#lastId = successor(this.#lastId)
     while (this.#targets.has(this.#lastId))
@@ -97,6 +121,7 @@ export class Watches {
       keyspace: table.keyspace,
       table: table.id,
       token: token === null ? null : { high: token.high, low: token.low },
+      slices: slices && unpooledCopy(slices),
       watches: new Set(),
       replicas: [],
     }
@@ -179,4 +204,12 @@ export class Watches {
       watch.announce()
     }
   }
+}
+
+/** Returns null if the whole partition should be watched. */
+function encodedSlices(slices: WatchedRead["slices"]): Buffer | null {
+  if (slices === null || slices.length === 0) return null
+  const out = new ByteWriter(64)
+  encodeSlices(slices, out)
+  return out.length > MAX_SLICES_BYTES ? null : out.view()
 }
