@@ -54,7 +54,10 @@ export const DEFAULT_SIZES = {
   readRepairBatch: 1024,
   readRepairBatchBytes: 1 << 20,
 
-  /** The partitions that one live query, and all those of a coordinator, watch. Beyond that, they watch whole tables. */
+  /**
+   * The partitions, or slices of them, that one live query and all those of a coordinator watch. Beyond that, they
+   * watch whole tables.
+   */
   watchedPartitionsPerQuery: 1000,
   watchedPartitionsPerNode: 20_000,
 
@@ -114,6 +117,8 @@ export const DEFAULT_SIZES = {
   stagePageRows: 1000,
   stagePageBytes: 256 << 10,
   stageBatchGroups: 1000,
+  /** An update of at least this many rows waits for another that has claimed them, instead of repeating it. */
+  stageYieldRows: 100,
   /** The memory for a stage's marks. Its expiry timers and its back-offs may each take as much again. */
   stageMarkBytes: 8 << 20,
   scrubPageRows: 100,

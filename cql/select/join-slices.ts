@@ -1,5 +1,6 @@
 // Translates clustering slices of a join into slices of its sides, which are stored separately. The view's clustering is
 // the left row's clustering followed by the right row's. With more tables, "right" stands for all later sides.
+import { partitionPoint } from "../../data/arrays.ts"
 import { componentEnd } from "../../data/comparator.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -53,9 +54,12 @@ export function rightSlices(left: TableSchema, slices: Slices, clustering: Uint8
     return inside === 0 && (isInclusive || rest.length > 0) ? rest : null
   }
   const found: ClusteringSlice[] = []
-  for (const slice of slices) {
+  // This runs for every left row, and a stage or an IN list may have a slice for each.
+  const first = partitionPoint(slices, ({ end, endInclusive }) => restOf(end, endInclusive, -1) === null)
+  for (let at = first; at < slices.length; at++) {
+    const slice = slices[at] as ClusteringSlice
     const [start, end] = [restOf(slice.start, slice.startInclusive, 1), restOf(slice.end, slice.endInclusive, -1)]
-    if (start === null || end === null) continue
+    if (start === null || end === null) break
     if (start.length + end.length === 0) return null
     found.push({
       start,

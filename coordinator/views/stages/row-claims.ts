@@ -66,6 +66,11 @@ export class RowClaims {
     return [...this.#open.values()]
   }
 
+  /** Whether an open claim below the timestamp has one of the rows. */
+  hasOpen(rows: ReadonlySet<GroupId>, below: number): boolean {
+    return this.allOpen.some((claim) => claim.timestamp < below && claim.rows.some((id) => rows.has(id)))
+  }
+
   open(claim: RowClaim): void {
     this.highest = Math.max(this.highest, claim.timestamp)
     this.#open.set(claim.timestamp, claim)

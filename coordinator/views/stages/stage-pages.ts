@@ -26,6 +26,9 @@ import type { StageReplicas } from "./stage-replicas.ts"
 import { type PageEnd, StageRows } from "./stage-rows.ts"
 
 const MUTATION_BYTES = 64 << 10
+/** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
+const MAX_YIELD_MS = 2000
+const YIELD_POLL_MS = 10
 
 export class StagePages {
   readonly result: TableSchema
@@ -84,8 +87,48 @@ export class StagePages {
     return { ...comparePages(this.result, stored, computed, abandoned), inputRows: computed.inputRows }
   }
 
-  /** Updates the rows in which `compare` found differences. Resolves with the end of the part that both covered. */
-  async update(whole: Extent, local: Comparison, replicas: StageReplicas): Promise<PageEnd | null> {
+  /**
+   * Updates the rows in which `compare` found differences. Resolves with the end of the part that both covered.
+   *
+   * All replicas find the same differences. Instead of repeating a large update that has claimed them first, this one
+   * waits for it and compares again, for as long as that leaves fewer rows.
+   */
+  async update(whole: Extent, first: Comparison, replicas: StageReplicas): Promise<PageEnd | null> {
+    const { result } = this
+    const { clock, sizes } = this.#deps
+    let local = first
+    for (let before = Infinity; local.differences.length > 0;) {
+      const rows = new Set(local.differences.map(({ position }) => rowId(position)))
+      const mayYield = rows.size >= sizes.stageYieldRows && rows.size < before
+      const yields = (timestamp = Infinity): boolean => mayYield && this.#claims.of(result.id).hasOpen(rows, timestamp)
+      const end = yields() ? "yielded" : await this.#tryUpdate(whole, local, replicas, yields)
+      if (end !== "yielded") return end
+      for (const untilMs = clock.monotonicMs() + MAX_YIELD_MS; yields() && clock.monotonicMs() < untilMs;)
+        await clock.sleep(YIELD_POLL_MS)
+      const again = await this.compare(this.#upTo(whole, local.end))
+      const differences = differencesAt(result, again.differences, local.differences)
+      local = { ...local, differences, end: earlierEnd(result, local.end, again.end) }
+      before = rows.size
+    }
+    return local.end
+  }
+
+  /** Returns what remains of the extent after a page, last part first. */
+  rest(extent: Extent, end: PageEnd | null): Extent[] {
+    if (end === null) return []
+    const command = this.rows.commandFor(extent, 0)
+    return [laterPartitions(command, positionOf(end)), restOfPartition(command, positionOf(end))].filter(
+      (each) => each !== null,
+    )
+  }
+
+  /** `yields` tells whether to give way to an update with a lower timestamp. */
+  async #tryUpdate(
+    whole: Extent,
+    local: Comparison,
+    replicas: StageReplicas,
+    yields: (timestamp: number) => boolean,
+  ): Promise<PageEnd | null | "yielded"> {
     const { result } = this
     const { self, metadata } = this.#deps
     const { epoch } = metadata.current()
@@ -96,12 +139,15 @@ export class StagePages {
     const stored = await this.rows.stored({ extent, nodes, nowSeconds: secondsOf(nowMicros()) })
     // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
     const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, usedUpTo, quorum.isLocal ? 0 : nowMicros()))
+    if (yields(timestamp)) return "yielded"
     const claim = { node: self, timestamp, rows: local.differences.map(({ position }) => rowId(position)) }
     const claims = this.#claims.of(result.id)
     let isOutcomeKnown = true
     try {
       // The claim comes before the inputs are read, so that a slow update loses to one that began later.
       quorum.require(await this.#claims.open(result.id, claim, nodes))
+      // Of two claims that crossed, the later one has seen the other by now.
+      if (yields(timestamp)) return "yielded"
       const nowSeconds = secondsOf(nowMicros())
       const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowSeconds }, {})
       const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
@@ -119,15 +165,6 @@ export class StagePages {
       if (isOutcomeKnown) this.#claims.release(result.id, claim, nodes)
       else claims.abandon(timestamp)
     }
-  }
-
-  /** Returns what remains of the extent after a page, last part first. */
-  rest(extent: Extent, end: PageEnd | null): Extent[] {
-    if (end === null) return []
-    const command = this.rows.commandFor(extent, 0)
-    return [laterPartitions(command, positionOf(end)), restOfPartition(command, positionOf(end))].filter(
-      (each) => each !== null,
-    )
   }
 
   /** Encodes the rows, and returns a function that writes them. */
