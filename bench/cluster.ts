@@ -11,6 +11,7 @@
 // Views are updated asynchronously, so the benchmark waits for pending view updates after the load ends and includes
 // their CPU time in "settled us". Otherwise deferring work would look like saving it.
 import { parseArgs } from "node:util"
+import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
 import { CqlConnection } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { type Workload, choose } from "./node-workloads.ts"
@@ -178,6 +179,18 @@ export async function untilViewUpdatesDelivered(nodes: readonly ServerProcess[])
     if (pending.every((count) => count === 0)) return
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
+}
+
+/** Pauses the background scrubs of the existing views, which would otherwise check new rows during a measurement. */
+export async function pauseScrubs(address: string): Promise<void> {
+  const operate = async (path: string): Promise<unknown> => {
+    const response = await fetch(`http://${address}:${ADMIN_PORT}/operations/${path}`, { method: "POST" })
+    if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
+    return response.json()
+  }
+  const { rows } = (await operate("viewjobs")) as { rows: JobStatus[] }
+  for (const job of rows)
+    if (job.kind === "scrub" && job.state !== "paused") await operate(`viewpause?job=${job.job_id}`)
 }
 
 export function allCpuUs(nodes: readonly ServerProcess[]): number {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { Cassandra } from "../cluster-tests/oracle/cassandra.ts"
-import { addressAfter, allCpuUs, target, untilViewUpdatesDelivered } from "./cluster.ts"
+import { addressAfter, allCpuUs, pauseScrubs, target, untilViewUpdatesDelivered } from "./cluster.ts"
 import { type Load, type Statement, runLoad } from "./load.ts"
 import { type ServerProcess, nodetool, runningServer, startNode } from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
@@ -112,6 +112,10 @@ export class ReadsBench {
     await Promise.all(this.nodes.map(({ pid }) => untilIdle(pid, MAX_SETTLING_MS)))
   }
 
+  pauseScrubs(): Promise<void> {
+    return pauseScrubs(this.#options.address)
+  }
+
   /** Measures one call. CPU time has a resolution of 10 ms per node. */
   async once<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
     let result: Result | undefined
@@ -120,6 +124,14 @@ export class ReadsBench {
       return 1
     })
     return result as Result
+  }
+
+  /** Measures the mean of `count` sequential calls. */
+  async times(what: string, count: number, work: () => Promise<unknown>): Promise<void> {
+    await this.#measure(what, async () => {
+      for (let left = count; left > 0; left--) await work()
+      return count
+    })
   }
 
   /** Measures the mean of sequential calls, after a warm-up. */

@@ -1,19 +1,19 @@
 // Measures live queries on three nodes at replication factor 3 and QUORUM: the combined CPU time of the nodes while
-// subscriptions to different partitions are idle, and the time from sending a write until a subscriber has it.
+// the subscriptions are idle and during a steady stream of writes, the same writes without subscriptions, and the time
+// from sending a write until a subscriber has it. Each write concerns one subscription. The query `row` reads different
+// rows of one partition, and the others read different partitions.
 //
 //   npm run bench -- subscriptions [--subscriptions 1000] [--seconds 60] [--changes 200] [--heartbeat 5s]
-//     [--only table,view,aggregate] [--address A] [--profile DIRECTORY]
+//     [--writes-per-second 20] [--only table,row,view,aggregate] [--address A] [--profile DIRECTORY]
 //
 // Like a driver, each subscriber fetches every page from the next node. The background view scrub is paused, because
 // it would check the new rows during the measurement, with or without subscribers.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Connection } from "../cli/client/connection.ts"
-import type { Prepared, Result } from "../cli/client/response.ts"
-import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
+import type { Prepared } from "../cli/client/response.ts"
 import { CONSISTENCY } from "../cql/errors.ts"
-import { DEFAULTS } from "../node/settings/config.ts"
-import { addressAfter, allCpuUs } from "./cluster.ts"
+import { addressAfter, allCpuUs, pauseScrubs } from "./cluster.ts"
 import { int32 } from "./cql-connection.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
@@ -22,6 +22,7 @@ const OPTIONS = {
   subscriptions: { type: "string", default: "1000" },
   seconds: { type: "string", default: "60" },
   changes: { type: "string", default: "200" },
+  "writes-per-second": { type: "string", default: "20" },
   only: { type: "string" },
   heartbeat: { type: "string" },
   address: { type: "string", default: "127.0.84.1" },
@@ -30,19 +31,25 @@ const OPTIONS = {
 const SCHEMA = [
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   "CREATE TABLE bench.scores (player int PRIMARY KEY, game int, points int)",
+  "CREATE TABLE bench.board (game int, player int, points int, PRIMARY KEY (game, player))",
   "CREATE MATERIALIZED VIEW bench.by_game AS SELECT * FROM bench.scores PRIMARY KEY (game, player)",
   "CREATE MATERIALIZED VIEW bench.totals AS SELECT game, sum(points) AS points FROM bench.scores GROUP BY game",
   "WAIT FOR VIEW bench.by_game",
   "WAIT FOR VIEW bench.totals",
 ]
+const SET_SCORE = "INSERT INTO bench.scores (player, game, points) VALUES (:key, :key, :points)"
 const QUERIES = {
-  table: "SELECT points FROM bench.scores WHERE player = ?",
-  view: "SELECT points, player FROM bench.by_game WHERE game = ?",
-  aggregate: "SELECT points FROM bench.totals WHERE game = ?",
-}
+  table: ["SELECT points FROM bench.scores WHERE player = ?", SET_SCORE],
+  row: [
+    "SELECT points FROM bench.board WHERE game = 0 AND player = ?",
+    "INSERT INTO bench.board (game, player, points) VALUES (0, :key, :points)",
+  ],
+  view: ["SELECT points, player FROM bench.by_game WHERE game = ?", SET_SCORE],
+  aggregate: ["SELECT points FROM bench.totals WHERE game = ?", SET_SCORE],
+} as const
 const AT_QUORUM = { consistency: CONSISTENCY.quorum, pageSize: 5000 }
 const TIMEOUTS = { connectTimeoutMs: 5000, requestTimeoutMs: 70_000 }
-/** Long enough for the nodes to forget the previous query's subscriptions. */
+/** Long enough for the nodes to forget the previous query's subscriptions, and to know all of this one's. */
 const WARM_UP_MS = 30_000
 const MAX_LATENCY_MS = 10_000
 
@@ -60,10 +67,25 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
     }
     await createBenchKeyspace(nodes[0]!, SCHEMA)
     await pauseScrubs(values.address)
-    for (let key = 0; key < count; key++) await write(connections[0]!, key, 0)
+    const percentOfCore = async (work: () => Promise<unknown>): Promise<number> => {
+      const [beforeUs, startMs] = [allCpuUs(nodes), performance.now()]
+      await work()
+      return (100 * (allCpuUs(nodes) - beforeUs)) / ((performance.now() - startMs) * 1000)
+    }
     const rows = []
-    for (const [name, query] of Object.entries(QUERIES)) {
+    for (const [name, [query, insert]] of Object.entries(QUERIES)) {
       if (values.only?.split(",").includes(name) === false) continue
+      const write = await writerOf(connections[0]!, insert)
+      const writeSteadily = async (): Promise<void> => {
+        const intervalMs = 1000 / Number(values["writes-per-second"])
+        for (let index = 0, startMs = performance.now(); index * intervalMs < periodMs; index++) {
+          await write(index % count)
+          await sleep(Math.max(0, startMs + (index + 1) * intervalMs - performance.now()))
+        }
+      }
+      for (let key = 0; key < count; key++) await write(key)
+      await sleep(WARM_UP_MS)
+      const alone = await percentOfCore(writeSteadily)
       const options = values.heartbeat === undefined ? "" : ` WITH heartbeat = ${values.heartbeat}`
       const [prepared] = await Promise.all(connections.map((each) => each.prepare(`SUBSCRIBE TO (${query})${options}`)))
       const subscribers: Subscriber[] = []
@@ -73,15 +95,21 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
         await sleep(1)
       }
       await sleep(WARM_UP_MS)
-      const beforeUs = allCpuUs(nodes)
-      await sleep(periodMs)
-      const idle = (100 * (allCpuUs(nodes) - beforeUs)) / (periodMs * 1000)
+      const idle = await percentOfCore(() => sleep(periodMs))
+      const written = await percentOfCore(writeSteadily)
       const latencies: number[] = []
       for (let change = 0; change < Number(values.changes); change++)
-        latencies.push(await subscribers[change % count]!.timeChange())
+        latencies.push(await subscribers[change % count]!.timeChange(write))
       await Promise.all(subscribers.map((subscriber) => subscriber.stop()))
       const p99 = latencies.toSorted((a, b) => a - b)[Math.floor(latencies.length * 0.99)] ?? null
-      const row = { query: name, "idle % of a core": idle, "p50 ms": median(latencies), "p99 ms": p99 }
+      const row = {
+        query: name,
+        "idle % of a core": idle,
+        "with writes": written,
+        "writes alone": alone,
+        "p50 ms": median(latencies),
+        "p99 ms": p99,
+      }
       console.log(JSON.stringify(row))
       rows.push(row)
     }
@@ -92,19 +120,16 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
   }
 }
 
-async function pauseScrubs(address: string): Promise<void> {
-  const operate = async (path: string): Promise<unknown> => {
-    const response = await fetch(`http://${address}:${DEFAULTS.adminPort}/operations/${path}`, { method: "POST" })
-    if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
-    return response.json()
+/** Returns a function that gives a player new points, and resolves with them. */
+async function writerOf(connection: Connection, insert: string): Promise<(key: number) => Promise<number>> {
+  const prepared = await connection.prepare(insert)
+  const keyMarkers = insert.split(":key").length - 1
+  let lastPoints = 0
+  return async (key) => {
+    const points = ++lastPoints
+    await connection.execute(prepared, { ...AT_QUORUM, values: [...Array(keyMarkers).fill(key), points].map(int32) })
+    return points
   }
-  const { rows } = (await operate("viewjobs")) as { rows: JobStatus[] }
-  for (const job of rows) if (job.kind === "scrub") await operate(`viewpause?job=${job.job_id}`)
-}
-
-function write(connection: Connection, key: number, points: number): Promise<Result> {
-  const values = [key, key, points].map((value) => int32(value))
-  return connection.query("INSERT INTO bench.scores (player, game, points) VALUES (?, ?, ?)", { ...AT_QUORUM, values })
 }
 
 /** Follows the points of one player. */
@@ -124,17 +149,14 @@ class Subscriber {
     this.#ended.catch(() => undefined)
   }
 
-  /** Adds a point, and resolves with the milliseconds until a page has it. */
-  async timeChange(): Promise<number> {
-    const points = this.#points + 1
+  /** Changes the points, and resolves with the milliseconds until a page has them. */
+  async timeChange(write: (key: number) => Promise<number>): Promise<number> {
     const begunMs = performance.now()
-    const arrived = new Promise<void>((resolve, reject) => {
-      this.#onPage = () => {
-        if (this.#points === points) resolve()
-        else if (performance.now() - begunMs > MAX_LATENCY_MS) reject(new Error("a change did not arrive"))
-      }
-    })
-    await Promise.all([write(this.#connections[0]!, this.#key, points), Promise.race([arrived, this.#ended])])
+    const points = await write(this.#key)
+    while (this.#points !== points) {
+      if (performance.now() - begunMs > MAX_LATENCY_MS) throw new Error("a change did not arrive")
+      await Promise.race([new Promise<void>((resolve) => (this.#onPage = resolve)), this.#ended])
+    }
     return performance.now() - begunMs
   }
 
