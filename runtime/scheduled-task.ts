@@ -1,6 +1,7 @@
 // Runs background work at the earliest time that was requested, and never concurrently with itself.
 import { type ReportBug, reportIfBug } from "./bugs.ts"
 import type { Clock, Timer } from "./clock.ts"
+import { assert } from "./pure.ts"
 
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 4000
@@ -40,6 +41,7 @@ export class ScheduledTask {
 
   /** Begins the first run at once. REQUIRES: no run has been requested. */
   start(): void {
+    assert(this.#timer === null && !this.#isRunning, "a task is started before any other run")
     void this.#fire()
   }
 

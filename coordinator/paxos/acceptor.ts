@@ -9,6 +9,7 @@
 //    it here, because a commit is a mutation that updates the state's row directly (paxos-table.ts).
 // 4. Fast path: prepare and propose in one step (fast-path-round.ts). Only the step that promises the ballot may accept
 //    the proposal, so a fast-path request that was declined once is declined permanently.
+import { assert } from "../../runtime/pure.ts"
 import { type Ballot, equalBallots, isAfter } from "./ballot.ts"
 import { type Lineage, lineageAfter } from "./lineage.ts"
 
@@ -102,6 +103,7 @@ export function propose(
 ): { readonly state: AcceptorState; readonly answer: ProposeResponse } {
   const { promised, settled } = state
   const { ballot } = proposal
+  assert(settled === null || !isAfter(settled, promised), "whatever was accepted or committed counts as promised")
   // This is a retransmission whose first response was lost or is late.
   if (settled !== null && equalBallots(settled, ballot))
     return { state, answer: { accepted: true, superseded: false, ballot } }

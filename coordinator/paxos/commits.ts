@@ -1,6 +1,6 @@
 // The Paxos commit phase: writes a decided proposal to all replicas, or to those that missed the last commit.
 import { CONSISTENCY, type Consistency, RequestError, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
-import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, assert } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -110,6 +110,7 @@ export class Commits {
   }
 
   #write({ table, key }: Attempt, proposal: Proposal, consistency: Consistency, completion: Completion): void {
+    assert(proposal.update.length > 0, "an empty proposal is not committed")
     const mutation = commitMutation(this.#view.snapshot().schema, table, key, proposal, this.#nowSeconds())
     this.#writes.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch)
   }

@@ -15,6 +15,7 @@
 // 2. The ballot is used for nothing else. If the request is declined, a full round follows with a later ballot.
 //
 // docs/decisions/0068-paxos-fast-path.md has the safety argument.
+import { assert } from "../../runtime/pure.ts"
 import type { Proposal, ProposeResponse } from "./acceptor.ts"
 import { type Ballot, laterBallot } from "./ballot.ts"
 import type { Effect } from "./proposer-round.ts"
@@ -35,6 +36,10 @@ export class FastPathRound {
   #newest: Ballot | null = null
 
   constructor(proposal: Proposal, self: number, participants: readonly number[]) {
+    assert(
+      participants.includes(self) && participants.length >= FAST_PATH_MAJORITY,
+      "the proposer and one other replica take part",
+    )
     this.#proposal = proposal
     this.#self = self
     this.waiting = participants.filter((node) => node !== self)
@@ -46,6 +51,7 @@ export class FastPathRound {
    */
   onResponse(from: number, answer: ProposeResponse): FastPathEffect | "confirmed" | null {
     if (!this.waiting.includes(from)) return null
+    assert(from !== this.#self || this.#accepted > 0, "the proposer accepts only after another replica has")
     this.waiting = this.waiting.filter((node) => node !== from)
     this.#newest = laterBallot(this.#newest, answer.ballot)
     if (!answer.accepted) {

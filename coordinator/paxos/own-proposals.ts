@@ -13,6 +13,7 @@
 // Update ids are unique only among ballots that a quorum has promised. A fast-path proposal (fast-path-round.ts) with
 // no known acceptance may have the same id as another node's update. If that id appears but the proposal's full ballot
 // does not, the outcome is unknown too.
+import { assert } from "../../runtime/pure.ts"
 import type { Proposal } from "./acceptor.ts"
 import { equalBallots, isAfter } from "./ballot.ts"
 
@@ -35,12 +36,18 @@ export class OwnProposals {
   }
 
   add(proposal: Proposal, accepted: number): void {
+    assert(proposal.update.length > 0, "the outcome of an empty proposal does not matter")
+    assert(
+      proposal.ballot.micros >= (this.#open.at(-1)?.ballot.micros ?? -Infinity),
+      "open proposals are in the order of their ballots",
+    )
     this.#open.push(proposal)
     this.accepted = accepted
   }
 
-  /** Adds a fast-path proposal. REQUIRES: it is the attempt's first proposal. */
+  /** Adds a fast-path proposal. */
   addFastPath(proposal: Proposal, accepted: number): void {
+    assert(!this.areOpen, "only the first round uses the fast path")
     this.add(proposal, accepted)
     if (accepted === 0) this.#unconfirmed = proposal
   }

@@ -4,6 +4,7 @@
 // The request is periodically resent to the participants that have not responded, which is safe because acceptors are
 // idempotent. All transmissions share one request id, so a response to the first still counts on a link that is slower
 // than the resend interval.
+import { assert } from "../../runtime/pure.ts"
 import type { Message } from "../requests/messages.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
@@ -77,6 +78,7 @@ export class PaxosExchange<Effect> implements InFlight {
   }
 
   #resend(): void {
+    assert(this.requestId !== 0, "a phase that has ended is not resent")
     if (this.round.isDeclined === true) {
       this.finish(this.round.expire())
       return

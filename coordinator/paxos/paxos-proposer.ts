@@ -56,7 +56,7 @@ import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
 import type { Attempt, SerialOperation } from "./attempt.ts"
-import { type Ballot, ballotText, equalBallots, laterBallot } from "./ballot.ts"
+import { type Ballot, ballotText, equalBallots, laterBallot, isAfter } from "./ballot.ts"
 import { AttemptQueue } from "./attempt-queue.ts"
 import { MAX_ATTEMPT_MS } from "./lifetimes.ts"
 import { Ballots } from "./ballots.ts"
@@ -292,6 +292,7 @@ export class PaxosProposer {
       const { epoch } = this.#view.snapshot()
       // From here on, plain writes through this node get later timestamps than the ballot, as after a promise.
       const ballot = this.#ballots.next(state.promised)
+      assert(isAfter(ballot, state.promised), "the only replica's commit overrides every promise")
       return andThen(this.#read(attempt), () => {
         const update = attempt.operation.decide(ballot)
         if (this.#hasChanged(attempt, epoch, since) || !isAlone(this.#view, attempt)) return null
@@ -306,6 +307,7 @@ export class PaxosProposer {
         }
         if (update.length === 0) return decided
         // From here on the update may be applied even if a step fails.
+        assert(!attempt.own.areOpen, "the only replica decides before any round has run")
         attempt.required = 1
         attempt.own.add(decided.proposal, 0)
         const committing = this.#commits.commit(attempt, decided.proposal, CONSISTENCY.one)
@@ -387,6 +389,7 @@ export class PaxosProposer {
    * Starts the commit before the partition's next attempt begins, which would otherwise find this proposal unfinished.
    */
   #decided(attempt: Attempt, proposal: Proposal): Decided {
+    assert(proposal.update.length === 0 || attempt.commit !== null, "a serial read proposes no update of its own")
     const level = proposal.update.length === 0 ? null : attempt.commit
     const commit = level === null ? null : this.#commits.commitOwn(attempt, proposal, level)
     return { proposal, isAlone: false, commit }

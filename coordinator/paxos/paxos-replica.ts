@@ -12,7 +12,7 @@ import type { LogPosition } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
+import { type MaybePromise, isPromise, assert } from "../../runtime/pure.ts"
 import { decodeReadCommand, decodeReadHead } from "../reads/read-command-codec.ts"
 import { digestResponse } from "../reads/read-response.ts"
 import { caughtUp } from "../requests/catch-up.ts"
@@ -167,6 +167,7 @@ export class PaxosReplica {
    */
   holdBack(table: TableSchema, key: Buffer): void {
     const name = partitionLockKey(table.id, key)
+    assert(!this.#heldBack.has(name), "nothing is committed in a blocked partition")
     const settled = this.#deps.writesSettled?.()
     if (settled !== undefined)
       this.#heldBack.set(
@@ -239,14 +240,22 @@ export class PaxosReplica {
       const take = (before: AcceptorState, nowSeconds: number): MaybePromise<void> =>
         andThen(step(before), ({ state, answer }) => {
           if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer), "urgent")
+          const { promised } = state
+          const accepted = state.accepted === before.accepted ? null : state.accepted
+          assert(
+            promised !== null && promised.micros >= (before.promised?.micros ?? -Infinity),
+            "a promise never moves back",
+          )
+          assert(accepted === null || accepted.ballot === promised, "only the promised ballot is accepted")
+          assert(state.committed === before.committed, "only a commit changes the last commit")
           const mutation =
-            state.accepted === before.accepted
-              ? promiseMutation(this.#paxos(), table, key, state.promised as Ballot, nowSeconds)
-              : acceptMutation(this.#paxos(), table, key, state.accepted as Proposal, nowSeconds)
+            accepted === null
+              ? promiseMutation(this.#paxos(), table, key, promised, nowSeconds)
+              : acceptMutation(this.#paxos(), table, key, accepted, nowSeconds)
           return andThen(
             tracing.run(trace, () => store.apply(mutation, "replica", null)),
             (position) => {
-              if (state.accepted !== before.accepted) this.unfinished.accepted(table.id, key)
+              if (accepted !== null) this.unfinished.accepted(table.id, key)
               this.#written = store.lastPosition()
               store.onDurable(position, () => resolve(answer), "urgent")
             },

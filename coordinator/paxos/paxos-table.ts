@@ -307,6 +307,7 @@ class PaxosRow {
    * it.
    */
   mutation(key: Buffer, update: Buffer | null = null): Buffer {
+    assert(flat.count > 0 && flat.sources[0] === this.#values.buffer, "only one row is built at a time")
     const writer = new MutationWriter(ROW_BYTES + (update ?? key).length + this.#values.length)
     if (update === null) writer.begin(key, 0, key.length)
     else writer.beginFrom(update)

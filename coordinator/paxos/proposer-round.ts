@@ -12,6 +12,7 @@
 //    a repaired replica must promise again.
 // 3. A proposal of our own that some acceptors may have accepted, but no known quorum, is uncertain: another proposer
 //    may finish it. A proposal that no acceptor accepted can never be decided.
+import { assert } from "../../runtime/pure.ts"
 import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
 import { type PrepareResponse, type Proposal, type ProposeResponse, isUnfinished, proposalAfter } from "./acceptor.ts"
 
@@ -58,6 +59,10 @@ export class ProposerRound {
 
   /** `participants` are the live replicas, and `required` is the number that form a quorum (voters.ts). */
   constructor(ballot: Ballot, participants: readonly number[], required: number) {
+    assert(
+      required <= participants.length && 2 * required > participants.length,
+      "a quorum is a majority of the participants",
+    )
     this.ballot = ballot
     this.#participants = participants
     this.#required = required
@@ -85,6 +90,7 @@ export class ProposerRound {
 
   /** Proposes our own update. REQUIRES: the round has yielded "ready". */
   propose(update: Buffer, epoch: number): Effect {
+    assert(this.#phase === "ready", "an update is proposed only when nothing is unfinished")
     return this.#propose(proposalAfter(this.#committed, this.ballot, epoch, update), "proposing")
   }
 
@@ -151,10 +157,13 @@ export class ProposerRound {
       this.#promises.delete(node)
       this.#answered.delete(node)
     }
+    assert(this.#promises.size > 0, "the replica that reported the last commit has it")
     return { kind: "repair", commit, nodes, holders: [...this.#promises.keys()] }
   }
 
   #propose(proposal: Proposal, phase: "proposing" | "finishing"): Effect {
+    assert(this.#proposal === null, "a ballot carries at most one proposal")
+    assert(this.#promises.size >= this.#required, "a quorum has promised the ballot of a proposal")
     this.#phase = phase
     this.#proposal = proposal
     this.#answered.clear()
@@ -168,8 +177,9 @@ export class ProposerRound {
     return { kind: "contended", newest: this.#newest }
   }
   #uncertain(): Effect {
+    assert(this.#phase === "proposing" && this.#proposal !== null, "only an own proposal has an uncertain outcome")
     this.#phase = "over"
-    return { kind: "uncertain", proposal: this.#proposal as Proposal, accepted: this.#accepted, newest: this.#newest }
+    return { kind: "uncertain", proposal: this.#proposal, accepted: this.#accepted, newest: this.#newest }
   }
 }
 

@@ -2,6 +2,7 @@
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Placement, Token } from "../../data/topology.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { FAST_PATH_MAJORITY } from "./fast-path-round.ts"
@@ -38,6 +39,7 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   // the others were removed. So require the keyspace's quorum, or all owners if there are fewer.
   const quorum = view.requiredForRead(attempt.table.keyspace, quorumOf(serial))
   const required = Math.max(majorityAmong(placement.read, nodes, quorum), majorityAmong(placement.next, nodes))
+  assert(2 * required > nodes.length, "any two quorums have a replica in common")
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)
   return { contacts, required }
 }

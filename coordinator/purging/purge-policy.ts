@@ -6,6 +6,7 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import { purgeableByTombstoneGc } from "../../data/scylla-options.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
@@ -70,7 +71,9 @@ export class PurgePolicy {
   trustedSeconds(): number {
     const { clock, jumpSeconds, leadSeconds } = this.#options
     const lead = leadSeconds()
-    return Math.floor(clock.nowMicros() / 1e6) - Math.max(jumpSeconds(), lead === Infinity ? 0 : lead)
+    const jump = jumpSeconds()
+    assert(jump >= 0, "the trusted time is never ahead of the wall clock")
+    return Math.floor(clock.nowMicros() / 1e6) - Math.max(jump, lead === Infinity ? 0 : lead)
   }
 
   /** Implements `StoreEvents.purgeableBefore`. */
@@ -133,6 +136,7 @@ export class PurgePolicy {
 
   #provenBefore(table: TableSchema): number {
     const { proofs, viewProofs } = this.#options
+    assert(table.kind === "table" || table.kind === "view", "only replicated data has a proof")
     return table.kind === "view" ? viewProofs.provenBefore(table) : proofs.provenBefore(table)
   }
 }

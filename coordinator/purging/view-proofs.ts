@@ -13,6 +13,7 @@ import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
@@ -103,6 +104,7 @@ export class ViewProofs {
     const latest = { since, seconds: proven, atMs: clock.monotonicMs() }
     const waiting = this.#candidates.get(view.id)
     const earlier = waiting?.since === since ? waiting : latest
+    assert(earlier.atMs <= latest.atMs, "a waiting candidate is older than its table's latest proof")
     // A dirty range stands for view updates of unknown age.
     const isKnown = inLog === 0 && (!isImmediate(view) || views.dirty.of(view.id).dirty === 0n)
     const delivered = [latest, earlier].find(

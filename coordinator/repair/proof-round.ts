@@ -2,6 +2,7 @@
 import { minOf } from "../../data/arrays.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { DigestResponse } from "./digest-exchange.ts"
 import { PROOF_STEP, type ProofAnswer, type ProofStep } from "./proof-steps.ts"
 import { type RangeRepairOptions, type RepairSession, failureOf } from "./range-repair.ts"
@@ -55,6 +56,14 @@ export class ProofRound {
   async #step(step: ProofStep["step"]): Promise<ProofAnswer[] | null> {
     const { self, digests, liveness } = this.#options
     const { table, range, replicas } = this.#session
+    assert(
+      step === PROOF_STEP.open || this.#opened?.length === replicas.length,
+      "every replica has opened a proof that continues",
+    )
+    assert(
+      step !== PROOF_STEP.confirm || this.#responses.every(({ kind }) => kind === "digests"),
+      "every replica has synced before any confirms",
+    )
     const limitSeconds = minOf(this.#opened?.map((answer) => answer.limitSeconds) ?? [])
     const proof = { step, id: this.#id, since: this.#since, limitSeconds }
     const ask = async (node: NodeId): Promise<DigestResponse> => {

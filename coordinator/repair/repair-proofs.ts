@@ -18,7 +18,7 @@ import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
 import { RepairedRanges } from "./repaired-ranges.ts"
@@ -80,6 +80,7 @@ export class RepairProofs {
     const proofs = this.#current(table)
     const bound = proofs?.open.get(id)
     if (proofs === null || bound === undefined) return false
+    assert(bound <= proofs.latestSeconds, "a write that lowers the bounds lowers those of open repairs too")
     proofs.open.delete(id)
     proofs.bounds.add(range, Math.min(bound, limitSeconds), proofs.ringRanges)
     proofs.earliestSeconds = null
@@ -116,6 +117,10 @@ export class RepairProofs {
     if (moving.length > 0) return 0
     if (shared.length === 0) return Infinity
     const proofs = this.#current(id)
+    assert(
+      proofs === null || (proofs.earliestSeconds ?? 0) <= Math.max(0, proofs.latestSeconds),
+      "the cached bound is dropped when the bounds are lowered",
+    )
     return proofs === null ? 0 : (proofs.earliestSeconds ??= minOf(shared.map((range) => proofs.bounds.oldest(range))))
   }
 

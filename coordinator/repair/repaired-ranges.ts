@@ -111,6 +111,7 @@ function partOf({ start, end }: TokenRange, at: number): Part {
 function append(parts: Part[], start: bigint, end: bigint, at: number): void {
   const last = parts.at(-1)
   if (start >= end) return
+  assert(last === undefined || last.end <= start, "the parts are disjoint and in token order")
   if (last !== undefined && last.end === start && last.at === at) parts[parts.length - 1] = { ...last, end }
   else parts.push({ start, end, at })
 }

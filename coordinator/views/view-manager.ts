@@ -10,6 +10,7 @@ import type { Token } from "../../data/topology.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { Buckets } from "../cluster/ring-buckets.ts"
@@ -129,6 +130,7 @@ export class ViewManager {
       sizes,
       partials,
       delivery: messenger,
+      reportBug: options.reportBug,
       maxOpen: this.#maxOpen,
     })
     const batchSender = new BackfillSender({
@@ -234,6 +236,7 @@ export class ViewManager {
   /** Hands the replayed obligations to the outbox and starts the background work. REQUIRES: the store is open. */
   start(): void {
     const { metadata, store } = this.#options
+    assert(!this.#open, "the replayed obligations are handed over once")
     this.#open = true
     for (const { bytes, position } of this.#replayed) this.#outbox.addReplayed(bytes, position)
     this.#replayed.length = 0

@@ -11,7 +11,7 @@ import { unpooledCopy } from "../../../data/bytes.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import { type ScanPosition, groupDepth } from "../../../data/view-groups.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { Random } from "../../../runtime/random.ts"
 import { type GroupPosition, type Interval, comparePositions, copyPosition } from "./group-position.ts"
 import type { RecordWriter } from "./group-records.ts"
@@ -88,15 +88,19 @@ export class GroupBlocks {
   keep(view: TableSchema, block: Block): void {
     const cached = this.#views.get(view.id) ?? { view, depth: groupDepth(view), blocks: [], bytes: 0 }
     this.#views.set(view.id, cached)
-    cached.blocks.splice(firstEnding(cached, block.start, false), 0, block)
+    const index = firstEnding(cached, block.start, false)
+    const next = cached.blocks[index]
+    assert(next === undefined || comparePositions(view, block.end, next.start) <= 0, "a view's blocks are disjoint")
+    cached.blocks.splice(index, 0, block)
     this.#charge(cached, block.bytes)
     this.#makeRoom()
   }
 
-  /** REQUIRES: the block is cached. */
   remove(view: TableId, block: Block): void {
     const cached = this.#views.get(view) as ViewBlocks
-    this.#removeAt(cached, firstEnding(cached, block.end, true))
+    const index = firstEnding(cached, block.end, true)
+    assert(cached.blocks[index] === block, "only a cached block is removed")
+    this.#removeAt(cached, index)
   }
 
   /** Records a write to an entry. */

@@ -11,7 +11,7 @@ import { ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { type Buffer, assert } from "../../../runtime/pure.ts"
 import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { BatchWriters, MAX_BATCH_BYTES, RESEND_AFTER_MS } from "../outbox/outbox-batch.ts"
 import type { Delivery } from "../outbox/outbox-sender.ts"
@@ -123,6 +123,7 @@ export class BackfillSender {
   }
 
   #awaitAck(batch: string): Promise<boolean> {
+    assert(!this.#awaited.has(batch), "no two batches to a replica have the same number")
     const { clock } = this.#options
     return new Promise((resolve) => {
       const end = (isAccepted: boolean): void => {

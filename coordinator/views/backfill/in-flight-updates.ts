@@ -5,7 +5,7 @@
 import { type ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { DEFAULT_SIZES } from "../../../data/internal-sizes.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { type Buffer, assert } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { BuildSink, type UpdateSink } from "./build-sink.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
@@ -74,6 +74,7 @@ export class InFlightUpdates implements UpdateSink {
    */
   waitUntilAtMost(limit: number): Promise<void> | void {
     this.#sendBatch()
+    assert(this.#wake === null, "one scan waits at a time")
     this.#limit = limit
     if (this.#hasRoom) return
     return new Promise((resolve) => {
@@ -109,6 +110,7 @@ export class InFlightUpdates implements UpdateSink {
   #completed(count: number, bytes: number): void {
     this.#open -= count
     this.#openBytes -= bytes
+    assert(this.#open >= 0 && this.#openBytes >= 0, "each update completes once")
     if (!this.#hasRoom || this.#wake === null) return
     const wake = this.#wake
     this.#wake = null

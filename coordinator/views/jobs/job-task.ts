@@ -18,6 +18,7 @@ import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isInScope } from "../../../data/view-scope.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import { assert } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
@@ -324,6 +325,8 @@ export class JobTask {
   async #end(): Promise<void> {
     const { self, metadata, clock } = this.#deps
     const { counts, ringEpoch } = this.#position
+    assert(this.#position.left.length === 0, "a task is reported only after all of its steps")
+    assert(this.#job.isCatchUp !== true || this.#position.again.length === 0, "a catch-up leaves no entry unsettled")
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
     else await allDurable(this.#deps.store)
     // Clients fetch findings only for dry runs, so the others can be freed.

@@ -44,7 +44,7 @@ import { VIEW_MESSAGE_MAX_AGE_MS } from "../../../data/view-message-age.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { LANE } from "../../../runtime/network.ts"
-import { type Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, isPromise, assert } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { afterCatchUp } from "../../requests/catch-up.ts"
@@ -136,6 +136,7 @@ export class ViewMessenger implements Delivery {
       this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => onAck(router.self, batch.number, refused))
       return
     }
+    assert(batch.entries <= 0xffff, "a batch's count of entries fits its field")
     const out = router.begin(VERB.view, 0, 0, RESEND_AFTER_MS)
     out.uint8(VERSION)
     out.uint8(0)

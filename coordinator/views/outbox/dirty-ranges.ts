@@ -19,6 +19,7 @@
 // INVARIANT: if a bucket is marked while it is being repaired, that repair does not clear the new mark.
 import type { Consistency } from "../../../cql/errors.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
+import { assert } from "../../../runtime/pure.ts"
 import { ALL_BUCKETS, type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 
 export interface DirtyState {
@@ -163,6 +164,7 @@ export class DirtyRanges {
     const record = this.#record(view)
     record.markedAgain = 0n
     const keepNewMarks = (...sets: readonly (keyof DirtyState)[]): Promise<void> => {
+      assert(this.claimsOf(view).lastClaim === number, "only the latest claim clears marks")
       for (const set of sets) record[set] &= record.markedAgain
       return this.#save()
     }

@@ -14,7 +14,7 @@ import { MutationWriter } from "../../../data/mutation.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../../data/murmur3.ts"
 import { itemSize } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise, isPromise, assert } from "../../../runtime/pure.ts"
 import { writeEntry } from "../entries/entry-mutation.ts"
 import {
   clusteringStartOf,
@@ -25,6 +25,8 @@ import {
   tokenHighOf,
   tokenLowOf,
   viewAt,
+  baseOf,
+  viewOf,
 } from "../entries/obligation.ts"
 import { readRowView } from "../entries/read-row.ts"
 
@@ -66,6 +68,10 @@ export class EntryBuilder {
    * tables.
    */
   build(obligation: Buffer, base: TableSchema, view: TableSchema): MaybePromise<BuiltEntry> {
+    assert(
+      baseOf(obligation) === base.id && viewOf(obligation) === view.id,
+      "an entry is built from its obligation's tables",
+    )
     const flatView = flatViewOf(base, view)
     if (flatView !== null && this.#readRow(obligation, base)) return this.#project(obligation, flatView)
     const row = this.#decodedRow(obligation, base)

@@ -4,6 +4,7 @@
 // moves to the newer segment only after that record is durable. Until then a power loss would need the older record.
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import { assert } from "../../../runtime/pure.ts"
 import type { Obligation, SharedHold } from "./outbox-obligation.ts"
 
 interface HoldTransfer {
@@ -35,6 +36,7 @@ export class LogHolds {
 
   /** Notes that the obligation has a record at `position`, and takes or moves its hold accordingly. */
   keep(obligation: Obligation, position: LogPosition): void {
+    assert(obligation.isOpen, "only an open obligation holds a segment")
     const { hold } = obligation
     if (hold === null) obligation.hold = this.#take(position)
     else if (hold.segment !== position.segment) this.#move(obligation, position)
@@ -84,6 +86,7 @@ export class LogHolds {
   }
 
   #release(hold: SharedHold): void {
+    assert(hold.users > 0, "each user releases a hold once")
     if (--hold.users > 0) return
     this.#bySegment.delete(hold.segment)
     hold.hold.release()

@@ -1,7 +1,7 @@
 // A batch of view entries for one view replica, sent as one message. It records the obligation behind each entry and
 // that obligation's version, so that the acknowledgement can be matched to them.
 import { ByteWriter } from "../../../data/bytes.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { type Buffer, assert } from "../../../runtime/pure.ts"
 import type { TracePart } from "../../requests/trace.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
@@ -56,11 +56,12 @@ export class OutboxBatch {
   }
 
   add(obligation: Obligation, entry: Buffer): void {
+    assert(this.bytes !== null, "nothing is added to a batch that was sent")
     this.obligations.push(obligation)
     this.versions.push(obligation.version)
     if (obligation.trace !== null) this.trace = obligation.trace
     this.size += entry.length
-    this.bytes?.copy(entry, 0, entry.length)
+    this.bytes.copy(entry, 0, entry.length)
   }
 }
 

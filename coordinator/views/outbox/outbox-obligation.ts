@@ -80,6 +80,7 @@ export class Obligation {
   }
   /** Records that the target has acknowledged an outdated version of the row. That does not complete the obligation. */
   noteEarlier(target: number, version: number): void {
+    assert(version <= this.version, "a replica acknowledges only a version that exists")
     if (version > (this.#earlier?.get(target) ?? 0)) (this.#earlier ??= new Map()).set(target, version)
   }
 
@@ -102,6 +103,7 @@ export class Obligation {
   /** Replaces the record with a newer one. All replicas must then receive the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that has ended is replaced, not renewed")
+    assert(version > this.version, "each record has a higher version")
     for (const owner of this.acknowledged) this.noteEarlier(owner, this.version)
     this.bytes = bytes
     this.version = version
@@ -118,6 +120,7 @@ export class Obligation {
   /** Updates the replicas after a change of range ownership. */
   changeOwners(owners: readonly number[], missing: number[]): void {
     assert(this.#state === STATE.pending, "only a pending obligation can change its replicas")
+    assert(missing.length > 0, "an obligation that no replica lacks is completed")
     this.owners = owners
     this.missing = missing
   }
@@ -126,7 +129,9 @@ export class Obligation {
    * the obligation. REQUIRES: `isPendingFor(target)`.
    */
   acknowledge(target: number): boolean {
-    this.missing.splice(this.missing.indexOf(target), 1)
+    const index = this.missing.indexOf(target)
+    assert(index >= 0, "each replica acknowledges a version once")
+    this.missing.splice(index, 1)
     return this.missing.length === 0
   }
   complete(): void {

@@ -4,6 +4,7 @@
 // them.
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { type Buffer, assert, isPromise } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -27,6 +28,7 @@ export interface SenderOptions {
   readonly store: () => LocalStore
   readonly current: () => Snapshot
   readonly clock: Clock
+  readonly reportBug: ReportBug
   readonly delivery: Delivery
   readonly partials: PartialEntries
   readonly sizes: Pick<InternalSizes, "viewBatchEntries">
@@ -85,6 +87,8 @@ export class OutboxSender {
    * pending for their targets.
    */
   build(obligation: Obligation, queues: readonly TargetQueue[]): void {
+    for (const { target } of queues)
+      assert(obligation.isPendingFor(target), "an entry is built only for replicas that lack it")
     const { schema, epoch } = this.#options.current()
     const base = schema.tableById(baseOf(obligation.bytes))
     const view = schema.tableById(viewOf(obligation.bytes))
@@ -115,7 +119,10 @@ export class OutboxSender {
           this.#events.progressed()
         }),
       // The row could not be read, for example after a disk error. Retry at the outbox's next periodic sweep.
-      () => read(() => queues.forEach((queue) => queue.retryLater(obligation))),
+      (error: unknown) => {
+        read(() => queues.forEach((queue) => queue.retryLater(obligation)))
+        reportIfBug(error, this.#options.reportBug, "reading a base row for its view")
+      },
     )
   }
 
@@ -157,6 +164,7 @@ export class OutboxSender {
   }
 
   #seal(queue: TargetQueue, batch: OutboxBatch): void {
+    assert(queue.gathering === batch && batch.entries > 0, "only the open batch is sealed, and it has entries")
     queue.gathering = null
     queue.sealed(batch, this.#options.clock.monotonicMs())
     this.#sealed.push(batch)

@@ -124,6 +124,7 @@ describe("sending", () => {
     setting.store.sync()
     await setting.pass(10)
     expect(setting.take()).toEqual([])
+    expect(setting.bugs).toEqual([new Error("the disk")])
     setting.store.reading = Promise.resolve()
     await setting.pass(1000)
     expect(setting.take().toSorted()).toEqual(["2 x=1", "3 x=1"])

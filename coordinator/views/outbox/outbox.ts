@@ -32,6 +32,7 @@ import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
 import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -90,6 +91,7 @@ export interface OutboxOptions {
   readonly current: () => Snapshot
   readonly liveness: Liveness
   readonly clock: Clock
+  readonly reportBug: ReportBug
   readonly delivery: Delivery
   /** The limit on obligations in memory, normally MAX_OPEN. */
   readonly maxOpen: number
@@ -129,7 +131,7 @@ export class Outbox {
   constructor(options: OutboxOptions) {
     this.#options = options
     this.#maxOpen = options.maxOpen
-    this.overflow = new Overflow(options.store, options.backlog)
+    this.overflow = new Overflow(options.store, options.backlog, options.reportBug)
     this.#holds = new LogHolds(options.store, options.clock)
     this.#sizes = options.sizes ?? DEFAULT_SIZES
     this.#partials = options.partials ?? new PartialEntries()
@@ -521,11 +523,13 @@ export class Outbox {
     obligation.onDone?.()
   }
 
-  /** Removes the obligation from memory and releases its log segment. REQUIRES: it is completed or parked. */
+  /** Removes the obligation from memory and releases its log segment. */
   #forget(obligation: Obligation): void {
-    this.#byName.delete(obligation.name)
+    const wasKept = this.#byName.delete(obligation.name)
+    assert(wasKept && !obligation.isOpen, "an obligation leaves the outbox once, when it is completed or parked")
     this.byRow.remove(obligation)
     this.#bytes -= obligation.bytes.length
+    assert(this.#bytes > 0 === this.#byName.size > 0, "the bytes are those of the obligations in memory")
     this.#partials.forget(obligation)
     for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()
     this.#holds.releaseFor(obligation)

@@ -130,6 +130,7 @@ describe("overflow", () => {
     setting.outbox.addSegment(1)
     await setting.pass(1000)
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([3, [1]])
+    expect(setting.bugs).toContainEqual(new Error("the disk"))
     setting.store.reading = null
     for (let round = 0; round < 10; round++) {
       await setting.pass(300)

@@ -20,7 +20,8 @@ import type { Consistency } from "../../../cql/errors.ts"
 import type { LocalStore, LogPosition, SegmentHold } from "../../../data/local-store.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import { type Buffer, assert } from "../../../runtime/pure.ts"
 import { BUCKET_COUNT, type Buckets, bucketIndex, bucketsAt } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { DirtyRanges } from "./dirty-ranges.ts"
@@ -57,6 +58,7 @@ interface SpilledSegment {
 export class Overflow {
   readonly #store: () => LocalStore
   readonly #backlog: BacklogPolicy
+  readonly #reportBug: ReportBug
   /**
    * The held segments by number, in the order in which they were registered. "Oldest" in this file refers to that
    * order.
@@ -66,7 +68,8 @@ export class Overflow {
   /** The segment that is being read. It is not in `#segments` meanwhile. */
   #reading: SpilledSegment | null = null
 
-  constructor(store: () => LocalStore, backlog: BacklogPolicy) {
+  constructor(store: () => LocalStore, backlog: BacklogPolicy, reportBug: ReportBug) {
+    this.#reportBug = reportBug
     this.#backlog = backlog
     this.#store = store
   }
@@ -113,6 +116,7 @@ export class Overflow {
 
   /** Records an obligation in this segment that is pending only for replicas that are down. */
   park(segment: number, { bytes, missing, acknowledged }: Obligation): void {
+    assert(missing.length > 0, "a parked obligation waits for some replica")
     const spilled = this.#at(segment)
     for (const target of missing) spilled.targets.add(target)
     this.#noteUnmet(spilled, bytes, acknowledged)
@@ -167,7 +171,8 @@ export class Overflow {
     }
   }
 
-  async #markDirty(segment: number, { unmet }: SpilledSegment): Promise<void> {
+  async #markDirty(segment: number, { unmet, hasUnsent }: SpilledSegment): Promise<void> {
+    assert(!hasUnsent, "only obligations that every live replica has become dirty ranges")
     const byView = new Map<TableId, Set<number>>()
     await this.#store().obligationsIn(segment, (found) => {
       const bytes = found as Buffer
@@ -200,6 +205,7 @@ export class Overflow {
 
   /** Runs `work` on the segment, and releases the segment only if that succeeds. */
   #read(segment: number, spilled: SpilledSegment, work: () => Promise<void>, onDone: () => void): void {
+    assert(this.#reading === null, "one segment is read at a time")
     this.#reading = spilled
     // Obligations that overflow into this segment from here on get a new record and hold, because the read may miss
     // them.
@@ -208,12 +214,17 @@ export class Overflow {
       () => {
         this.#reading = null
         this.#count -= spilled.count
+        assert(
+          this.#count > 0 === this.#segments.size > 0,
+          "obligations are counted exactly while their segment is held",
+        )
         spilled.hold.release()
         onDone()
       },
-      () => {
+      (error: unknown) => {
         this.#reading = null
         this.#putBack(segment, spilled)
+        reportIfBug(error, this.#reportBug, "reading pending view updates from the commit log")
       },
     )
   }

@@ -11,7 +11,7 @@ import type { Row } from "../../../data/row.ts"
 import { decodeRow } from "../../../data/row-format.ts"
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
 import { mergeEntries } from "../../../data/view-entry.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 import type { TargetQueue } from "./target-queue.ts"
 import { mutationOf } from "../entries/entry-mutation.ts"
@@ -75,6 +75,10 @@ export class PartialEntries {
     if (known !== undefined && (known.epoch !== epoch || known.bytes > MAX_RUN_BYTES)) this.forget(obligation)
     if (this.#bytes + bytes > MAX_BYTES) return this.forget(obligation)
     const run = this.#runs.get(obligation) ?? { epoch, after: before, entries: [], bytes: 0 }
+    assert(
+      (run.entries.at(-1)?.version ?? run.after) === before,
+      "a run has the additions of every version since it began",
+    )
     this.#runs.set(obligation, run)
     run.entries.push({ version: obligation.version, mutation })
     run.bytes += bytes

@@ -104,7 +104,10 @@ test("lists the obligations whose current version is waiting, rejected, being re
   queue.readEnded(read)
   const batches = [[expired], [sealed, renewed]].map((obligations, index) => {
     const batch = new OutboxBatch(2, queue.nextNumber(), 0, 1, new ByteWriter(8))
-    for (const each of obligations) batch.add(each, Buffer.alloc(1))
+    for (const each of obligations) {
+      batch.add(each, Buffer.alloc(1))
+      queue.added(1)
+    }
     queue.sealed(batch, index * 100)
     return batch
   })

@@ -8,6 +8,7 @@
 //   being read  its base row is being read from disk                          readStarted, readEnded
 //   in a batch  the batch is open, awaits a log sync, or awaits its ack       OutboxBatch.add, acknowledged, expire
 //   failed      rejected or unreadable, and held back until the next sweep    retryLater, readmit
+import { assert } from "../../../runtime/pure.ts"
 import type { OutboxBatch } from "./outbox-batch.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
@@ -81,7 +82,8 @@ export class TargetQueue {
     this.#reading.set(obligation, (this.#reading.get(obligation) ?? 0) + 1)
   }
   readEnded(obligation: Obligation): void {
-    const left = (this.#reading.get(obligation) ?? 1) - 1
+    const left = (this.#reading.get(obligation) ?? 0) - 1
+    assert(left >= 0, "a read ends once")
     if (left > 0) this.#reading.set(obligation, left)
     else this.#reading.delete(obligation)
   }
@@ -108,7 +110,9 @@ export class TargetQueue {
     if (this.#first === this.#waiting.length) return null
     const obligation = this.#waiting[this.#first++] as Obligation
     const { waitsFor } = obligation
-    waitsFor.splice(waitsFor.indexOf(this.target), 1)
+    const index = waitsFor.indexOf(this.target)
+    assert(index >= 0, "an obligation lists the queues in which it waits")
+    waitsFor.splice(index, 1)
     if (this.#first === this.#waiting.length || this.#first > MAX_TAKEN) {
       this.#waiting = this.#waiting.slice(this.#first)
       this.#first = 0
@@ -148,6 +152,10 @@ export class TargetQueue {
 
   /** Registers a sealed batch and starts its timeout. */
   sealed(batch: OutboxBatch, nowMs: number): void {
+    assert(
+      batch.target === this.target && !this.#batches.has(batch.number),
+      "a batch is sealed once, in the queue of its replica",
+    )
     batch.sentMs = nowMs
     this.#batches.set(batch.number, batch)
   }
@@ -184,5 +192,6 @@ export class TargetQueue {
   #free({ entries, size }: OutboxBatch): void {
     this.#inFlight -= entries
     this.#inFlightBytes -= size
+    assert(this.#inFlight >= 0 && this.#inFlightBytes >= 0, "a batch frees its part of the window once")
   }
 }

@@ -35,6 +35,7 @@ export class OutboxFixture implements Delivery {
   sent: Sent[] = []
   /** The number of entries in each batch that was sent. */
   batches: number[] = []
+  readonly bugs: unknown[] = []
   readonly outbox: Outbox
   #counter = 0
 
@@ -46,6 +47,7 @@ export class OutboxFixture implements Delivery {
       current: () => this.metadata.snapshot,
       clock: this.clock,
       delivery: this,
+      reportBug: (error) => void this.bugs.push(error),
       backlog: {
         maxSegments: Infinity,
         dirty: { mark: () => Promise.resolve() },

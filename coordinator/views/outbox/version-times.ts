@@ -1,5 +1,6 @@
 // Estimates the age of the obligations in the outbox from their version numbers, which one increasing counter assigns.
 // The outbox samples its latest version periodically, which avoids reading the clock for every obligation.
+import { assert } from "../../../runtime/pure.ts"
 
 const MAX_SAMPLES = 1024
 
@@ -22,6 +23,7 @@ export class VersionTimes {
   note(last: number, atMs: number, isAnyInLog: boolean): void {
     if (!isAnyInLog || this.#nothingInLogMs === null) this.#nothingInLogMs = atMs
     const newest = this.#samples.at(-1)
+    assert(newest === undefined || newest.last <= last, "versions only increase")
     if (newest?.last === last) newest.atMs = atMs
     else this.#samples.push({ last, atMs })
     // Drop every second sample of the older half, always keeping the first.

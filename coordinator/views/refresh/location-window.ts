@@ -7,7 +7,7 @@ import { decodeClustering, encodeClustering } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens, rangeContains, tokenOf } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
 
 /** The memory that a row or a view key takes in addition to its bytes. */
 const ROW_OVERHEAD_BYTES = 200
@@ -71,11 +71,13 @@ export class LocationWindow {
 
   /** Fixes the window's range. Call it when all view replicas have been scanned. */
   seal(): void {
+    assert(this.#sorted === null, "a window is sealed once")
     this.#sorted = this.#inTokenOrder()
   }
 
   /** Removes the row and returns its view keys. */
   take(row: BaseKey): Buffer[][] {
+    assert(this.#sorted !== null, "rows are refreshed only after all replicas have listed their entries")
     const located = this.#rows.get(this.#nameOf(row))
     if (located === undefined) return []
     this.#remove(located)

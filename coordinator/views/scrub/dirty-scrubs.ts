@@ -14,7 +14,7 @@
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
@@ -139,6 +139,7 @@ export class DirtyScrubs {
   }
 
   async #serve(view: TableId): Promise<void> {
+    assert(!this.#running.has(view), "one pass at a time serves a view's tickets")
     this.#running.add(view)
     const tickets = [...this.#tickets.values()].filter((ticket) => ticket.view === view && ticket.state === "open")
     const isClean = await this.#pass(view, tickets).catch(this.#options.failed)

@@ -6,6 +6,7 @@
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
+import { assert } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
 import { RangeJob, type RangeJobOptions, primaryRanges, replicatedRanges } from "../state/range-job.ts"
@@ -58,6 +59,7 @@ export function runScrubPass(
   params: PassParams,
 ): Promise<boolean> {
   const { self, walk, counts, from, yieldToClients, within = ALL_BUCKETS } = params
+  assert(scrubObstacle(snapshot, views) === null, "no pass begins while differences are expected")
   const ranges = [
     ...views.map(({ keyspace }) => replicatedRanges(snapshot, keyspace, self)),
     primaryRanges(snapshot, base.keyspace, self, within),

@@ -7,6 +7,7 @@
 import { MIN_TOKEN, compareTokens, fractionWalked, rangeFromToken, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import { assert } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { PlacedRange } from "../../cluster/placement.ts"
 import { type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
@@ -60,7 +61,8 @@ export class RangeJob<TRange extends TokenRange> {
   async run(scan: (range: TRange, rest: TokenRange) => Promise<boolean>): Promise<boolean> {
     const position = this.#position
     while (position.left.length > 0) {
-      const range = this.#options.ranges[position.left[0] as number] as TRange
+      const range = this.#options.ranges[position.left[0] as number]
+      assert(range !== undefined, "a position is used only with the ranges for which it was made")
       if (!(await scan(range, rangeFromToken(range, position.token ?? range.start) ?? range))) return false
       position.left = position.left.slice(1)
       position.token = null
