@@ -2,6 +2,8 @@
 // can be explained.
 import { expect, test } from "vitest"
 import { viewCosts } from "../../coordinator/explain/view-costs.ts"
+import { compileStatement } from "../../cql/compile.ts"
+import { createViewText } from "../../cql/describe/create-text-views.ts"
 import { RequestError } from "../../cql/errors.ts"
 import { qualifiedName } from "../../cql/explain/explain-rows.ts"
 import { viewPlan } from "../../cql/explain/view-plan.ts"
@@ -11,7 +13,7 @@ import type { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import { columnsIn, expressionCql } from "../../cql/terms/expression-tree.ts"
 import { decodeView } from "../../cql/views/plan/decode.ts"
 import { type Operator, operatorsIn } from "../../cql/views/plan/operator.ts"
-import type { Schema, TableSchema } from "../../data/schema.ts"
+import type { Schema, SchemaDescriptor, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { type Definition, generatedDefinitions } from "./definitions.ts"
@@ -114,4 +116,18 @@ test("a plan is cached until a table that it reads changes", () => {
   expect(planOf(sandbox)).toBe(plan)
   sandbox.run("ALTER TABLE c ADD extra int")
   expect(decodeView(view, lookupIn(sandbox.schema)).inputs[0]!.names).toContain("c.extra")
+})
+
+test("a computed duration of zero is stored as a literal, and the empty text of earlier releases is tolerated", () => {
+  const sandbox = created("SELECT * FROM o")
+  sandbox.run("CREATE TABLE waits (id int PRIMARY KEY, d duration)")
+  sandbox.run(
+    "CREATE MATERIALIZED VIEW w AS SELECT id AS n FROM waits WHERE d = blobAsDuration(0x000000) AND id > 0 PRIMARY KEY (n)",
+  )
+  expect(sandbox.table("w").view?.whereClause).toBe("d = 0s AND id > 0")
+  sandbox.descriptor = JSON.parse(JSON.stringify(sandbox.descriptor).replace("d = 0s", "d = ")) as SchemaDescriptor
+  sandbox.run("ALTER TABLE waits RENAME id TO k")
+  const { schema } = sandbox
+  expect(createViewText(schema.table("ks", "w")!, lookupIn(schema), false)).toContain("WHERE d =  AND k > 0")
+  expect(compileStatement("SELECT * FROM w", schema, "ks", sandbox.functions).plan.kind).toBe("read")
 })

@@ -1,34 +1,21 @@
-// Formats the CREATE statements of tables and views as DESCRIBE prints them. Executing the output recreates the same
+// Formats the CREATE statements of tables as DESCRIBE prints them. Executing the output recreates the same
 // schema, except for virtual and COMPACT STORAGE tables, which are printed inside a comment.
 import type { Dialect } from "../../data/dialect.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import { shownName } from "../../data/stages.ts"
-import type {
-  ColumnSchema,
-  DroppedColumn,
-  KeyspaceSchema,
-  TableSchema,
-  ViewDescriptor,
-  ViewGroups,
-  WrittenView,
-} from "../../data/schema.ts"
-import { shownTable } from "../../data/shown-table.ts"
+import type { ColumnSchema, DroppedColumn, KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../writes/compact.ts"
 import { checkClauseText } from "../constraints/constraint-text.ts"
 import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
-import { writtenGroups } from "./create-text-grouped-join.ts"
-import { rankingText } from "./create-text-ranking.ts"
-import { fromText, selectorText } from "../views/stored/from-text.ts"
-import { joinCql } from "../../data/join-sides.ts"
 
 export const INDENT = "    "
 /** Cassandra's warning for COMPACT STORAGE tables. DESCRIBE prints it although CREATE TABLE accepts such tables. */
 const OMITTED =
   "omitted because it has constructs not compatible with CQL (was created via legacy API).\nApproximate structure, for reference:\n(this should not be used to reproduce this schema)"
 
-export function tableName(table: TableSchema): string {
+export function tableName(table: Pick<TableSchema, "keyspace" | "name">): string {
   return `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(shownName(table))}`
 }
 
@@ -96,50 +83,4 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
   const drop = `\nALTER TABLE ${tableName(table)} DROP ${quoteIdentifier(dropped.name)} USING TIMESTAMP ${dropped.droppedAtMicros};`
   const again = table.columnByName.get(dropped.name)
   return again === undefined ? drop : `${drop}\nALTER TABLE ${tableName(table)} ADD ${columnText(again)};`
-}
-
-/** Returns the CREATE MATERIALIZED VIEW statement. REQUIRES: `base` is the table or view that `view` selects from. */
-export function createViewText(
-  base: TableSchema,
-  view: TableSchema,
-  withInternals: boolean,
-  source = tableName(base),
-): string {
-  const { includeAllColumns, whereClause, written, join, queryText } = view.view as ViewDescriptor
-  const groups = writtenGroups(view.view as ViewDescriptor)
-  const clientSchema = shownTable(view)
-  if (queryText !== undefined)
-    return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${queryText}\n${optionsText(clientSchema, false, withInternals)}`
-  const ranking = rankingText(base, clientSchema)
-  const selectors =
-    (ranking ?? written)?.selectors.map(selectorText) ??
-    clientSchema.columns.map((column) => quoteIdentifier(column.name))
-  const selection =
-    groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
-  return [
-    `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
-    `${INDENT}SELECT ${selection}`,
-    `${INDENT}FROM ${join === undefined ? fromText(source, view.view as ViewDescriptor) : joinCql(join)}`,
-    ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
-    ...(ranking === null ? [] : [`${INDENT}QUALIFY ${ranking.qualify}`]),
-    ...keyClauses(clientSchema, groups).map((clause) => `${INDENT}${clause}`),
-    optionsText(clientSchema, false, withInternals),
-  ].join("\n")
-}
-
-function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: WrittenView | undefined): string {
-  const textOf = (name: string): string =>
-    written?.selectors.find((each) => each.name === name)?.text ?? quoteIdentifier(name)
-  const texts = columns.map(({ name, kind }, at) =>
-    selectorText({ name, text: kind === "regular" ? (selectors[at] as string) : textOf(name) }),
-  )
-  // Without GROUP BY (`isWhole`), the first column is a generated constant partition key that the user never wrote.
-  return texts.slice(isWhole === true ? 1 : 0).join(", ")
-}
-
-function keyClauses(clientSchema: TableSchema, groups: ViewGroups | undefined): string[] {
-  if (groups === undefined) return [primaryKeyText(clientSchema)]
-  const having = groups.having === undefined ? [] : [`HAVING ${groups.having}`]
-  const key = [...clientSchema.partitionKey, ...clientSchema.clustering].map(({ name }) => quoteIdentifier(name))
-  return groups.isWhole === true ? having : [`GROUP BY ${key.join(", ")}`, ...having, primaryKeyText(clientSchema)]
 }

@@ -9,17 +9,16 @@ import type {
   TypeDescriptor,
 } from "../../data/schema.ts"
 import { lookupInKeyspace, rootTables } from "../../data/stages.ts"
-import { assert } from "../../runtime/pure.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { keyspaceAnnotationsText, tableAnnotationsText, typeAnnotationsText } from "./annotation-text.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
 import { createIndexText } from "../schema/create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
-import { createTableText, createViewText } from "./create-text-tables.ts"
+import { createTableText } from "./create-text-tables.ts"
+import { createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
 import { isHiddenView, isHidden } from "../../data/shown-table.ts"
 import { hasParts } from "../../data/view-parts.ts"
-import { createUnionText } from "./create-text-union.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
@@ -81,17 +80,11 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
         createTableText(keyspace, table, withInternals, dialect) + tableAnnotationsText(keyspace, table, dialect),
     }
   }
-  const from = table.view.written?.from ?? table.view.baseTable
-  const base = [...keyspace.tables.values()].find((each) => each.id === from)
-  assert(base !== undefined, `view ${table.name} has a base table`)
   return {
     keyspace: keyspace.name,
     type: "materialized_view",
     name: quoteIdentifier(table.name),
-    text: (withInternals) =>
-      table.view?.union !== undefined && base.view?.union === undefined
-        ? createUnionText(keyspace, base, table, withInternals)
-        : createViewText(base, table, withInternals),
+    text: (withInternals) => createViewText(table, lookupInKeyspace(keyspace), withInternals),
   }
 }
 

@@ -94,3 +94,6 @@ export type Condition =
       readonly key: boolean
       readonly value: Term
     }
+
+/** The relations that the filters of a view can state. */
+export type ViewRelation = Extract<Relation, { kind: "comparison" | "isNotNull" | "in" }>

@@ -1,9 +1,11 @@
 // Parses WHERE and IF clauses.
 import type { ComparisonOperator, Condition, ConditionTarget, InValues, Relation } from "./ast-relations.ts"
 import type { Term } from "./ast-terms.ts"
+import { tokenize } from "./lexer.ts"
 import { parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { TOKEN, type Token } from "./tokens.ts"
 import { relationsOf, sqlNode } from "./conditions.ts"
 import { parseSelectable } from "./parse-selectables.ts"
 
@@ -32,6 +34,20 @@ export function parseSelectWhere(stream: TokenStream): Relation[] {
   do relations.push(parseIsNull(stream) ?? parseRelation(stream, parseColumn))
   while (stream.takeWord("and"))
   return relations.flat()
+}
+
+/**
+ * Lists the relations in the stored WHERE clause of a view without SQL. Each begins with its column. Their values are not
+ * parsed, because earlier releases stored a few in a form that does not parse.
+ */
+export function storedRelations(whereClause: string): { column: Token; isNotNull: boolean }[] {
+  const { list } = tokenize(whereClause, true)
+  const isWord = (at: number, word: string): boolean => list[at]?.kind === TOKEN.word && list[at].text === word
+  return list.flatMap((column, at) =>
+    column.kind !== TOKEN.end && (at === 0 || isWord(at - 1, "and"))
+      ? { column, isNotNull: isWord(at + 1, "is") && isWord(at + 2, "not") && isWord(at + 3, "null") }
+      : [],
+  )
 }
 
 function parseIsNull(stream: TokenStream): Relation | null {

@@ -3,7 +3,7 @@
 // Altering a base table also alters its views. A new regular column is added to each `SELECT *` view. Any other view
 // whose key has no regular base column gets a virtual column for it: a hidden column that stores the cells without
 // their values, because any live base cell keeps the view row alive. Renaming a key column updates the views too
-// (view-renames.ts).
+// (cql/views/stored/renames.ts).
 import type {
   ColumnDescriptor,
   DroppedColumn,

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import { shownTable } from "../../data/shown-table.ts"
-import { createViewText } from "../describe/create-text-tables.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 const JOIN = "FROM c JOIN o ON o.customer = c.id"
@@ -24,7 +25,7 @@ const create = (query: string): unknown => sandbox.run(`CREATE MATERIALIZED VIEW
 
 function described(name: string): string {
   const view = sandbox.schema.table("ks", name)!
-  return createViewText(sandbox.schema.tableById(view.view!.baseTable)!, view, false).replace("ks.v", "ks.twin")
+  return createViewText(view, lookupIn(sandbox.schema), false).replace("ks.v", "ks.twin")
 }
 
 test.each([

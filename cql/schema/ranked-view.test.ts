@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest"
-import { createViewText } from "../describe/create-text-tables.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 const RANK = "rank() OVER (PARTITION BY a ORDER BY b DESC)"
@@ -41,7 +42,7 @@ test.each([
   for (const change of ["WITH comment = ''", "RENAME c TO n", 'RENAME n TO "end"']) {
     sandbox.run(`ALTER TABLE t ${change}`)
     const { schema } = sandbox
-    const text = createViewText(schema.table("ks", "t")!, schema.table("ks", "v")!, false)
+    const text = createViewText(schema.table("ks", "v")!, lookupIn(schema), false)
     sandbox.run(text.replace("ks.v", "ks.twin"))
     const twin = sandbox.table("twin").view!
     expect(layout("twin"), text).toEqual(layout("v"))

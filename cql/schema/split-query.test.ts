@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import { shownTable } from "../../data/shown-table.ts"
-import { createViewText } from "../describe/create-text-tables.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 const SOLD = "FROM o JOIN p ON o.product = p.id"
@@ -21,7 +22,7 @@ const create = (query: string): ReturnType<SchemaSandbox["run"]> =>
 
 function described(): string {
   const view = sandbox.schema.tableById(sandbox.table("v").id)!
-  return createViewText(view, view, false)
+  return createViewText(view, lookupIn(sandbox.schema), false)
 }
 
 test.each(["count(*)", "sum(x)", "avg(n)", "stddev(x)", "sum(n * price)", "sum(price)", "max_by(x, n)", "min(price)"])(

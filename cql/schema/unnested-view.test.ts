@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest"
-import { createViewText } from "../describe/create-text-tables.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 const TAGS = "SELECT * FROM t, UNNEST(tags) AS tag"
@@ -40,7 +41,7 @@ test.each([
   create(query)
   for (const change of ["TABLE t WITH comment = ''", "TABLE t RENAME c TO d", "TYPE place ADD zip int"]) {
     sandbox.run(`ALTER ${change}`)
-    const text = createViewText(sandbox.schema.table("ks", "t")!, sandbox.schema.table("ks", "v")!, false)
+    const text = createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
     sandbox.run(text.replace("ks.v", "ks.twin"))
     expect(layout("twin"), text).toEqual(layout("v"))
     sandbox.run("DROP MATERIALIZED VIEW twin")

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
-import { createViewText } from "../describe/create-text-tables.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "./testing-schema.ts"
 
 function created(definition: string): TableDescriptor {
@@ -11,8 +12,7 @@ function created(definition: string): TableDescriptor {
   sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   sandbox.run("CREATE TABLE t (k int, c int, a int, b int, s text, ok boolean, m map<int, int>, PRIMARY KEY (k, c))")
   sandbox.run(`CREATE MATERIALIZED VIEW v ${definition}`)
-  const describe = (): string =>
-    createViewText(sandbox.schema.table("ks", "t")!, sandbox.schema.table("ks", "v")!, false)
+  const describe = (): string => createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
   const [view, text] = [sandbox.table("v"), describe()]
   sandbox.run("DROP MATERIALIZED VIEW v")
   sandbox.run(text)

@@ -17,6 +17,7 @@ export function cqlLiteral(type: CqlType, bytes: Buffer | null): string {
   switch (type.kind) {
     case "native": {
       const text = nativeText(type.name, bytes)
+      if (type.name === "duration" && text === "") return "0s"
       return text === null ? "null" : QUOTED.has(type.name) ? quoteString(text) : text
     }
     case "list":

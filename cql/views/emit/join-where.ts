@@ -5,7 +5,7 @@
 // - The others form the read condition, which is applied to the joined rows, so a side never has its own. That includes
 //   WHERE on the table of a LEFT JOIN, where a filter alone would turn matched rows into unmatched ones.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import type { Relation } from "../../language/ast-relations.ts"
+import type { Relation, ViewRelation } from "../../language/ast-relations.ts"
 import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, conditionOf } from "../../language/conditions.ts"
@@ -15,7 +15,6 @@ import { rejectsNull } from "../plan/null-inputs.ts"
 import { isPredicate } from "./sql-features.ts"
 import { asConjunct } from "./predicates.ts"
 import { checkedRelation } from "./where.ts"
-import type { ViewRelation } from "../stored/where-text.ts"
 import type { JoinKey, JoinKeys } from "../place/join-keys.ts"
 
 /** The lists are indexed by side. Expressions refer to columns by their full names. */

@@ -25,8 +25,8 @@ import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { ELEMENT_PATH, baseColumnOf } from "../../../data/view-shape.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { isAggregateName } from "../../functions/view-function-names.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
-import { TRUE_NODE, conditionOf, conjunctsOf, sqlNode } from "../../language/conditions.ts"
+import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
+import { TRUE_NODE, allOf, conditionOf, conjunctsOf, sqlNode } from "../../language/conditions.ts"
 import { parseWhere } from "../../language/parse-relations.ts"
 import { parseHaving } from "../../language/parse-select.ts"
 import { parseSelectable } from "../../language/parse-selectables.ts"
@@ -144,22 +144,31 @@ function project(input: Operator, { selectors, whereClause }: NonNullable<Writte
   return new Project(filtered(input, whereClause, outputs), outputs)
 }
 
-/** In WHERE, a name that FROM lacks is an alias. */
-function filtered(input: Operator, whereClause: string, outputs: readonly Output[]): Operator {
-  if (whereClause === "") return input
-  const aliases = nodesByName(outputs)
-  for (const name of input.names) aliases.delete(name)
-  const conditions = conditionsIn(whereClause).map(resolverFor(input))
-  return new Filter(
-    input,
-    conditions.map((node) => ({
-      node: replaceColumns(node, (name) => asOperand(aliases.get(name) ?? columnNode(name))),
-    })),
-  )
+/**
+ * WHERE is one term, which is parsed on demand. Reads do not need it, and must not depend on it: earlier releases stored
+ * some constants, such as a computed duration of zero, in a form that does not parse.
+ */
+function filtered(input: Operator, spelling: string, outputs: readonly Output[]): Operator {
+  if (spelling === "") return input
+  const parse = (): Selectable => {
+    // A name that FROM lacks is an alias.
+    const aliases = nodesByName(outputs)
+    for (const name of input.names) aliases.delete(name)
+    const condition = resolverFor(input)(allOf(conditionsIn(spelling)))
+    return replaceColumns(condition, (name) => asOperand(aliases.get(name) ?? columnNode(name)))
+  }
+  let parsed: Selectable | undefined
+  const term = {
+    spelling,
+    get node(): Selectable {
+      return (parsed ??= parse())
+    },
+  }
+  return new Filter(input, [term])
 }
 
 /** Parses a stored WHERE or ON clause into its conjuncts, without resolving names. */
-export function conditionsIn(text = ""): Selectable[] {
+function conditionsIn(text = ""): Selectable[] {
   if (text === "") return []
   return parseCqlOrSql(text, (stream) => {
     const conditions = stream.isSql ? conjunctsOf(parseSelectable(stream)) : parseWhere(stream).map(conditionOf)
@@ -202,10 +211,11 @@ function window({ inputs: [input], outputs }: Project, ranking: ViewRanking, key
   const orderBy = key.clustering
     .slice(0, ranking.orderColumns)
     .map((column) => ({ expression: nodeOf(column), descending: column.reversed }))
-  const limit = parseExpression(`${ranking.function}() <= ${ranking.limit}`)
-  const rest = ranking.filterText === undefined ? [] : [parseExpression(ranking.filterText)]
+  const { function: name, limit, filterText } = ranking
+  const condition = parseExpression([`${name}() <= ${limit}`, filterText ?? []].flat().join(" AND "))
+  const qualify = filterText === undefined ? [condition] : (condition as SqlNode).operands
   const resolve = resolverFor(input instanceof Filter ? input.inputs[0] : input)
-  return new Window(input, outputs, { function: ranking.function, partitionBy, orderBy }, [limit, ...rest.map(resolve)])
+  return new Window(input, outputs, { function: name, partitionBy, orderBy }, qualify.map(resolve))
 }
 
 function nodesByName(outputs: readonly Output[]): Map<string, Selectable> {

@@ -13,8 +13,7 @@ import { shownName } from "../../../data/stages.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { parseWhere } from "../../language/parse-relations.ts"
-import { TokenStream } from "../../language/token-stream.ts"
+import { storedRelations } from "../../language/parse-relations.ts"
 import { referencesUserType } from "../../values/types.ts"
 import { columnsIn, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
@@ -111,30 +110,25 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
  * clause, or a column that UNNEST or windows add.
  */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
-  // True for the table, and for a view whose column names follow the table's because it has no aliases or expressions.
-  const hasTableColumnNames = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
-    if (view?.written?.unnest?.names.includes(column) === true && hasTableColumnNames(view.written.from))
-      throw new InvalidRequestError(
-        `Cannot name a column ${quoteIdentifier(column)}: the FROM of materialized view ${shownName({ name })} adds a column of that name`,
-      )
+    // The names in a view's texts are the table's unless it selects from a view with aliases or expressions.
     if (
       view?.written === undefined ||
-      view.join !== undefined ||
-      view.whereClause === "" ||
-      !hasTableColumnNames(view.written.from)
+      views.some(({ id, view: from }) => id === view.written?.from && from?.written !== undefined)
     )
       continue
-    if (!namesInWhere(view).includes(column)) continue
-    throw new InvalidRequestError(
-      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${shownName({ name })} has a condition on an alias of that name`,
-    )
+    const cannot = `Cannot name a column ${quoteIdentifier(column)}`
+    const owner = `materialized view ${shownName({ name })}`
+    if (view.written.unnest?.names.includes(column) === true)
+      throw new InvalidRequestError(`${cannot}: the FROM of ${owner} adds a column of that name`)
+    if (view.join === undefined && namesInWhere(view).includes(column))
+      throw new InvalidRequestError(`${cannot}: ${owner} has a condition on an alias of that name`)
   }
 }
 
 function namesInWhere({ whereClause, needsSqlViews }: ViewDescriptor): string[] {
-  if (needsSqlViews === true) return columnsIn(parseExpression(whereClause))
-  return parseWhere(new TokenStream(whereClause)).flatMap((relation) => ("column" in relation ? [relation.column] : []))
+  if (needsSqlViews === true && whereClause !== "") return columnsIn(parseExpression(whereClause))
+  return storedRelations(whereClause).map(({ column }) => column.text)
 }
 
 /**

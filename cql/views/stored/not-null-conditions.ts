@@ -16,7 +16,7 @@ import type {
   ViewDescriptor,
 } from "../../../data/schema.ts"
 import { hiddenName } from "../emit/columns.ts"
-import { whereConditions } from "./where-text.ts"
+import { storedRelations } from "../../language/parse-relations.ts"
 import { tableWithId } from "./dependencies.ts"
 import { notNull } from "../emit/source.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
@@ -30,7 +30,7 @@ export function isCassandraView(table: TableDescriptor, base: TableDescriptor): 
   if ((groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false
   const baseKey = new Set(base.columns.filter(isInKey).map(({ id }) => id))
   if (!filters.every(({ column }) => baseKey.has(column))) return false
-  const restricted = new Set(whereConditions(whereClause).map(({ column }) => column))
+  const restricted = new Set(storedRelations(whereClause).map(({ column }) => column.text))
   return columns.filter(isInKey).every(({ name }) => restricted.has(name))
 }
 
@@ -111,8 +111,8 @@ function rootOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDesc
 function requiredColumns(table: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
   const { view } = table
   if (view === null || hasExpressions(table)) return []
-  const conditions = whereConditions(view.whereClause)
-  const names = new Set(conditions.filter(({ isNotNull }) => isNotNull).map(({ column }) => column))
+  const conditions = storedRelations(view.whereClause)
+  const names = new Set(conditions.filter(({ isNotNull }) => isNotNull).map(({ column }) => column.text))
   return base.columns.filter((column) => !isInKey(column) && names.has(column.name))
 }
 

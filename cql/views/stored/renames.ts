@@ -5,11 +5,13 @@
 // descriptor has no `written` select list. An aggregate view that selects the column under its own name also has it
 // renamed. Any other view keeps its column names, because further views may select from it: after renaming `id` to
 // `key`, the selector `id` becomes `key AS id`.
-import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../../data/schema.ts"
+import type { TableDescriptor, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import { joinSides } from "../../../data/join-sides.ts"
-import { renameInWhereClause, renameQualified } from "./where-text.ts"
+import { tokenize } from "../../language/lexer.ts"
+import { storedRelations } from "../../language/parse-relations.ts"
+import { TOKEN, type Token } from "../../language/tokens.ts"
 import { columnNode, columnsIn, expressionCql, parseExpression, replaceColumns } from "../../terms/expression-tree.ts"
 
 interface Rename {
@@ -25,50 +27,76 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
   const idsWithTableNames = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
   return tables.map((table) => {
     const { view } = table
-    if (view?.join !== undefined)
-      return { ...table, view: renamedInJoin(table, view.join, tables[0] as TableDescriptor, rename) }
-    const columns = table.columns.map((column) =>
-      column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column,
-    )
+    const renamedName = <T extends { readonly name: string }>(each: T): T =>
+      each.name === rename.from ? { ...each, name: rename.to } : each
+    const columns = table.columns.map((column) => (column.hidden === null ? renamedName(column) : column))
     if (view === null) return { ...table, columns }
-    const { written } = view
-    // The query around a union refers to the columns of the union, which keep their names.
-    const { groups, ranking } = written?.outer === undefined ? view : {}
-    if (written !== undefined && !idsWithTableNames.includes(written.from)) return table
-    if (groups !== undefined) checkGroups(groups, rename)
-    const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean =>
-      name === rename.from && text === quoteIdentifier(name)
-    const renamesOwnColumn = written === undefined || (groups !== undefined && written.selectors.some(isOwnName))
-    const selectors = (written?.selectors ?? []).map((each) => ({
-      name: renamesOwnColumn && isOwnName(each) ? rename.to : each.name,
-      text: renamedIn(each.text, rename),
-    }))
-    return {
-      ...table,
-      columns: renamesOwnColumn ? columns : table.columns,
-      view: {
-        ...view,
-        whereClause: renamedWhere(view, rename),
-        ...(written === undefined ? {} : { written: { ...withRenamedArgument(written, rename), selectors } }),
-        ...(ranking?.filterText === undefined
-          ? {}
-          : { ranking: { ...ranking, filterText: renamedIn(ranking.filterText, rename) } }),
-        ...(groups === undefined || !renamesOwnColumn ? {} : { groups: renamedGroups(groups, rename) }),
-      },
+    if (view.join !== undefined) {
+      const aliases = joinSides(table).flatMap(({ base, alias }) => (base === tables[0]?.id ? [alias] : []))
+      return { ...table, view: withTexts(view, (text) => renamedAt(text, columnsOf(aliases, text), rename)) }
     }
+    if (view.written !== undefined && !idsWithTableNames.includes(view.written.from)) return table
+    const groups = view.written?.outer === undefined ? view.groups : undefined
+    if (groups !== undefined) checkGroups(groups, rename)
+    const renamed = withTexts(view, (text) => renamedIn(text, rename), renamedWhere(view, rename))
+    const { written } = renamed
+    const own = written?.selectors.find(({ name, text }) => name === rename.from && text === quoteIdentifier(rename.to))
+    if (written !== undefined && (groups === undefined || own === undefined)) return { ...table, view: renamed }
+    const names = {
+      ...(written === undefined ? {} : { written: { ...written, selectors: written.selectors.map(renamedName) } }),
+      ...(groups === undefined ? {} : { groups: renamedGroups(groups, rename) }),
+    }
+    return { ...table, columns, view: { ...renamed, ...names } }
   })
 }
 
-function withRenamedArgument(written: WrittenView, rename: Rename): WrittenView {
-  const { unnest } = written
-  return unnest === undefined
-    ? written
-    : { ...written, unnest: { ...unnest, argument: renamedIn(unnest.argument, rename) } }
+/** Edits every text that names columns of FROM. The query around a union names those of the union instead. */
+function withTexts(
+  view: ViewDescriptor,
+  edit: (text: string) => string,
+  whereClause = edit(view.whereClause),
+): ViewDescriptor {
+  const { written, ranking, join } = view
+  const next: { -readonly [Key in keyof ViewDescriptor]: ViewDescriptor[Key] } = { ...view, whereClause }
+  if (written === undefined) return next
+  next.written = { ...written, selectors: written.selectors.map(({ name, text }) => ({ name, text: edit(text) })) }
+  if (written.unnest !== undefined)
+    next.written = { ...next.written, unnest: { ...written.unnest, argument: edit(written.unnest.argument) } }
+  if (ranking?.filterText !== undefined && written.outer === undefined)
+    next.ranking = { ...ranking, filterText: edit(ranking.filterText) }
+  if (join !== undefined) next.join = { ...join, on: edit(join.on) }
+  if (join?.further !== undefined)
+    next.join = { ...join, on: edit(join.on), further: join.further.map((each) => ({ ...each, on: edit(each.on) })) }
+  return next
 }
 
 function renamedWhere({ whereClause, needsSqlViews }: ViewDescriptor, rename: Rename): string {
   if (needsSqlViews === true && whereClause !== "") return renamedIn(whereClause, rename)
-  return renameInWhereClause(whereClause, rename.from, rename.to)
+  return renamedAt(
+    whereClause,
+    storedRelations(whereClause).map(({ column }) => column),
+    rename,
+  )
+}
+
+/** Returns the tokens of a join's text that are columns of the tables with these aliases, and not fields or functions. */
+function columnsOf(aliases: readonly string[], text: string): Token[] {
+  const { list } = tokenize(text, true)
+  const isSymbol = (at: number, symbol: string): boolean => list[at]?.kind === TOKEN.symbol && list[at].text === symbol
+  return list.filter(
+    (_, at) =>
+      isSymbol(at - 1, ".") &&
+      aliases.includes(list[at - 2]?.text ?? "") &&
+      !isSymbol(at - 3, ".") &&
+      !isSymbol(at + 1, "("),
+  )
+}
+
+/** Renames the column among these tokens of the text, and keeps the rest of it as it is. */
+function renamedAt(text: string, columns: readonly Token[], { from, to }: Rename): string {
+  const found = columns.filter((token) => token.text === from)
+  const gaps = [0, ...found.map(({ end }) => end)].map((start, at) => text.slice(start, found[at]?.start))
+  return gaps.join(quoteIdentifier(to))
 }
 
 function renamedIn(expression: string, { from, to }: Rename): string {
@@ -97,32 +125,5 @@ function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
     ...(groups.having !== undefined && columnsIn(parseExpression(groups.having)).includes(from)
       ? { having: renamedIn(groups.having, { from, to }) }
       : {}),
-  }
-}
-
-function renamedInJoin(
-  table: TableDescriptor,
-  join: ViewJoin,
-  { id }: TableDescriptor,
-  { from, to }: Rename,
-): ViewDescriptor {
-  const view = table.view as ViewDescriptor
-  const aliases = joinSides(table).flatMap(({ base, alias }) => (base === id ? [alias] : []))
-  const renamed = (text: string): string => renameQualified(text, aliases, from, to)
-  const written = view.written as WrittenView
-  return {
-    ...view,
-    whereClause: renamed(view.whereClause),
-    ...(view.ranking?.filterText === undefined
-      ? {}
-      : { ranking: { ...view.ranking, filterText: renamed(view.ranking.filterText) } }),
-    written: { ...written, selectors: written.selectors.map(({ name, text }) => ({ name, text: renamed(text) })) },
-    join: {
-      ...join,
-      on: renamed(join.on),
-      ...(join.further === undefined
-        ? {}
-        : { further: join.further.map((each) => ({ ...each, on: renamed(each.on) })) }),
-    },
   }
 }

@@ -1,0 +1,93 @@
+// Formats CREATE MATERIALIZED VIEW from the view's plan and its stored texts. Every spelling of a top-N view becomes one
+// SELECT with QUALIFY. Without GROUP BY or PARTITION BY, the constant partition key is left out, as it was by the user.
+import { joinCql } from "../../data/join-sides.ts"
+import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import type { TableLookup } from "../../data/stages.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { hiddenPartIds } from "../../data/view-parts.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { allOf } from "../language/conditions.ts"
+import { isRankingCall } from "../language/parse-windows.ts"
+import { columnNode, expressionCql, parseExpression, replaceColumns, replaceNodes } from "../terms/expression-tree.ts"
+import { Aggregate } from "../views/plan/aggregate.ts"
+import { decodeView } from "../views/plan/decode.ts"
+import { qualifiedCql } from "../views/plan/join.ts"
+import { type Output, operatorsIn } from "../views/plan/operator.ts"
+import type { Project } from "../views/plan/project.ts"
+import { Union } from "../views/plan/union.ts"
+import { Window } from "../views/plan/window.ts"
+import { fromText, selectText, selectorText } from "../views/stored/from-text.ts"
+import { optionsText } from "./create-text-options.ts"
+import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
+
+/** A select list, and the clauses that follow WHERE. */
+type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
+
+export function createViewText(view: TableSchema, byId: TableLookup, withInternals: boolean): string {
+  const shown = shownTable(view)
+  const lines = view.view?.queryText ?? definitionLines(view, byId, primaryKeyText(shown)).join(`\n${INDENT}`)
+  return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${lines}\n${optionsText(shown, false, withInternals)}`
+}
+
+function definitionLines(table: TableSchema, byId: TableLookup, key: string): string[] {
+  const view = table.view as ViewDescriptor
+  const plan = decodeView(table.descriptor, byId)
+  const sourceOf = ({ written, baseTable }: ViewDescriptor): string => tableName(byId(written?.from ?? baseTable))
+  let from = view.join === undefined ? fromText(sourceOf(view), view) : joinCql(view.join)
+  if (operatorsIn(plan).some((each) => each instanceof Union)) {
+    const branches = [view, ...hiddenPartIds(view).map((id) => byId(id).view as ViewDescriptor)]
+    const lines = branches.flatMap((branch) => ["UNION ALL", selectText(sourceOf(branch), branch)]).slice(1)
+    if (plan instanceof Union) return [...lines, key]
+    from = ["(", ...lines.map((line) => INDENT + line), ")"].join(`\n${INDENT}`)
+  }
+  const [selectors, rest] =
+    plan instanceof Aggregate
+      ? groupClauses(plan, view, key)
+      : plan instanceof Window
+        ? rankingClauses(plan, table, key)
+        : [view.includeAllColumns ? ["*"] : (plan as Project).outputs.map((each) => selector(each)), [key]]
+  const { whereClause } = view.written?.outer ?? view
+  return [
+    `SELECT ${selectors.join(", ")}`,
+    `FROM ${from}`,
+    ...(whereClause === "" ? [] : [`WHERE ${whereClause}`]),
+    ...rest,
+  ]
+}
+
+function groupClauses({ inputs, outputs, groupBy }: Aggregate, { groups, join }: ViewDescriptor, key: string): Clauses {
+  const rows = new Map((inputs[0] as Project).outputs.map((each) => [each.name, each]))
+  // Users never see the names of the joined rows' columns.
+  const overFrom = (text: string): string =>
+    join === undefined
+      ? text
+      : qualifiedCql(replaceColumns(parseExpression(text), (name) => (rows.get(name) as Output).node))
+  const keys = new Set(groupBy)
+  const selectors = outputs.map((each) =>
+    keys.has(each.name) ? selector(rows.get(each.name) as Output) : selector(each, overFrom(each.spelling as string)),
+  )
+  const having = groups?.having === undefined ? [] : [`HAVING ${overFrom(groups.having)}`]
+  if (groupBy.length === 0) return [selectors.slice(1), having]
+  return [selectors, [`GROUP BY ${groupBy.map(quoteIdentifier).join(", ")}`, ...having, key]]
+}
+
+function rankingClauses({ inputs, outputs, ranking, qualify }: Window, table: TableSchema, key: string): Clauses {
+  const { join, union } = table.view as ViewDescriptor
+  const print = (node: Selectable, rank: Selectable): string =>
+    (join === undefined ? expressionCql : qualifiedCql)(
+      replaceNodes(node, (each) => (isRankingCall(each) ? rank : null)),
+    )
+  const { function: name, ...over } = ranking
+  const call: Selectable = { kind: "function", name: { keyspace: null, name }, arguments: [], over }
+  const alias = outputs.find(({ node }) => isRankingCall(node))?.name
+  // In QUALIFY, a column of FROM takes precedence over an alias.
+  const hasAlias = alias !== undefined && !inputs[0].names.includes(alias) && (join ?? union) === undefined
+  const written = outputs.filter((each) => over.partitionBy.length > 0 || each.name !== table.partitionKey[0]?.name)
+  const selectors = written.map((each) => selector(each, print(each.node, call)))
+  return [selectors, [`QUALIFY ${print(allOf(qualify), hasAlias ? columnNode(alias) : call)}`, key]]
+}
+
+function selector({ name, spelling }: Output, text = spelling ?? quoteIdentifier(name)): string {
+  return selectorText({ name, text })
+}
