@@ -1,7 +1,8 @@
 // Parses WITH name = value AND ..., the properties of keyspaces, tables, views and indexes.
 import { SyntaxError } from "../errors.ts"
 import type { Property, PropertyValue } from "./ast-schema.ts"
-import { parseLeaf, negate } from "./parse-terms.ts"
+import { negate } from "./parse-arithmetic.ts"
+import { parseLeaf } from "./parse-terms.ts"
 import { isUnreservedKeyword } from "./reserved-words.ts"
 import type { TokenStream } from "./token-stream.ts"
 

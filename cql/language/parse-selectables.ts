@@ -6,7 +6,8 @@ import { SyntaxError } from "../errors.ts"
 import type { Selector } from "./ast-dml.ts"
 import type { FunctionNode, Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
-import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
+import { arithmeticParser } from "./parse-arithmetic.ts"
+import { parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
@@ -15,6 +16,7 @@ import { parseSqlCast, takeCastOperator } from "./parse-sql-types.ts"
 import { withWindow } from "./parse-windows.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
+const parseSum = arithmeticParser(parseSuffixed)
 
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
@@ -40,45 +42,6 @@ export function parseSelector(stream: TokenStream): Selector {
 
 export function parseSelectable(stream: TokenStream): Selectable {
   return stream.isSql ? parseSqlExpression(stream, parseSum) : parseSum(stream)
-}
-
-function parseSum(stream: TokenStream): Selectable {
-  stream.enter()
-  let left = parseProduct(stream)
-  let links = 0
-  for (;;) {
-    const operator = stream.isSymbol("+") ? "+" : stream.isSymbol("-") ? "-" : null
-    if (operator === null) break
-    stream.next()
-    stream.link()
-    links++
-    left = { kind: "arithmetic", operator, left, right: parseProduct(stream) }
-  }
-  stream.unlink(links)
-  stream.leave()
-  return left
-}
-
-function parseProduct(stream: TokenStream): Selectable {
-  let left = parseFactor(stream)
-  for (let links = 0; ; links++) {
-    const operator = stream.isSymbol("*") ? "*" : stream.isSymbol("/") ? "/" : stream.isSymbol("%") ? "%" : null
-    if (operator === null) {
-      stream.unlink(links)
-      return left
-    }
-    stream.next()
-    stream.link()
-    left = { kind: "arithmetic", operator, left, right: parseFactor(stream) }
-  }
-}
-
-function parseFactor(stream: TokenStream): Selectable {
-  if (!stream.takeSymbol("-")) return parseSuffixed(stream)
-  stream.enter()
-  const operand = parseFactor(stream)
-  stream.leave()
-  return negate(operand)
 }
 
 /** Parses an operand followed by any number of `.field`, `[key]`, `[from..to]` and, in SQL, `::type` suffixes. */

@@ -1,41 +1,29 @@
 // Parses terms: constants, bind markers, collections, tuples, user type values, function calls, casts and arithmetic.
+// The operands of arithmetic (parse-arithmetic.ts) are simple terms:
 //
-//   term     = product { ("+" | "-") product }
-//   product  = factor { ("*" | "/" | "%") factor }
-//   factor   = "-" factor | simple
-//   simple   = constant | null | marker | list | set | map | user type | tuple | call | "(" type ")" simple | CAST
+//   simple = constant | null | marker | list | set | map | user type | tuple | call | "(" type ")" simple | CAST
 import type { SyntaxError } from "../errors.ts"
 import type { BindMarker, Constant, ConstantType, MapEntryNode, Term } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
+import { arithmeticParser, negate } from "./parse-arithmetic.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { WORDS_AFTER_OPERANDS } from "./reserved-words.ts"
 
+const parseSum = arithmeticParser(parseSimpleTerm, endsTerm)
+
 export function parseTerm(stream: TokenStream): Term {
   // Fast path: most terms are a single token in a list.
   const leaf = stream.isSymbol(",", 1) || stream.isSymbol(")", 1) ? parseLeaf(stream) : null
-  return leaf ?? parseSum(stream)
+  if (leaf !== null) return leaf
+  const term = parseSum(stream)
+  if (!mayFollowTerm(stream)) throw stream.noAlternative()
+  return term
 }
 
-/** Parses a sum. `enter` and `link` count nesting levels and chained operators, to limit the depth of the tree. */
-function parseSum(stream: TokenStream): Term {
-  stream.enter()
-  let left = parseProduct(stream)
-  let links = 0
-  for (;;) {
-    const operator = stream.isSymbol("+") ? "+" : stream.isSymbol("-") ? "-" : null
-    if (operator === null) break
-    // In `c = t + c`, the column after the term belongs to the assignment, not to the term.
-    if (operator === "+" && stream.isIdentifier(1) && !isFollowedByCall(stream)) break
-    stream.next()
-    stream.link()
-    links++
-    left = { kind: "arithmetic", operator, left, right: parseProduct(stream) }
-  }
-  stream.unlink(links)
-  stream.leave()
-  if (!mayFollowTerm(stream)) throw stream.noAlternative()
-  return left
+/** In `c = t + c`, the column after the term belongs to the assignment, not to the term. */
+function endsTerm(stream: TokenStream): boolean {
+  return stream.isSymbol("+") && stream.isIdentifier(1) && !isFollowedByCall(stream)
 }
 
 const WORDS_AFTER_TERMS = new Set(
@@ -60,30 +48,6 @@ function isFollowedByCall(stream: TokenStream): boolean {
   return call
 }
 
-function parseProduct(stream: TokenStream): Term {
-  let left = parseFactor(stream)
-  for (let links = 0; ; links++) {
-    const operator = stream.isSymbol("*") ? "*" : stream.isSymbol("/") ? "/" : stream.isSymbol("%") ? "%" : null
-    if (operator === null) {
-      stream.unlink(links)
-      return left
-    }
-    stream.next()
-    stream.link()
-    left = { kind: "arithmetic", operator, left, right: parseFactor(stream) }
-  }
-}
-
-function parseFactor(stream: TokenStream): Term {
-  if (!stream.takeSymbol("-")) return parseSimpleTerm(stream)
-  stream.enter()
-  const operand = parseFactor(stream)
-  stream.leave()
-  return negate(operand)
-}
-
-const SIGNED: ReadonlySet<ConstantType> = new Set(["integer", "float", "duration"])
-
 /**
  * Consumes a negative constant after a type hint, or returns null. `(int)-1` is a constant with a hint, while
  * `(int) - 1` subtracts 1 from a column named int.
@@ -92,18 +56,6 @@ export function takeNegativeConstant(stream: TokenStream): Constant | null {
   if (!stream.isNegativeConstant()) return null
   stream.next()
   return negate(parseLeaf(stream) as Constant) as Constant
-}
-
-/** Negates an operand. For a numeric or duration constant, the sign becomes part of the constant. */
-export function negate<E extends { readonly kind: string }>(
-  operand: E | Constant,
-): Constant | { readonly kind: "negation"; readonly operand: E } {
-  if (operand.kind === "constant") {
-    const constant = operand as Constant
-    if (SIGNED.has(constant.type) && !constant.text.startsWith("-"))
-      return { kind: "constant", type: constant.type, text: "-" + constant.text }
-  }
-  return { kind: "negation", operand: operand as E }
 }
 
 export function parseSimpleTerm(stream: TokenStream): Term {
