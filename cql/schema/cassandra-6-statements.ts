@@ -4,17 +4,12 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { definedOptions } from "../../data/cassandra-6-options.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { TableName } from "../language/ast-dml.ts"
-import type {
-  AlterKeyspaceStatement,
-  CreateKeyspaceStatement,
-  Property,
-  SchemaStatement,
-} from "../language/ast-schema.ts"
+import type { AlterKeyspaceStatement, CreateKeyspaceStatement, SchemaStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { type SplitOptions, splitTableOptions } from "./cassandra-6-table-options.ts"
 import { findKeyspace, findVisibleTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
 import { fastPathOption } from "./fast-path-option.ts"
+import { tablePropertiesOf } from "./table-properties.ts"
 
 type Transform = SchemaPlan["transform"]
 type Compile = (statement: SchemaStatement) => Transform
@@ -24,36 +19,18 @@ export function withCassandra6Options(
   keyspace: string | null,
   compile: Compile,
 ): Transform {
-  const onTable = (
-    name: TableName,
-    given: readonly Property[],
-    rewrite: (native: Property[]) => SchemaStatement,
-  ): Transform => {
-    const options = splitTableOptions(given)
-    if (options.native.length === given.length) return compile(statement)
-    return tableTransform(compile(rewrite(options.native)), keyspaceOf(name, keyspace), name.name, options)
-  }
-  switch (statement.kind) {
-    case "createKeyspace":
-    case "alterKeyspace":
-      return keyspaceTransform(statement, compile)
-    case "createTable":
-    case "copyTable":
-      return onTable(statement.table, statement.properties, (properties) => ({ ...statement, properties }))
-    case "createView":
-    case "alterView":
-      return onTable(statement.view, statement.properties, (properties) => ({ ...statement, properties }))
-    case "alterTable": {
-      const { table, alteration } = statement
-      if (alteration.kind !== "options") return compile(statement)
-      return onTable(table, alteration.properties, (properties) => ({
-        ...statement,
-        alteration: { ...alteration, properties },
-      }))
-    }
-    default:
-      return compile(statement)
-  }
+  if (statement.kind === "createKeyspace" || statement.kind === "alterKeyspace")
+    return keyspaceTransform(statement, compile)
+  const table = tablePropertiesOf(statement)
+  if (table === null) return compile(statement)
+  const options = splitTableOptions(table.properties)
+  if (options.native.length === table.properties.length) return compile(statement)
+  return tableTransform(
+    compile(table.replace(options.native)),
+    keyspaceOf(table.name, keyspace),
+    table.name.name,
+    options,
+  )
 }
 
 function keyspaceTransform(statement: CreateKeyspaceStatement | AlterKeyspaceStatement, compile: Compile): Transform {

@@ -23,6 +23,7 @@ import { createTrigger, dropTrigger } from "./triggers.ts"
 import { createView } from "./view.ts"
 import { withScyllaOptions } from "./scylla-statements.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import { tablePropertiesOf } from "./table-properties.ts"
 
 /**
  * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
@@ -54,16 +55,8 @@ export function compileSchemaStatement(
 }
 
 function withoutProperties(statement: SchemaStatement, names: readonly string[]): SchemaStatement {
-  const without = <T extends { readonly properties: readonly { readonly name: string }[] }>(node: T): T => ({
-    ...node,
-    properties: node.properties.filter(({ name }) => !names.includes(name)),
-  })
-  const { kind } = statement
-  if (kind === "alterTable" && statement.alteration.kind === "options")
-    return { ...statement, alteration: without(statement.alteration) }
-  return kind === "createTable" || kind === "copyTable" || kind === "createView" || kind === "alterView"
-    ? without(statement)
-    : statement
+  const table = tablePropertiesOf(statement)
+  return table?.replace(table.properties.filter(({ name }) => !names.includes(name))) ?? statement
 }
 
 /** Turns an update that leaves the schema as it was into an outcome without a schema change event. */

@@ -3,12 +3,12 @@
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
 import type { ScyllaOptions } from "../../data/scylla-options.ts"
 import type { CreateIndexStatement, Property, SchemaStatement } from "../language/ast-schema.ts"
-import type { TableName } from "../language/ast-dml.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { findKeyspace, findVisibleTable, keyspaceOf, unchanged, withKeyspace, withTables } from "../catalog/edit.ts"
 import { newOptions } from "./options.ts"
 import { Properties } from "../catalog/properties.ts"
 import { type Translation, translateKeyspaceOption, translateTableOption } from "./scylla-options.ts"
+import { tablePropertiesOf } from "./table-properties.ts"
 
 type Transform = SchemaPlan["transform"]
 type Compile = (statement: SchemaStatement) => Transform
@@ -17,44 +17,16 @@ type Translations = readonly (Translation & { readonly name: string })[]
 const INDEX_WARNING = "View options have no effect on an index, which is updated with its table's rows"
 
 export function withScyllaOptions(statement: SchemaStatement, keyspace: string | null, compile: Compile): Transform {
-  const onTable = (
-    name: TableName,
-    given: readonly Property[],
-    rewrite: (native: Property[]) => SchemaStatement,
-  ): Transform => {
-    const options = translated(given, translateTableOption)
-    return tableTransform(
-      compile(rewrite(nativeOf(options))),
-      statement,
-      keyspaceOf(name, keyspace),
-      name.name,
-      options,
-    )
+  if (statement.kind === "createIndex") return indexTransform(statement, compile)
+  if (statement.kind === "createKeyspace" || statement.kind === "alterKeyspace") {
+    const options = translated(statement.properties, translateKeyspaceOption)
+    return keyspaceTransform(compile({ ...statement, properties: nativeOf(options) }), statement.keyspace, options)
   }
-  switch (statement.kind) {
-    case "createKeyspace":
-    case "alterKeyspace": {
-      const options = translated(statement.properties, translateKeyspaceOption)
-      return keyspaceTransform(compile({ ...statement, properties: nativeOf(options) }), statement.keyspace, options)
-    }
-    case "createTable":
-      return onTable(statement.table, statement.properties, (properties) => ({ ...statement, properties }))
-    case "createView":
-    case "alterView":
-      return onTable(statement.view, statement.properties, (properties) => ({ ...statement, properties }))
-    case "alterTable": {
-      const { table, alteration } = statement
-      if (alteration.kind !== "options") return compile(statement)
-      return onTable(table, alteration.properties, (properties) => ({
-        ...statement,
-        alteration: { ...alteration, properties },
-      }))
-    }
-    case "createIndex":
-      return indexTransform(statement, compile)
-    default:
-      return compile(statement)
-  }
+  const table = tablePropertiesOf(statement)
+  if (table === null) return compile(statement)
+  const options = translated(table.properties, translateTableOption)
+  const transform = compile(table.replace(nativeOf(options)))
+  return tableTransform(transform, statement, keyspaceOf(table.name, keyspace), table.name.name, options)
 }
 
 function keyspaceTransform(transform: Transform, name: string, options: Translations): Transform {
