@@ -18,7 +18,7 @@ import { readRecords, receivedPage, resultsOf } from "../../coordinator/views/ag
 import { EntryAggregator, type PartialAggregate } from "../../coordinator/views/aggregates/partial-aggregate.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
-import { aggregateCommand } from "../../cql/select/select-partial-aggregates.ts"
+import { aggregateCommand } from "../../cql/select/view-aggregates.ts"
 import { prefixOf } from "../../cql/select/select-groups.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"

@@ -2,7 +2,8 @@
 // @module-tag bulk
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { AggregateReadPlanner } from "../../cql/select/select-partial-aggregates.ts"
+import { CachedGroups } from "../../cql/select/cached-groups.ts"
+import { STORED_ROWS } from "../../cql/select/row-source.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
@@ -16,8 +17,7 @@ async function rowsOf(cluster: SimulatedCluster, text: string, options: ClientOp
 
 /** Runs a query so that it adds up the rows of its groups. */
 function withoutCaches(read: () => Promise<string[]>): Promise<string[]> {
-  vi.spyOn(AggregateReadPlanner.prototype, "scanFor").mockImplementation((command) => command)
-  vi.spyOn(AggregateReadPlanner.prototype, "next").mockReturnValue(null)
+  vi.spyOn(CachedGroups.prototype, "read").mockImplementation((command, sink) => STORED_ROWS.read(command, sink))
   return read().finally(() => vi.restoreAllMocks())
 }
 

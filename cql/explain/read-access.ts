@@ -42,7 +42,11 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     const detail = `Finds ${index === null ? "the nearest" : "candidate"} rows by ${columnList([searched.column])}`
     rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
   }
-  if ((definition.branches ?? [table]).some(({ descriptor }) => conditionColumn(descriptor) !== null))
+  if (
+    (table.view?.join === undefined ? definition.source.tables : [table]).some(
+      ({ descriptor }) => conditionColumn(descriptor) !== null,
+    )
+  )
     rows.push(
       explainRow(
         "filter",
@@ -91,24 +95,18 @@ function rankingStep({ extent, qualify }: Window, { reversed }: ReadCommand): st
 
 /** The work of the coordinator on the rows, besides filtering. */
 function stepsOf({
-  join,
-  branches,
-  aggregateIndexes,
+  table,
+  source,
   selection,
   grouping,
   groupFilter,
-  distinctParts,
   across,
   sortColumns,
   ann,
 }: SelectDefinition): string[] {
-  const steps: string[] = []
-  if (join !== null) steps.push("Reads each side of the join separately, and joins them on the coordinator")
-  if (branches !== null)
-    steps.push(`Reads the ${branches.length} branches of the union separately, and merges them on the coordinator`)
-  if (aggregateIndexes !== null) steps.push("Aggregates each group, from cached partial aggregates where possible")
-  else if (selection.aggregates.length > 0 || grouping !== null) steps.push("Aggregates the rows on the coordinator")
-  for (const { table } of distinctParts) steps.push(`Reads distinct counts from the hidden view ${table.name}`)
+  const steps = [...source.steps]
+  if (table.view?.groups === undefined && (selection.aggregates.length > 0 || grouping !== null))
+    steps.push("Aggregates the rows on the coordinator")
   if (groupFilter !== null) steps.push("Filters the groups after computing them")
   if (across !== null) steps.push(`${across.orders.length > 0 ? "Ranks" : "Totals"} all groups on the coordinator`)
   if (sortColumns > 0) steps.push("Sorts the rows of all partitions on the coordinator")

@@ -23,7 +23,7 @@ import type { CompileContext } from "../terms/term.ts"
 import { columnNode, selectorOf, usesSql } from "../terms/expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
-import { callsLength, callsToken, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
+import { callsLength, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
 import { dialectOf } from "../../data/dialect.ts"
 
 /**
@@ -134,8 +134,6 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   // The query is about base rows, so a remaining aggregate or ORDER BY must not be applied across the view's groups.
   if (plan.definition.across !== null) return null
   const pair = { query, onTable: described.definition, onView: plan.definition }
-  // The replicas' cached partial aggregates were computed with the view's token(), not the base table's.
-  const aggregateIndexes = callsToken(query) ? null : plan.definition.aggregateIndexes
   const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
   const covers = (values: BoundValues): boolean => {
     const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
@@ -149,10 +147,7 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     )
   }
   return {
-    plan: new SelectPlan(
-      { ...plan.definition, aggregateIndexes, metadata: described.resultMetadata },
-      context.variables,
-    ),
+    plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
     covers: isAccepted ? unlessInvalid(covers) : covers,
     onlyResumes: isAccepted && (hidesFailures || !isSafeRewrite(pair)),
   }

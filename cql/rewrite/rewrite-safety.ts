@@ -52,7 +52,7 @@ export function isSafeRewrite(pair: PlanPair): boolean {
   return keepsOrder(pair) && keepsKeyBytes(pair) && holdsLongValues(pair) && readsNoMore(pair)
 }
 
-export function callsToken({ selectors, where, limit }: Query): boolean {
+function callsToken({ selectors, where, limit }: Query): boolean {
   // `nodesIn` walks any syntax tree, so it also finds function calls in relations and in LIMIT.
   const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
   return nodes.some((node) => node.kind === "function" && node.name.name === "token")

@@ -11,8 +11,8 @@ export interface DistinctPart {
   /** The part's own aggregates. */
   readonly selection: Selection
   readonly isCached: boolean
-  /** For each count that the SELECT needs, its index among the aggregates of the SELECT and of the part. */
-  readonly counts: { readonly selected: number; readonly stored: number }[]
+  /** For each aggregate of the SELECT, its index among those of the part, or -1. */
+  readonly indexes: number[]
 }
 
 /** REQUIRES: the view has groups. */
@@ -28,9 +28,9 @@ export function distinctParts(view: TableSchema, { aggregates }: Selection, sche
       table,
       selection: viewAggregates(table, schema),
       isCached: hasPartialAggregates(table),
-      counts: [],
+      indexes: aggregates.map(() => -1),
     }
-    part.counts.push({ selected, stored: count.aggregate })
+    part.indexes[selected] = count.aggregate
     parts.set(count.part, part)
   })
   return [...parts.values()]

@@ -45,9 +45,9 @@ export class RightReadAhead {
     const limit = Math.min(this.#maxRows, ROWS_PER_COMMAND * (this.#left.length - index))
     const target = { kind: "range", range: { start: tokenBefore(first), end: last } } as const
     const command = { ...this.#command, target, slices: null, after: null, limit, perPartitionLimit: NO_LIMIT }
-    const { rows, isCut } = yield command
+    const { rows, hasMore } = yield command
     // A read that reached a limit may have ended inside its last partition.
-    const complete = isCut || rows.length >= limit ? tokenBefore((rows.at(-1) as SideRow).partition.token) : last
+    const complete = hasMore ? tokenBefore((rows.at(-1) as SideRow).partition.token) : last
     let partitions = 0
     let end = index
     for (; end < this.#left.length && compareTokens(this.#tokenAt(end), complete) <= 0; end++) {

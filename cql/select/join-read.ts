@@ -30,25 +30,24 @@ const MISMATCHES_PER_READ = 4096
 
 export class JoinedRows implements RowSource {
   readonly #tables: JoinTables
-  readonly #left: RowSource
-  readonly #right: RowSource
+  readonly #inputs: readonly RowSource[]
   readonly #sizes: InternalSizes
 
-  /** `left` and `right` serve the commands on the first side and on the others. */
-  constructor(tables: JoinTables, left: RowSource, right: RowSource, sizes: InternalSizes) {
+  /** `inputs` serve the commands on each side. */
+  constructor(tables: JoinTables, inputs: readonly RowSource[], sizes: InternalSizes) {
     this.#tables = tables
-    this.#left = left
-    this.#right = right
+    this.#inputs = inputs
     this.#sizes = sizes
   }
 
   *read(command: ReadCommand, sink: RowSink): Reads {
     const loop = new NestedLoop(this.#tables, command, sink, this.#sizes.joinCommandRows).run()
     for (let step = loop.next(); step.done !== true;) {
-      const side = step.value.table === this.#tables.left ? this.#left : this.#right
-      const { rows, isCut } = yield* readPage(side, step.value, this.#sizes.joinCommandBytes)
+      const read = step.value
+      const input = this.#inputs[this.#tables.sides.findIndex(({ table }) => table === read.table)] as RowSource
+      const { rows, hasMore } = yield* readPage(input, read, this.#sizes.joinCommandBytes)
       const decoded = rows.map(({ partition, bytes }) => ({ partition, row: decodeRow(new ByteReader(bytes)) }))
-      step = loop.next({ rows: decoded, isCut })
+      step = loop.next({ rows: decoded, hasMore })
     }
   }
 }
@@ -102,9 +101,16 @@ class NestedLoop {
       limit = Math.min(4 * limit, maxRows)
     ) {
       if (target.kind === "partition" && after?.clustering === null) break
-      const { rows, isCut } = yield { ...this.#command, table: left, slices, after, limit, perPartitionLimit: NO_LIMIT }
+      const { rows, hasMore } = yield {
+        ...this.#command,
+        table: left,
+        slices,
+        after,
+        limit,
+        perPartitionLimit: NO_LIMIT,
+      }
       yield* this.#joinPage(rows)
-      if (rows.length < limit && !isCut) break
+      if (!hasMore) break
       const { partition, row } = rows.at(-1) as SideRow
       const isFinished = this.#output.room === 0 || left.clustering.length === 0
       after = { ...partition, clustering: isFinished ? null : row.clustering }
@@ -167,7 +173,7 @@ class NestedLoop {
     let needsNulls = isOuter && own === null && from === null
     let limit = match === null ? Math.min(this.#output.room, this.#maxRows) : this.#maxRows
     for (let clustering = from; this.#output.room > 0; limit = Math.min(4 * limit, this.#maxRows)) {
-      const { rows, isCut } = yield* this.#read(partition, side, own, clustering, limit)
+      const { rows, hasMore } = yield* this.#read(partition, side, own, clustering, limit)
       for (const { row } of rows) {
         if (this.#output.room === 0) return
         if (!this.#take(partition, side, row)) continue
@@ -175,7 +181,7 @@ class NestedLoop {
         if (isLast) this.#emit(partition)
         else yield* this.#join(partition, side + 1, rightSlices(table, slices, row.clustering), null)
       }
-      if (!isCut) break
+      if (!hasMore) break
       clustering = (rows.at(-1) as SideRow).row.clustering
     }
     // In an inner join, a partition without rows of this side yields nothing, so skip its other left rows.
@@ -186,7 +192,7 @@ class NestedLoop {
     else yield* this.#join(partition, side + 1, slices, null)
   }
 
-  /** Returns a page of a side after the first. It is cut if more rows may follow. */
+  /** Returns a page of a side after the first. */
   *#read(
     partition: Partition,
     side: number,
@@ -199,14 +205,14 @@ class NestedLoop {
     if (isAll && this.#mismatches < MISMATCHES_PER_READ) {
       const ahead = this.#ahead[side - 1]
       const rows = (this.#cached[side] ??= ahead === undefined ? null : yield* ahead.rowsFor(this.#leftIndex))
-      if (rows !== null) return { rows, isCut: false }
+      if (rows !== null) return { rows, hasMore: false }
     }
     this.#mismatches = 0
     const after = clustering === null ? null : { ...partition, clustering }
     const page = yield { ...this.#readOf(partition), table, slices, after, limit }
-    const isCut = (page.isCut || page.rows.length >= limit) && table.clustering.length > 0
-    if (isAll) this.#cached[side] = isCut ? null : page.rows
-    return { rows: page.rows, isCut }
+    const hasMore = page.hasMore && table.clustering.length > 0
+    if (isAll) this.#cached[side] = hasMore ? null : page.rows
+    return { rows: page.rows, hasMore }
   }
 
   /** Makes this the side's current row, and returns whether it matches those of the earlier sides. */

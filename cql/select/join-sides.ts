@@ -10,6 +10,6 @@ export interface SideRow {
 /** The live rows returned by one read of one side of the join. */
 export interface SidePage {
   readonly rows: readonly SideRow[]
-  /** True if the read stopped at `joinCommandBytes`, so more rows may follow although the row limit was not reached. */
-  readonly isCut: boolean
+  /** True if more rows may follow the last one. */
+  readonly hasMore: boolean
 }

@@ -26,10 +26,9 @@ export interface SideTable {
   readonly match: ReadCondition | null
 }
 
-/** Returns the tables of a joined view, or null if `left` is not one. The view's own table stores the left side. */
-export function joinTables(left: TableSchema, schema: Schema): JoinTables | null {
-  const join = left.view?.join
-  if (join === undefined) return null
+/** Returns the tables of a joined view, whose own table stores the left side. */
+export function joinTables(left: TableSchema, schema: Schema): JoinTables {
+  const join = left.view?.join as ViewJoin
   const matchOf = (index: number): ReadCondition | null => {
     const column = join.matches?.find(({ side }) => side === index)?.column
     if (column === undefined) return null

@@ -89,8 +89,7 @@ export class RankedRead {
         limit,
         perPartitionLimit: Math.min(depth, NO_LIMIT),
       }
-      const { rows, isCut } = yield* readPage(this.#input, command, sizes.rankCommandBytes)
-      const isLastPage = rows.length < limit && !isCut
+      const { rows, hasMore } = yield* readPage(this.#input, command, sizes.rankCommandBytes)
       let next = 0
       while (next < rows.length && output.wanted > 0 && excessRows <= 2 * ROWS_PER_COMMAND) {
         const start = next
@@ -98,11 +97,11 @@ export class RankedRead {
         const counter = this.#enter(partition, null)
         while (rows[next]?.partition === partition) this.#count(counter, rows[next++] as SourceRow, this.#emit)
         const isTooShallow = next - start >= depth && this.#needsMore(counter)
-        if (isTooShallow || (next === rows.length && !isLastPage)) yield* this.#finish(counter, this.#emit)
+        if (isTooShallow || (next === rows.length && hasMore)) yield* this.#finish(counter, this.#emit)
         excessRows = Math.max(0, excessRows + (isTooShallow ? ROWS_PER_COMMAND : 0) - depth)
         after = { ...partition, clustering: null }
       }
-      if (isLastPage && next === rows.length) return
+      if (!hasMore && next === rows.length) return
       if (excessRows > 2 * ROWS_PER_COMMAND) [depth, excessRows] = [2 * depth, 0]
     }
   }
@@ -155,9 +154,9 @@ export class RankedRead {
         limit,
         perPartitionLimit: NO_LIMIT,
       }
-      const { rows, isCut } = yield* readPage(this.#input, command, sizes.rankCommandBytes)
+      const { rows, hasMore } = yield* readPage(this.#input, command, sizes.rankCommandBytes)
       for (const row of rows) this.#count(counter, row, visit)
-      if (rows.length < limit && !isCut) return
+      if (!hasMore) return
     }
   }
 

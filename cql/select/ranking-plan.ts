@@ -7,7 +7,7 @@ import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { columnsTestedBy } from "../terms/expression-tree.ts"
 import { ReadCondition } from "./read-condition.ts"
-import type { SelectDefinition } from "./select-definition.ts"
+import type { SourceQuery } from "./select-definition.ts"
 
 export interface RankingPlan {
   readonly table: TableSchema
@@ -21,10 +21,9 @@ export interface RankingPlan {
   readonly sizes: InternalSizes
 }
 
-/** Returns null unless the table is a top-N view. */
-export function rankingPlan({ table, selection, filterColumns, sizes }: SelectDefinition): RankingPlan | null {
-  const ranking = table.view?.ranking
-  if (ranking === undefined) return null
+/** REQUIRES: the table is a top-N view. */
+export function rankingPlan({ table, selection, filterColumns, sizes }: SourceQuery): RankingPlan {
+  const ranking = table.view?.ranking as ViewRanking
   const filter = ranking.filter === undefined ? null : (table.columnById[ranking.filter] as ColumnSchema)
   return {
     table,

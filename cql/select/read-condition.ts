@@ -9,7 +9,6 @@ import { conditionColumn } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { isTrue } from "./sql-logic.ts"
-import type { GroupAggregates } from "./view-aggregates.ts"
 
 export class ReadCondition {
   readonly #reader: RowReader
@@ -31,13 +30,4 @@ export class ReadCondition {
     this.#reader.row(bytes, from, nowSeconds)
     return isTrue(this.#reader.value(0))
   }
-}
-
-/**
- * Returns a group's aggregates with `rows` counting only the rows that meet the read condition. REQUIRES: the view has
- * one, so that the last of its aggregates is count(*) (`viewAggregates`).
- */
-export function passingAggregates({ states }: GroupAggregates): GroupAggregates {
-  const count = states.at(-1)?.compute() as Uint8Array
-  return { rows: count.reduce((sum, byte) => sum * 256 + byte, 0), states }
 }

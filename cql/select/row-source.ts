@@ -4,24 +4,66 @@
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand, ReadOmissions } from "../../data/read-command.ts"
 import type { Deletion } from "../../data/row.ts"
-import type { TableId } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Select } from "../plan.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
-import type { AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
+import type { AggregateResult, AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
+
+/** A command that requests aggregates comes with the methods that receive them. */
+type StoredSink = RowSink & Partial<AggregatesSink>
 
 /** A coroutine that yields reads of stored tables, and is resumed when the sink has received the rows. */
-export type Reads<Result = void> = Generator<{ readonly command: ReadCommand; readonly sink: RowSink }, Result, void>
+export type Reads<Result = void> = Generator<{ readonly command: ReadCommand; readonly sink: StoredSink }, Result, void>
+
+export interface SourceCommand extends ReadCommand {
+  /** An estimate of the number of groups that are needed. If set, a source may pass on more groups than `limit`. */
+  readonly groups?: number | undefined
+}
+
+/** What a source has computed for the group of a row. The sink may keep it. */
+export interface Supplied {
+  /** Results for the whole group, by the index of the aggregate in the SELECT. The sink computes the others. */
+  readonly results: readonly (AggregateResult | undefined)[]
+  /**
+   * The group's clustering prefix, if this row stands for all rows of the group, including those already passed on. Only
+   * the row's key counts then, and the read resumes after the prefix.
+   */
+  readonly prefix?: Buffer
+  /** True if the group has no rows after all. */
+  readonly isEmpty?: boolean
+  /** The estimated memory use of `results`. */
+  readonly bytes?: number | undefined
+}
+
+export interface SourceSink extends RowSink {
+  row(bytes: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean
+}
 
 /** A source serves one page of one SELECT. */
 export interface RowSource {
-  /** Passes rows to the sink as a table would. Fewer live rows than the limit mean that there are no more. */
-  read(command: ReadCommand, sink: RowSink): Reads
+  /**
+   * Passes rows to the sink as a table would: fewer live rows than the limit mean that there are no more. A source may
+   * instead return whether more may follow. If so, it has passed on at least one, and the caller resumes after the last.
+   */
+  read(command: SourceCommand, sink: SourceSink): Reads<boolean | void>
   /** Returns bytes for the paging state that save the next page work. A source must also resume without them. */
   bookmark?(state: PagingState): Buffer | undefined
   /** Receives the previous page's state before the first read. */
   resume?(state: PagingState): void
+}
+
+/** The compiled form of a source and its inputs (select-source.ts). */
+export interface SourcePlan {
+  /** Creates the source for one page. Null if the rows are read as they are stored. */
+  readonly open: (() => RowSource) | null
+  /** What the sources do, for EXPLAIN, starting with the innermost. */
+  readonly steps: readonly string[]
+  /** The tables that store the rows. */
+  readonly tables: readonly TableSchema[]
+  /** True if the source tests the view's read condition (read-condition.ts), which is otherwise left to its caller. */
+  readonly appliesCondition?: true
 }
 
 export const STORED_ROWS: RowSource = {
@@ -30,17 +72,23 @@ export const STORED_ROWS: RowSource = {
   },
 }
 
+/** The SELECT that issues the commands (select-run.ts). */
+export interface SourceReader extends Select {
+  /** `hasMore` is what the source has returned for the previous command. */
+  next(hasMore?: boolean | void): SourceCommand | null
+}
+
 /** Runs a SELECT on a source. The coordinator sees only the reads of stored tables. */
 export class SourcedSelect implements Select, AggregatesSink {
   readonly ignoresRangeTombstones = true
   readonly omissions: ReadOmissions | undefined
   readonly #table: TableId
-  readonly #select: Select
+  readonly #select: SourceReader
   readonly #source: RowSource
   readonly #reads: Reads
-  #sink: RowSink
+  #sink: StoredSink
 
-  constructor(table: TableId, select: Select, source: RowSource, pagingState: Uint8Array | null) {
+  constructor(table: TableId, select: SourceReader, source: RowSource, pagingState: Uint8Array | null) {
     this.omissions = select.omissions
     this.#table = table
     this.#select = this.#sink = select
@@ -76,21 +124,17 @@ export class SourcedSelect implements Select, AggregatesSink {
   }
 
   aggregates(aggregates: GroupAggregates | null): void {
-    this.#aggregatesSink.aggregates(aggregates)
+    this.#sink.aggregates?.(aggregates)
   }
   group(group: Group, aggregates: GroupAggregates): boolean {
-    return this.#aggregatesSink.group(group, aggregates)
+    return this.#sink.group?.(group, aggregates) === true
   }
   scanEnded(isComplete: boolean): void {
-    this.#aggregatesSink.scanEnded(isComplete)
-  }
-
-  /** A command that requests aggregates comes with a sink for them. */
-  get #aggregatesSink(): AggregatesSink {
-    return this.#sink as RowSink & AggregatesSink
+    this.#sink.scanEnded?.(isComplete)
   }
 }
 
-function* readsFor(select: Select, source: RowSource): Reads {
-  for (let command = select.next(); command !== null; command = select.next()) yield* source.read(command, select)
+function* readsFor(select: SourceReader, source: RowSource): Reads {
+  let command = select.next()
+  while (command !== null) command = select.next(yield* source.read(command, select))
 }

@@ -19,7 +19,8 @@ import { type Selection, bindTerms, compileSelection } from "./selection.ts"
 const MAX_RANKED = 10_000
 
 /** One group's values for `AcrossGroups.columns`. */
-type Group = readonly (Buffer | null)[]
+type Group = readonly (Uint8Array | null)[]
+type CopiedGroup = readonly (Buffer | null)[]
 type GroupOrder = (a: Group, b: Group) => number
 
 export interface AcrossGroups {
@@ -88,24 +89,24 @@ export function groupCollector(
   limit: number,
 ): GroupCollector {
   const { selection } = across
-  const aggregates = selection.aggregates.map((call) => call.function.newState())
-  const scope: Scope = { row: rowOf([]), terms: bindTerms(selection, values), aggregates, nowSeconds }
+  const scope: Scope = { row: rowOf([]), terms: bindTerms(selection, values), aggregates: [], nowSeconds }
   return across.orders.length === 0 ? totals(selection, scope) : ranking(across, scope, limit)
 }
 
 function totals({ aggregates, expressions }: Selection, scope: Scope): GroupCollector {
-  let first: Group | null = null
-  for (const state of scope.aggregates) state.reset()
+  let first: CopiedGroup | null = null
+  const states = aggregates.map((call) => call.function.newState())
   return {
     add(group) {
-      first ??= copyOf(group)
-      scope.row = rowOf(copyOf(group))
+      const copy = copyOf(group)
+      first ??= copy
+      scope.row = rowOf(copy)
       aggregates.forEach((call, index) =>
-        scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(scope))),
+        states[index]?.add(call.arguments.map((argument) => argument.evaluate(scope))),
       )
     },
     finish(out) {
-      writeRow(expressions, { ...scope, row: rowOf(first ?? []) }, out)
+      writeRow(expressions, { ...scope, aggregates: states, row: rowOf(first ?? []) }, out)
       return 1
     },
   }
@@ -117,7 +118,7 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
       `Ordering groups by other than their clustering columns needs a LIMIT of at most ${MAX_RANKED}`,
     )
   }
-  const best: Group[] = []
+  const best: CopiedGroup[] = []
   const compare: GroupOrder = (a, b) => orders.reduce((sign, order) => sign || order(a, b), 0)
   /** The last of a full ranking. Most groups do not beat it, and are rejected without a copy. */
   let cutoff: Group | undefined
@@ -138,10 +139,10 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
   }
 }
 
-function copyOf(group: Group): Group {
+function copyOf(group: Group): CopiedGroup {
   return group.map((value) => (value === null ? null : Buffer.from(value)))
 }
 
-function rowOf(group: Group): RowValues {
+function rowOf(group: CopiedGroup): RowValues {
   return { value: (slot) => group[slot] ?? null, cells: () => [] }
 }

@@ -6,14 +6,13 @@ import type { ResultMetadata } from "../metadata.ts"
 import type { EqualValues } from "./equal-values.ts"
 import type { FilterSource } from "./row-filter.ts"
 import type { SlowRows } from "./adaptive-batch-size.ts"
-import type { DistinctPart } from "./distinct-plan.ts"
 import type { Expression } from "./select-expression.ts"
 import type { WhereClause } from "./select-where.ts"
 import type { AcrossGroups } from "./select-across-groups.ts"
 import type { AnnOrder } from "./select-ann.ts"
 import type { Selection } from "./selection.ts"
 import type { CompiledTerm } from "../terms/term.ts"
-import type { JoinTables } from "./joined-row.ts"
+import type { SourcePlan } from "./row-source.ts"
 
 /**
  * The GROUP BY key: the partition key plus the first `clusteringColumns` clustering columns. If set, `last` is a
@@ -31,12 +30,13 @@ export interface GroupFilter {
   readonly filters: readonly FilterSource[]
 }
 
+/** What the row sources of a view need to know about the query. */
+export type SourceQuery = Pick<SelectDefinition, "table" | "selection" | "filterColumns" | "distinct" | "sizes">
+
 export interface SelectDefinition {
   readonly table: TableSchema
-  /** Set if `table` is a joined view, whose rows are not stored but joined from these tables. */
-  readonly join: JoinTables | null
-  /** The views that store the branches, if the table is a union. */
-  readonly branches: readonly TableSchema[] | null
+  /** Serves the read commands on `table`. */
+  readonly source: SourcePlan
   readonly where: WhereClause
   /** The table with the indexes that remain after hints. */
   readonly indexed: TableSchema
@@ -62,17 +62,10 @@ export interface SelectDefinition {
   /** The conditions on groups, or null if all groups are returned. */
   readonly groupFilter: GroupFilter | null
   /**
-   * For a view with GROUP BY, the index of each selected aggregate among those whose states the replicas cache
-   * (view-aggregates.ts). Null if the aggregates must be computed from rows.
-   */
-  readonly aggregateIndexes: readonly number[] | null
-  /**
    * Set if the query ranks or totals the groups of a view. `selection` then produces the input of that step rather than
    * the result.
    */
   readonly across: AcrossGroups | null
-  /** The hidden views that have the distinct counts which the query needs. */
-  readonly distinctParts: readonly DistinctPart[]
   readonly limit: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
   /** The row filters, and the columns that they read. */

@@ -29,8 +29,8 @@ export interface Scope {
   row: RowValues
   /** The values of the selectors' terms (literals and bind markers) for this request. */
   terms: readonly (Buffer | null)[]
-  /** The running state of each aggregate in the selection. */
-  aggregates: readonly AggregateState[]
+  /** The result of each aggregate in the selection. */
+  aggregates: readonly Pick<AggregateState, "compute">[]
   nowSeconds: number
 }
 

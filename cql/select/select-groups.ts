@@ -1,11 +1,11 @@
-// Evaluates aggregates and GROUP BY. Rows are added to the current group, which is written when a row of another group
-// arrives or the input ends. Without GROUP BY all rows form one group, which is written even if it is empty.
+// Evaluates aggregates and GROUP BY. Rows are added to the current group, which is complete when a row of another group
+// arrives or the input ends. Without GROUP BY all rows form one group, which is returned even if it is empty.
 //
 // Columns that are not aggregated take their values from a copy of the group's first row. In a view with GROUP BY whose
 // equal keys can differ in bytes (1.5 and 1.50), this is the first row in clustering order even in a reversed read, so
 // that a group shows the same key in both directions.
 import { Buffer } from "../../runtime/pure.ts"
-import { type ByteWriter, asBuffer } from "../../data/bytes.ts"
+import { asBuffer } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
 import type { Cell } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
@@ -13,18 +13,15 @@ import type { TableSchema } from "../../data/schema.ts"
 import { showsWrittenKey } from "../../data/view-groups.ts"
 import type { BoundValues } from "../request.ts"
 import type { AggregateState } from "../functions/function.ts"
-import { isDistinctCall } from "./distinct-calls.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
-import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"
 import type { RowValues, Scope } from "./select-expression.ts"
-import { writeRow } from "./select-output.ts"
 import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
-import type { AggregateResult, GroupAggregates } from "./view-aggregates.ts"
+import type { Supplied } from "./row-source.ts"
+import type { AggregateResult } from "./view-aggregates.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
-const ZERO_COUNT = Buffer.alloc(8)
 
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
@@ -75,45 +72,13 @@ class ComputedValues implements SlotValues {
   }
 }
 
-/** An aggregate whose result comes from the replicas if they have supplied one, and otherwise from the added rows. */
-class ViewAggregate implements AggregateState {
-  supplied: AggregateResult | null = null
-  readonly #own: AggregateState
-  constructor(own: AggregateState) {
-    this.#own = own
-  }
-  add(args: readonly (Uint8Array | null)[]): void {
-    this.#own.add(args)
-  }
-  compute(): Uint8Array | null {
-    return (this.supplied ?? this.#own).compute()
-  }
-  reset(): void {
-    this.supplied = null
-    this.#own.reset()
-  }
-}
+/**
+ * Receives a complete group that meets the conditions on groups. `scope` is valid only during the call, and `sortPrefix`
+ * is the start of its first row's clustering. Returns false if there is no room for another group.
+ */
+export type GroupOutput = (scope: Scope, sortPrefix: Buffer) => boolean
 
-/** A distinct count, which comes from a hidden part of the view instead of its rows. */
-class SuppliedCount implements AggregateState {
-  count: Uint8Array = ZERO_COUNT
-  add(): void {}
-  compute(): Uint8Array {
-    return this.count
-  }
-  reset(): void {
-    this.count = ZERO_COUNT
-  }
-}
-
-/** The location of a result row in the output, with the clustering prefix to sort it by. */
-export interface SortedRow {
-  readonly prefix: Buffer
-  readonly from: number
-  readonly to: number
-}
-
-/** Folds a page's rows into groups and writes one result row for each group. */
+/** Folds a page's rows into groups. */
 export class Groups {
   readonly #table: TableSchema
   readonly #selection: Selection
@@ -126,68 +91,50 @@ export class Groups {
   readonly #keepsLast: boolean
   readonly #scope: Scope
   readonly #groupFilter: GroupFilter | null
-  readonly #aggregateIndexes: readonly number[]
+  readonly #states: readonly AggregateState[]
+  /** For each aggregate, its state or the result that a row source has supplied. */
+  readonly #results: AggregateResult[]
   readonly #computed = new ComputedValues()
-  readonly #across: AcrossGroups | null
-  /** If set, completed groups go to this collector instead of the page. */
-  #collector: GroupCollector | null = null
+  readonly #output: GroupOutput
   #predicates: readonly RowPredicate[] = []
-  #max = 0
   #perPartitionLimit = 0
   #open = false
-  #key: Buffer = Buffer.alloc(0)
+  #hasFirst = false
+  #key: Buffer = NO_PREFIX
   #groupKey: Buffer | null = null
-  #prefix: Buffer = Buffer.alloc(0)
+  #prefix: Buffer = NO_PREFIX
   /**
    * The number of clustering columns of their first rows by which the groups are finally sorted, or 0 to keep the read
    * order.
    */
   readonly #sortColumns: number
-  #sortPrefix: Buffer = Buffer.alloc(0)
-  /** The groups written so far, if they are to be sorted. */
-  sorted: SortedRow[] = []
-  /** The number of groups written. */
-  count = 0
+  #sortPrefix: Buffer = NO_PREFIX
   /** The number of groups started in the current partition. */
   takenOfPartition = 0
-  /** The distinct counts of the next row's group, by aggregate index (distinct-counts.ts). */
-  distinctCounts: readonly (Uint8Array | null)[] = []
 
-  constructor(definition: SelectDefinition, sortColumns: number) {
-    const { table, selection, grouping, groupFilter, aggregateIndexes, across, reversed } = definition
+  constructor(definition: SelectDefinition, output: GroupOutput) {
+    const { table, selection, grouping, groupFilter, sortColumns, reversed } = definition
     this.#keepsLast = reversed && table.view?.groups !== undefined && showsWrittenKey(table)
     this.#table = table
-    this.#across = across
+    this.#output = output
     this.#selection = selection
-    this.#aggregateIndexes = aggregateIndexes ?? []
     this.#groupFilter = groupFilter
     this.#columns = grouping?.clusteringColumns ?? -1
     this.#last = grouping?.last ?? null
     this.#sortColumns = sortColumns
     this.#reader = new RowReader(table, selection.fetched, selection.needsCells)
     this.#first = new FirstRow(selection.fetched.length)
-    this.#scope = {
-      row: this.#reader,
-      terms: [],
-      aggregates: selection.aggregates.map((call) => {
-        if (isDistinctCall(call.node)) return new SuppliedCount()
-        return aggregateIndexes === null ? call.function.newState() : new ViewAggregate(call.function.newState())
-      }),
-      nowSeconds: 0,
-    }
+    this.#states = selection.aggregates.map((call) => call.function.newState())
+    this.#results = [...this.#states]
+    this.#scope = { row: this.#reader, terms: [], aggregates: this.#results, nowSeconds: 0 }
   }
 
-  start(values: BoundValues, terms: Scope["terms"], nowSeconds: number, max: number, perPartitionLimit: number): void {
+  start(values: BoundValues, terms: Scope["terms"], nowSeconds: number, perPartitionLimit: number): void {
     this.#predicates = this.#groupFilter?.filters.map((filter) => filter(values)) ?? []
-    this.#collector = this.#across === null ? null : groupCollector(this.#across, values, nowSeconds, max)
     this.#scope.terms = terms
     this.#scope.nowSeconds = nowSeconds
-    this.#max = max
     this.#perPartitionLimit = perPartitionLimit
-    this.#open = false
     this.#groupKey = null
-    this.sorted = []
-    this.count = 0
     this.takenOfPartition = 0
     this.#reset()
   }
@@ -203,43 +150,39 @@ export class Groups {
     this.#reader.staticRow(bytes, from, to, this.#scope.nowSeconds)
   }
 
-  /**
-   * Adds a row. Returns false, without adding it, if the row starts a group for which the page has no room. If
-   * `aggregates` is given, the row only identifies its group, and the aggregates cover all rows of the group, including
-   * those already added.
-   */
-  row(bytes: Buffer, from: number, out: ByteWriter, aggregates: GroupAggregates | null): boolean {
+  /** Adds a row. Returns false, without adding it, if the row starts a group for which the page has no room. */
+  row(bytes: Buffer, from: number, supplied?: Supplied): boolean {
     const start = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
     if (this.#columns >= 0 && !this.#continues(bytes, start, end)) {
-      if (!this.#closeBeforeNext(out)) return false
+      if (this.#open && !this.#close()) return false
       if (!this.#begin(prefixOf(bytes, start, this.#columns))) return true
       if (this.#sortColumns > 0) this.#sortPrefix = prefixOf(bytes, start, this.#sortColumns)
     }
     if (this.#columns >= 0 && !this.#open) return true
     this.#reader.row(bytes, from, this.#scope.nowSeconds)
-    if (aggregates === null) this.#add()
-    else this.#setAggregates(aggregates)
+    if (supplied?.isEmpty === true) {
+      this.takenOfPartition--
+      this.#reset()
+    } else this.#add(supplied)
     return true
   }
 
   /** Like `row`, for a partition that has only a static row. */
-  staticOnly(out: ByteWriter): boolean {
+  staticOnly(): boolean {
     if (this.#columns >= 0) {
-      if (!this.#closeBeforeNext(out)) return false
-      if (!this.#begin(Buffer.alloc(0))) return true
-      this.#sortPrefix = Buffer.alloc(0)
+      if (this.#open && !this.#close()) return false
+      if (!this.#begin(NO_PREFIX)) return true
+      this.#sortPrefix = NO_PREFIX
     }
     this.#reader.noRow()
     this.#add()
     return true
   }
 
-  /** Writes the current group. REQUIRES: no more rows follow. */
-  finish(out: ByteWriter): void {
-    if (this.#open || this.#columns < 0) this.#write(out)
-    if (this.#collector !== null) this.count = this.#collector.finish(out)
-    this.#collector = null
+  /** Completes the current group. REQUIRES: no more rows follow. */
+  finish(): void {
+    if (this.#open || this.#columns < 0) this.#close()
   }
 
   #continues(bytes: Buffer, start: number, end: number): boolean {
@@ -261,11 +204,6 @@ export class Groups {
     return this.#last?.(prefix.subarray(at + 4, componentEnd(prefix, at))) ?? null
   }
 
-  #closeBeforeNext(out: ByteWriter): boolean {
-    if (this.#open) this.#write(out)
-    return this.count < this.#max
-  }
-
   /**
    * Starts a group. Returns false if PER PARTITION LIMIT has been reached, in which case the group's rows are ignored.
    */
@@ -278,53 +216,25 @@ export class Groups {
     return true
   }
 
-  #keepFirst(): void {
-    if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
-    if (!this.#hasFirst && this.distinctCounts.length > 0) this.#keepDistinctCounts()
-    this.#hasFirst = true
-  }
-
-  #keepDistinctCounts(): void {
-    this.#scope.aggregates.forEach((state, index) => {
-      if (state instanceof SuppliedCount) state.count = this.distinctCounts[index] ?? ZERO_COUNT
-    })
-  }
-
-  #setAggregates({ rows, states }: GroupAggregates): void {
-    this.#keepFirst()
-    this.#aggregateIndexes.forEach((kept, index) => {
-      const state = this.#scope.aggregates[index] as ViewAggregate
-      if (kept >= 0) state.supplied = states[kept] as AggregateResult
-    })
-    // A group whose rows have all been deleted is discarded.
-    if (rows > 0) return
-    this.#open = false
-    this.takenOfPartition--
-    this.#reset()
-  }
-
-  #add(): void {
+  #add(supplied?: Supplied): void {
     this.#scope.row = this.#reader
-    this.#keepFirst()
+    if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
+    this.#hasFirst = true
     this.#selection.aggregates.forEach((call, index) => {
-      this.#scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(this.#scope)))
+      const result = supplied?.results[index]
+      if (result !== undefined) this.#results[index] = result
+      else this.#states[index]?.add(call.arguments.map((argument) => argument.evaluate(this.#scope)))
     })
   }
-  #hasFirst = false
 
-  #write(out: ByteWriter): void {
+  /** Completes the current group. Returns false if there is no room for another. */
+  #close(): boolean {
     this.#scope.row = this.#first
-    if (this.#collector !== null) {
-      if (this.#passesGroupFilter())
-        this.#collector.add(this.#selection.expressions.map((expression) => bufferOf(expression.evaluate(this.#scope))))
-    } else if (this.#passesGroupFilter()) {
-      const from = out.length
-      writeRow(this.#selection.expressions, this.#scope, out)
-      if (this.#sortColumns > 0) this.sorted.push({ prefix: this.#sortPrefix, from, to: out.length })
-      this.count++
-    } else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
-    this.#open = false
+    let hasRoom = true
+    if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix)
+    else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
     this.#reset()
+    return hasRoom
   }
 
   #passesGroupFilter(): boolean {
@@ -334,7 +244,11 @@ export class Groups {
   }
 
   #reset(): void {
-    for (const state of this.#scope.aggregates) state.reset()
+    this.#states.forEach((state, index) => {
+      state.reset()
+      this.#results[index] = state
+    })
+    this.#open = false
     this.#first.clear()
     this.#hasFirst = false
   }
@@ -342,10 +256,6 @@ export class Groups {
 
 function copyOf(value: Uint8Array | null): Buffer | null {
   return value === null ? null : Buffer.from(value)
-}
-
-function bufferOf(value: Uint8Array | null): Buffer | null {
-  return value === null ? null : asBuffer(value)
 }
 
 function equalValues(a: Uint8Array | null, b: Uint8Array | null): boolean {

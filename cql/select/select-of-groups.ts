@@ -17,7 +17,7 @@ import type { Selectable, Term } from "../language/ast-terms.ts"
 import { conditionOf } from "../language/conditions.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { columnsIn, columnsTestedBy, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { columnsIn, columnsTestedBy, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
 import { type FilterSource, compileCollectionFilters, compileFilter } from "./row-filter.ts"
 import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
@@ -84,7 +84,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   // A query rewritten from the base table already has an aggregate, and must not fail because of an added one.
   const isRewritten = query.isRewritten === true
   if (isTotal && !isRewritten) {
-    operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
+    operands.push([...definition.nodes].find(isNativeAggregate) as Selectable)
   }
   const querySelectors = across?.columns.map(selectorOf) ?? query.selectors ?? clientSchema.columns.map(selectorOf)
   return {

@@ -4,15 +4,18 @@ import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
 import type { RowPredicate } from "./row-filter.ts"
+import { type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import { NearestRows, wantedVector } from "./select-ann.ts"
-import { Groups, type SortedRow, prefixOf } from "./select-groups.ts"
-import { type RowOutput, rowOutput } from "./select-output.ts"
+import { Groups, prefixOf } from "./select-groups.ts"
+import { type RowOutput, rowOutput, writeRow } from "./select-output.ts"
 import type { SelectDefinition } from "./select-definition.ts"
+import type { Scope } from "./select-expression.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
-import type { GroupAggregates } from "./view-aggregates.ts"
+import type { Supplied } from "./row-source.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
@@ -23,15 +26,25 @@ const FILTER_ROWS = 1000
 /** The minimum number of rows to read at once when an index has preselected them. */
 const INDEX_ROWS = 32
 
+const NO_PREFIX = Buffer.alloc(0)
+
+/** The location of a result row in the output, with the clustering prefix to sort it by. */
+interface SortedRow {
+  readonly prefix: Buffer
+  readonly from: number
+  readonly to: number
+}
+
 export class Page {
   readonly #definition: SelectDefinition
   readonly #output: RowOutput
   readonly #groups: Groups | null
-  readonly #sortsGroups: boolean
   readonly #filterReader: RowReader | null
   /** Reads the vector column of an ANN query. */
   readonly #vectorReader: RowReader | null
   #nearest: NearestRows | null = null
+  /** If set, complete groups go to this collector, which writes the result. */
+  #collector: GroupCollector | null = null
   #predicates: readonly RowPredicate[] = []
   #out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
   #sorted: SortedRow[] = []
@@ -42,20 +55,18 @@ export class Page {
   #taken = 0
 
   constructor(definition: SelectDefinition) {
-    const { table, selection, grouping, sortColumns } = definition
+    const { table, selection, grouping } = definition
     this.#definition = definition
-    // An aggregate query without GROUP BY has only one group, so there is nothing to sort.
-    this.#sortsGroups = grouping !== null && sortColumns > 0
     this.#output = rowOutput(table, selection)
     const grouped = grouping !== null || selection.aggregates.length > 0
-    this.#groups = grouped ? new Groups(definition, this.#sortsGroups ? sortColumns : 0) : null
+    this.#groups = grouped ? new Groups(definition, (scope, prefix) => this.#addGroup(scope, prefix)) : null
     this.#filterReader = definition.filters.length > 0 ? new RowReader(table, definition.filterColumns, false) : null
     this.#vectorReader = definition.ann === null ? null : new RowReader(table, [definition.ann.column], false)
   }
 
   /** Starts a page of at most `max` rows. */
   start(values: BoundValues, nowSeconds: number, max: number, perPartitionLimit: number): void {
-    const { filters, selection, distinct, ann } = this.#definition
+    const { filters, selection, distinct, ann, across } = this.#definition
     if (this.#out.buffer.length > KEPT_BYTES) this.#out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
     this.#out.reset()
     this.#sorted = []
@@ -68,7 +79,8 @@ export class Page {
     this.#predicates = filters.map((filter) => filter(values))
     this.#nearest = ann === null ? null : new NearestRows(wantedVector(ann, values), max)
     if (this.#groups === null) this.#output.start(terms, nowSeconds)
-    else this.#groups.start(values, terms, nowSeconds, this.#sortsGroups ? NO_LIMIT : max, perPartitionLimit)
+    else this.#groups.start(values, terms, nowSeconds, perPartitionLimit)
+    this.#collector = across === null ? null : groupCollector(across, values, nowSeconds, max)
   }
 
   get full(): boolean {
@@ -89,6 +101,12 @@ export class Page {
     return this.#filterReader === null
       ? left
       : Math.max(left, this.#definition.where.index === null ? FILTER_ROWS : INDEX_ROWS)
+  }
+
+  /** The number of groups that fill the page, which ends when one more arrives. Undefined without GROUP BY. */
+  get wantedGroups(): number | undefined {
+    const { grouping, across } = this.#definition
+    return grouping === null ? undefined : across === null ? this.#max + 1 : NO_LIMIT
   }
 
   /**
@@ -123,10 +141,6 @@ export class Page {
     this.#output.partition(key)
   }
 
-  distinctCounts(counts: readonly (Uint8Array | null)[]): void {
-    if (this.#groups !== null) this.#groups.distinctCounts = counts
-  }
-
   staticRow(bytes: Buffer, from: number, to: number): void {
     this.#filterReader?.staticRow(bytes, from, to, this.#nowSeconds)
     this.#vectorReader?.staticRow(bytes, from, to, this.#nowSeconds)
@@ -136,27 +150,39 @@ export class Page {
 
   /**
    * Adds a row, unless a filter or PER PARTITION LIMIT excludes it. Returns false only if the row belongs to the next
-   * page. For `aggregates`, see Groups.row.
+   * page.
    */
-  row(bytes: Buffer, from: number, aggregates: GroupAggregates | null = null): boolean {
+  row(bytes: Buffer, from: number, supplied?: Supplied): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
       if (!this.#passes(this.#filterReader)) return true
     }
     if (this.#nearest !== null) return this.#nearRow(this.#nearest, bytes, from)
-    if (this.#groups !== null) return this.#groups.row(bytes, from, this.#out, aggregates)
+    if (this.#groups !== null) return this.#groups.row(bytes, from, supplied)
     if (this.#taken >= this.#perPartitionLimit) return true
     const start = this.#out.length
     this.#output.row(bytes, from, this.#out)
-    if (this.#sorts)
-      this.#sorted.push({
-        prefix: prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns),
-        from: start,
-        to: this.#out.length,
-      })
+    this.#added(start, prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns))
+    return true
+  }
+
+  #addGroup(scope: Scope, sortPrefix: Buffer): boolean {
+    const { expressions } = this.#definition.selection
+    if (this.#collector !== null) {
+      this.#collector.add(expressions.map((expression) => expression.evaluate(scope)))
+      return true
+    }
+    const start = this.#out.length
+    writeRow(expressions, scope, this.#out)
+    this.#added(start, sortPrefix)
+    return this.#sorts || this.#count < this.#max
+  }
+
+  /** Counts the result row that has just been written at `from`. */
+  #added(from: number, sortPrefix: Buffer): void {
+    if (this.#sorts) this.#sorted.push({ prefix: sortPrefix, from, to: this.#out.length })
     this.#count++
     this.#taken++
-    return true
   }
 
   #nearRow(nearest: NearestRows, bytes: Buffer, from: number): boolean {
@@ -177,13 +203,11 @@ export class Page {
     }
     // An ANN query returns only regular rows.
     if (this.#nearest !== null) return true
-    if (this.#groups !== null) return this.#groups.staticOnly(this.#out)
+    if (this.#groups !== null) return this.#groups.staticOnly()
     const start = this.#out.length
     this.#output.staticOnly(this.#out)
     // The empty prefix sorts before every row, as a clustering of nulls does.
-    if (this.#sorts) this.#sorted.push({ prefix: prefixOf(this.#out.buffer, 0, 0), from: start, to: this.#out.length })
-    this.#count++
-    this.#taken++
+    this.#added(start, NO_PREFIX)
     return true
   }
 
@@ -191,14 +215,11 @@ export class Page {
    * Ends the page and returns its row count. `exhausted` means that all input was read, so the last group is complete.
    */
   finish(exhausted: boolean): number {
-    if (this.#groups !== null) {
-      if (exhausted) this.#groups.finish(this.#out)
-      if (!this.#sortsGroups) return this.#groups.count
-      this.#sorted = this.#groups.sorted
-      this.#sort()
-      return this.#count
-    }
-    if (this.#nearest !== null) {
+    if (exhausted) this.#groups?.finish()
+    if (this.#collector !== null) {
+      this.#count = this.#collector.finish(this.#out)
+      this.#collector = null
+    } else if (this.#nearest !== null) {
       this.#count = this.#nearest.finish()
       this.#out = this.#nearest.out
     } else if (this.#sorts) this.#sort()

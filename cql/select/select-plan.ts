@@ -9,8 +9,7 @@ import { orderValues } from "../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
 import { type FixedTarget, SelectRun } from "./select-run.ts"
-import { type RowSource, SourcedSelect } from "./row-source.ts"
-import { sourceOf } from "./select-source.ts"
+import { SourcedSelect } from "./row-source.ts"
 
 /** The maximum number of idle runs kept for reuse. The number of runs in flight may be higher. */
 const POOL_SIZE = 256
@@ -28,7 +27,6 @@ export class SelectPlan implements ReadPlan {
   checkedAgainst: TableSchema | undefined = undefined
   subscription: Subscription | undefined = undefined
   readonly #variables: BindVariables
-  readonly #source: (() => RowSource) | null
   readonly #pool: SelectRun[] = []
   #pooledBytes = 0
 
@@ -37,8 +35,7 @@ export class SelectPlan implements ReadPlan {
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata
-    this.#source = sourceOf(definition)
-    this.direct = this.#source === null ? DirectRun.of(definition, variables) : null
+    this.direct = definition.source.open === null ? DirectRun.of(definition, variables) : null
     this.warnings = definition.warnings
     this.#variables = variables
   }
@@ -49,9 +46,10 @@ export class SelectPlan implements ReadPlan {
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds, fixed)
-    const { selection, filterColumns } = this.definition
-    if (this.#source !== null) return new SourcedSelect(this.table.id, run, this.#source(), options.pagingState)
-    return options.observer?.selecting(run, [...selection.fetched, ...filterColumns], nowSeconds) ?? run
+    const { selection, filterColumns, source } = this.definition
+    const select: Select =
+      source.open === null ? run : new SourcedSelect(this.table.id, run, source.open(), options.pagingState)
+    return options.observer?.selecting(select, [...selection.fetched, ...filterColumns], nowSeconds) ?? select
   }
 
   #release(run: SelectRun): void {

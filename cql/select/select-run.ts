@@ -9,8 +9,8 @@
 //    which filters them (select-page.ts).
 // 4. A command that returns fewer rows than its limit has exhausted its target, and the run moves to the next target or
 //    ends.
-// 5. On a view with GROUP BY, a command may request a group's aggregates instead of its rows
-//    (select-partial-aggregates.ts).
+//
+// A view whose rows are derived has its commands served by a row source (row-source.ts).
 //
 // The run tracks the position of the last row taken, where the next command or page resumes. The position is copied,
 // because rows are valid only during the call that delivers them.
@@ -35,12 +35,11 @@ import { AdaptiveBatchSize } from "./adaptive-batch-size.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import { AggregateReadPlanner, rowOfGroup } from "./select-partial-aggregates.ts"
 import { boundLimit } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
-import type { AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
-import { ReadCondition, passingAggregates } from "./read-condition.ts"
+import { ReadCondition } from "./read-condition.ts"
+import type { SourceCommand, SourceReader, SourceSink, Supplied } from "./row-source.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -58,7 +57,7 @@ export interface FixedTarget {
   readonly slices: readonly ClusteringSlice[] | null
 }
 
-export class SelectRun implements Select, AggregatesSink {
+export class SelectRun implements SourceReader, SourceSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
   omissions: ReadOmissions | undefined = undefined
@@ -71,8 +70,6 @@ export class SelectRun implements Select, AggregatesSink {
   #skipped = 0
   /** Set only if rows are expensive to process. */
   readonly #batchSize: AdaptiveBatchSize | null
-  /** Set only if the query can request groups' aggregates instead of reading all their rows. */
-  #aggregatePlanner: AggregateReadPlanner | null = null
   #nowSeconds = 0
   #targets: Target[] = []
   #target = 0
@@ -83,7 +80,7 @@ export class SelectRun implements Select, AggregatesSink {
   /** The number of rows (or groups) that LIMIT still allows, as of the start of this page. */
   #limit = NO_LIMIT
   #pageSize = Infinity
-  #command: ReadCommand | null = null
+  #command: SourceCommand | null = null
   /** The number of live rows received for the current command, counted as a replica counts them towards the limit. */
   #counted = 0
   #largestRowBytes = 0
@@ -119,8 +116,7 @@ export class SelectRun implements Select, AggregatesSink {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
-    // A top-N view applies its condition before it ranks the rows.
-    this.#condition = definition.table.view?.ranking === undefined ? ReadCondition.of(definition.table) : null
+    this.#condition = definition.source.appliesCondition === true ? null : ReadCondition.of(definition.table)
     this.#batchSize = definition.slowRows === null ? null : new AdaptiveBatchSize(definition.slowRows)
   }
 
@@ -170,10 +166,6 @@ export class SelectRun implements Select, AggregatesSink {
     }
     this.#slices = fixed === undefined ? this.#bindSlices(values) : fixed.slices
     if (this.#slices?.length === 0) this.#targets = []
-    this.#aggregatePlanner =
-      definition.aggregateIndexes === null
-        ? null
-        : new AggregateReadPlanner(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
@@ -237,13 +229,13 @@ export class SelectRun implements Select, AggregatesSink {
     if (state.clustering === null) this.#hasPosition = false
   }
 
-  next(): ReadCommand | null {
+  next(hasMore?: boolean | void): SourceCommand | null {
     if (this.#isPagedAndSorted) {
       throw new InvalidRequestError(
         "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either remove the ORDER BY or the IN and sort client side, or disable paging for this query",
       )
     }
-    if (this.#command !== null) this.#finishCommand(this.#command)
+    if (this.#command !== null) this.#finishCommand(this.#command, hasMore ?? this.#counted >= this.#command.limit)
     const target = this.#stopped || this.#page.full ? undefined : this.#targets[this.#target]
     if (target === undefined) {
       this.#command = null
@@ -257,11 +249,6 @@ export class SelectRun implements Select, AggregatesSink {
     const after = this.#hasPosition
       ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() }
       : null
-    const group = this.#aggregatePlanner?.next(target.kind === "key" ? target.key : null, after) ?? null
-    if (group !== null) {
-      this.#command = (this.#aggregatePlanner as AggregateReadPlanner).command(group, this.#nowSeconds)
-      return this.#command
-    }
     this.#counted = 0
     this.#command = {
       table,
@@ -273,12 +260,8 @@ export class SelectRun implements Select, AggregatesSink {
           ? { kind: "partition", token: tokenOf(target.key), key: target.key }
           : { kind: "range", range: target.range },
       slices: this.#slices,
-      limit: Math.min(
-        this.#page.wanted + 4 * this.#skipped,
-        maxRows,
-        this.#batchSize?.rows ?? NO_LIMIT,
-        this.#aggregatePlanner?.rows ?? NO_LIMIT,
-      ),
+      limit: Math.min(this.#page.wanted + 4 * this.#skipped, maxRows, this.#batchSize?.rows ?? NO_LIMIT),
+      groups: this.#batchSize === null ? this.#page.wantedGroups : undefined,
       perPartitionLimit: this.#rowsPerPartition(),
       index: this.#index,
       // Push the ANN search down only when the whole table is read. The nearest rows of a part of it may be different
@@ -288,7 +271,6 @@ export class SelectRun implements Select, AggregatesSink {
           ? this.#page.nearest
           : undefined,
     }
-    if (this.#aggregatePlanner !== null) this.#command = this.#asGroupScan(this.#aggregatePlanner, this.#command)
     return this.#command
   }
 
@@ -297,69 +279,16 @@ export class SelectRun implements Select, AggregatesSink {
     return this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT
   }
 
-  #asGroupScan(planner: AggregateReadPlanner, command: ReadCommand): ReadCommand {
-    const { grouping, across } = this.#definition
-    if (grouping === null || this.#batchSize !== null || this.#index !== undefined) return command
-    // A page ends when one more group arrives.
-    return planner.scanFor(command, across === null ? Math.min(this.#pageSize, this.#limit) + 1 : NO_LIMIT)
-  }
-
   /** Moves to the next target if the completed command has exhausted the current one. */
-  #finishCommand(command: ReadCommand): void {
+  #finishCommand(command: ReadCommand, hasMore: boolean): void {
     this.#batchSize?.endCommand()
     const wasPaused = this.#isPaused
     if (wasPaused) this.#stopped = this.#isPaused = false
-    if (this.#stopped || command.aggregateLevel !== undefined || this.#aggregatePlanner?.isSeekingFirstRow === true)
-      return
+    if (this.#stopped) return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
-    const isCutShort = wasPaused || this.#counted >= command.limit
-    if (isCutShort && this.#hasPosition && !partitionFinished) this.#aggregatePlanner?.onRowLimit()
-    else this.#nextTarget()
-  }
-
-  #nextTarget(): void {
+    if ((wasPaused || hasMore) && this.#hasPosition && !partitionFinished) return
     this.#target++
     this.#hasPosition = false
-  }
-
-  /**
-   * Receives a group's aggregates. Null means that they are unavailable, so the rest of the page reads rows instead.
-   */
-  aggregates(stored: GroupAggregates | null): void {
-    if (stored === null) {
-      this.#aggregatePlanner = null
-      return
-    }
-    const planner = this.#aggregatePlanner as AggregateReadPlanner
-    const { token, key, prefix } = planner.onAggregates(stored)
-    const aggregates = this.#condition === null ? stored : passingAggregates(stored)
-    // If the group's rows were deleted after some of them had been read, passing on the empty aggregates removes it
-    // from the page.
-    if (aggregates.rows > 0 || this.#hasPosition) {
-      this.partition(token, key, null)
-      this.#stopped = !this.#page.row(planner.groupRow(), 0, aggregates)
-      if (this.#stopped) return
-      this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
-    }
-    if (planner.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
-  }
-
-  group({ token, key, prefix }: Group, stored: GroupAggregates): boolean {
-    const aggregates = this.#condition === null ? stored : passingAggregates(stored)
-    if (aggregates.rows === 0) return true
-    this.partition(token, key, null)
-    this.#stopped = !this.#page.row(rowOfGroup(prefix), 0, aggregates)
-    if (!this.#stopped) this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
-    return !this.#stopped
-  }
-
-  distinctCounts(counts: readonly (Uint8Array | null)[]): void {
-    this.#page.distinctCounts(counts)
-  }
-
-  scanEnded(isComplete: boolean): void {
-    if (isComplete) this.#nextTarget()
-    else (this.#aggregatePlanner as AggregateReadPlanner).mayScan = false
   }
 
   partition(_token: Token, key: Uint8Array, _deletion: Deletion | null): void {
@@ -377,7 +306,7 @@ export class SelectRun implements Select, AggregatesSink {
     // The merge has already removed the rows that the tombstone covers.
   }
 
-  row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
+  row(source: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean {
     if (this.#stopped) return false
     this.#batchSize?.beginRow()
     if (to - from > this.#largestRowBytes) this.#largestRowBytes = to - from
@@ -389,19 +318,17 @@ export class SelectRun implements Select, AggregatesSink {
       return true
     }
     if (!live) return true
-    if (this.#aggregatePlanner?.isSeekingFirstRow === true) {
-      this.#aggregatePlanner.foundFirstRow(bytes, from)
-      return true
-    }
     this.#counted++
-    if (this.#condition !== null && this.#skips(this.#condition, bytes, from)) this.#skipped++
-    else if (this.#page.row(bytes, from)) this.#partitionRows++
+    const prefix = supplied?.prefix
+    if (this.#condition !== null && prefix === undefined && this.#skips(this.#condition, bytes, from)) this.#skipped++
+    else if (this.#page.row(bytes, from, supplied)) this.#partitionRows++
     else {
       this.#stopped = true
       return false
     }
     const finishes = this.#isPartitionComplete || this.#definition.table.clustering.length === 0
-    if (finishes) this.#moveTo(NO_BYTES, 0, -1)
+    if (finishes || prefix?.length === 0) this.#moveTo(NO_BYTES, 0, -1)
+    else if (prefix !== undefined) this.#moveTo(prefix, 0, prefix.length)
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
     this.#stopIfDue()
     return !this.#stopped

@@ -14,7 +14,6 @@ import { resultMetadata } from "../terms/result-metadata.ts"
 import { type FilterSource, compileCollectionFilters, compileFilter } from "./row-filter.ts"
 import type { Grouping, SelectDefinition } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
-import { distinctParts } from "./distinct-plan.ts"
 import { compileHaving, havingOf } from "./select-having.ts"
 import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
 import { SelectPlan } from "./select-plan.ts"
@@ -24,13 +23,11 @@ import { analyzingIndex, indexesFor } from "./select-index.ts"
 import type { SlowRows } from "./adaptive-batch-size.ts"
 import { DISTINCT_WHERE, type WhereClause } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
-import { aggregateIndexes } from "./view-aggregates.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
-import { joinTables } from "./joined-row.ts"
 import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
-import { branchTables } from "./union-branch.ts"
+import { planSource } from "./select-source.ts"
 import { compileSelectWhere } from "./null-filters.ts"
 import { hintedWhere } from "./index-hints.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
@@ -39,7 +36,7 @@ import { dialectOf } from "../../data/dialect.ts"
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
   SelectDefinition,
-  "table" | "join" | "ann" | "where" | "indexed" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
+  "table" | "ann" | "where" | "indexed" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
 > {
   /**
    * The query translated to the view's stored rows, if the table is a view with GROUP BY or aggregates. Otherwise null.
@@ -55,7 +52,7 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
   const clauses = acceptsSql(written.table, context)
     ? compileSqlClauses(written, context)
     : compileClauses(written, context)
-  const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
+  const { table, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
   const { limit, perPartitionLimit, indexed } = clauses
   const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
@@ -73,31 +70,25 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
     ...compileCollectionFilters(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
     ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
   ]
+  const query = { table, selection, filterColumns, distinct, sizes: context.functions.sizes ?? DEFAULT_SIZES }
   return new SelectPlan(
     {
-      table,
-      join,
-      branches: branchTables(table, context.schema),
+      ...query,
+      source: planSource(findTable(written.table, context), query, context),
       where,
-      selection,
       reversed,
       grouping,
       limit,
       perPartitionLimit,
       filters,
-      filterColumns,
       groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
-      aggregateIndexes:
-        groups === null || join !== null || distinct ? null : aggregateIndexes(table, selection, context),
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
-      distinctParts: groups === null ? [] : distinctParts(table, selection, context.schema),
       equalKey:
         where.keys === null || where.token !== null || table.keyForms.partition !== null
           ? null
           : EqualValues.of(where.keys),
       equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
-      distinct,
       ann,
       sortColumns: ann === null ? sortColumns(table, statement.orderBy, where) : 0,
       // SASI indexes find only regular rows, so they never match a partition that has just a static row.
@@ -108,7 +99,6 @@ export function compileSelect(written: SelectStatement, context: CompileContext)
       warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : [],
       indexed,
       slowRows: slowRows(table, where, context),
-      sizes: context.functions.sizes ?? DEFAULT_SIZES,
     },
     context.variables,
   )
@@ -124,9 +114,7 @@ function compileSqlClauses(written: SelectStatement, context: CompileContext): C
 
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */
 function compileClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
-  const stored = findTable(written.table, context)
-  const join = joinTables(stored, context.schema)
-  const table = rowsTable(stored)
+  const table = rowsTable(findTable(written.table, context))
   const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
   const statement = groups?.statement ?? selectOfRanked(written, table)
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
@@ -169,7 +157,6 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const perPartitionLimit = compileLimit(statement.perPartitionLimit, "[per_partition_limit]", table, termContext)
   return {
     table,
-    join,
     groups,
     statement,
     ann,

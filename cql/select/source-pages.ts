@@ -1,10 +1,9 @@
 // The input and output of a row source (row-source.ts).
-import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import { FLAG, itemFlags } from "../../data/row-format.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { Reads, RowSource } from "./row-source.ts"
+import type { Reads, RowSource, SourceCommand, SourceSink, Supplied } from "./row-source.ts"
 
 export interface Partition {
   readonly token: Token
@@ -15,44 +14,60 @@ export interface SourceRow {
   /** Within a page, the rows of a partition share this object. */
   readonly partition: Partition
   readonly bytes: Buffer
+  readonly supplied: Supplied | undefined
 }
 
 /** Copies of the live rows that one command returned, without static rows. */
 export interface SourcePage {
   readonly rows: readonly SourceRow[]
-  /** True if the read stopped at the byte limit, so more rows may follow although the row limit was not reached. */
-  readonly isCut: boolean
+  /** True if more rows may follow the last one. */
+  readonly hasMore: boolean
 }
 
-export function* readPage(source: RowSource, command: ReadCommand, maxBytes: number): Reads<SourcePage> {
-  const page = new PageSink(maxBytes)
-  yield* source.read(command, page)
-  return page
+/** Reads until the command's limit of rows or of groups is reached, or the page has about `maxBytes`. */
+export function* readPage(source: RowSource, command: SourceCommand, maxBytes: number): Reads<SourcePage> {
+  const page = new PageSink(maxBytes, command.groups ?? Infinity)
+  const hasMore = yield* source.read(command, page)
+  return { rows: page.rows, hasMore: hasMore ?? (page.isFull || page.rows.length >= command.limit) }
 }
 
-class PageSink implements RowSink, SourcePage {
+export function clusteringOf({ bytes }: SourceRow): Buffer {
+  return bytes.subarray(clusteringStart(0), clusteringEnd(bytes, 0))
+}
+
+/** Returns the position from which a read continues after this row. */
+export function afterRow(row: SourceRow): ReadCommand["after"] {
+  const clustering = row.supplied?.prefix ?? clusteringOf(row)
+  return { ...row.partition, clustering: clustering.length === 0 ? null : clustering }
+}
+
+class PageSink implements SourceSink {
   readonly rows: SourceRow[] = []
   #partition: Partition | null = null
   #freeBytes: number
+  #freeGroups: number
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, maxGroups: number) {
     this.#freeBytes = maxBytes
+    this.#freeGroups = maxGroups
   }
 
-  get isCut(): boolean {
-    return this.#freeBytes <= 0
+  get isFull(): boolean {
+    return this.#freeBytes <= 0 || this.#freeGroups <= 0
   }
 
   partition({ high, low }: Token, key: Uint8Array): void {
     this.#partition = { token: { high, low }, key: Buffer.from(key) }
   }
 
-  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+  row(bytes: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean {
     if (!live || (itemFlags(bytes as Buffer, from) & FLAG.static) !== 0) return true
     const partition = this.#partition as Partition
     this.#freeBytes -= to - from + (this.rows.at(-1)?.partition === partition ? 0 : partition.key.length)
-    this.rows.push({ partition, bytes: Buffer.from(bytes.subarray(from, to)) })
-    return !this.isCut
+    this.#freeBytes -= supplied?.bytes ?? 0
+    if (supplied?.prefix !== undefined) this.#freeGroups--
+    this.rows.push({ partition, bytes: Buffer.from(bytes.subarray(from, to)), supplied })
+    return !this.isFull
   }
 
   rangeTombstone(): void {}
@@ -63,12 +78,12 @@ class PageSink implements RowSink, SourcePage {
 export class LimitedOutput {
   /** The number of rows that the sink still accepts. */
   wanted: number
-  readonly #sink: RowSink
+  readonly #sink: SourceSink
   readonly #perPartitionLimit: number
   #wantedOfPartition = 0
   #key: Buffer | null = null
 
-  constructor({ limit, perPartitionLimit }: ReadCommand, sink: RowSink) {
+  constructor({ limit, perPartitionLimit }: Pick<ReadCommand, "limit" | "perPartitionLimit">, sink: SourceSink) {
     this.wanted = limit
     this.#sink = sink
     this.#perPartitionLimit = perPartitionLimit
@@ -90,9 +105,9 @@ export class LimitedOutput {
   }
 
   /** REQUIRES: there is room. */
-  row(bytes: Buffer, size: number): void {
+  row(bytes: Buffer, size: number, supplied?: Supplied): void {
     this.#wantedOfPartition--
-    this.wanted = this.#sink.row(bytes, 0, size, true) ? this.wanted - 1 : 0
+    this.wanted = this.#sink.row(bytes, 0, size, true, supplied) ? this.wanted - 1 : 0
   }
 
   skipPartition(): void {

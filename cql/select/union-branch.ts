@@ -2,25 +2,20 @@
 // TTLs. What the branch computes becomes a cell without either.
 import type { ByteWriter } from "../../data/bytes.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
-import { clusteringEnd, clusteringStart, encodeRow } from "../../data/row-format.ts"
-import type { ColumnSchema, Schema, TableSchema } from "../../data/schema.ts"
+import { encodeRow } from "../../data/row-format.ts"
+import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { hiddenPartIds } from "../../data/view-parts.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { ReadCondition } from "./read-condition.ts"
-import type { SelectDefinition } from "./select-definition.ts"
+import type { SourceQuery } from "./select-definition.ts"
 import { RowReader } from "./select-row-reader.ts"
-import type { SourceRow } from "./source-pages.ts"
+import { type SourceRow, clusteringOf } from "./source-pages.ts"
 
 const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
-/** Returns the views that store the branches, or null if the table is not a union. */
-export function branchTables({ id, view }: TableSchema, schema: Schema): TableSchema[] | null {
-  if (view?.union === undefined) return null
-  return [id, ...hiddenPartIds(view)].map((each) => schema.tableById(each) as TableSchema)
-}
-
-export function clusteringOf({ bytes }: SourceRow): Buffer {
-  return bytes.subarray(clusteringStart(0), clusteringEnd(bytes, 0))
+/** Returns the views that store the branches. REQUIRES: the view is stored as a union. */
+export function branchTables({ id, view }: TableSchema, schema: Schema): TableSchema[] {
+  return [id, ...hiddenPartIds(view as ViewDescriptor)].map((each) => schema.tableById(each) as TableSchema)
 }
 
 export class UnionBranch {
@@ -30,7 +25,7 @@ export class UnionBranch {
   readonly #columns: readonly { readonly id: number; readonly keepsCells: boolean }[]
   readonly #reader: RowReader
 
-  constructor(table: TableSchema, { table: union, selection, filterColumns }: SelectDefinition) {
+  constructor(table: TableSchema, { table: union, selection, filterColumns }: SourceQuery) {
     this.table = table
     this.condition = ReadCondition.of(table)
     const needed = new Set([

@@ -8,19 +8,21 @@ import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import { compareTokens } from "../../data/token.ts"
-import { type Reads, type RowSource, STORED_ROWS } from "./row-source.ts"
-import { LimitedOutput, type Partition, type SourceRow, readPage } from "./source-pages.ts"
-import { type UnionBranch, clusteringOf } from "./union-branch.ts"
+import type { Reads, RowSource } from "./row-source.ts"
+import { LimitedOutput, type Partition, type SourceRow, clusteringOf, readPage } from "./source-pages.ts"
+import type { UnionBranch } from "./union-branch.ts"
 
 /** A branch is first asked for its share of the limit and this many more rows, which often saves a second command. */
 const EXTRA_ROWS = 64
 
 export class UnionRows implements RowSource {
   readonly #branches: readonly UnionBranch[]
+  readonly #inputs: readonly RowSource[]
   readonly #sizes: InternalSizes
 
-  constructor(branches: readonly UnionBranch[], sizes: InternalSizes) {
+  constructor(branches: readonly UnionBranch[], inputs: readonly RowSource[], sizes: InternalSizes) {
     this.#branches = branches
+    this.#inputs = inputs
     this.#sizes = sizes
   }
 
@@ -30,8 +32,9 @@ export class UnionRows implements RowSource {
     const out = new ByteWriter(256)
     while (output.wanted > 0) {
       let first: Cursor | null = null
-      for (const cursor of cursors) {
-        while (cursor.needsPage) yield* cursor.readPage()
+      for (let at = 0; at < cursors.length; at++) {
+        const cursor = cursors[at] as Cursor
+        while (cursor.needsPage) yield* cursor.readPage(this.#inputs[at] as RowSource)
         if (cursor.head !== undefined && (first?.head === undefined || precedes(cursor.head, first.head, command)))
           first = cursor
       }
@@ -78,14 +81,14 @@ class Cursor {
     return this.#command.target.kind === "range" || this.#after?.clustering !== null
   }
 
-  *readPage(): Reads {
+  *readPage(input: RowSource): Reads {
     const { table, condition } = this.branch
     const command = { ...this.#command, after: this.#after, limit: this.#limit }
-    const { rows, isCut } = yield* readPage(STORED_ROWS, command, this.#maxBytes)
+    const { rows, hasMore } = yield* readPage(input, command, this.#maxBytes)
     const last = rows.at(-1)
     if (last !== undefined)
       this.#after = { ...last.partition, clustering: table.clustering.length === 0 ? null : clusteringOf(last) }
-    this.#hasMore = isCut || rows.length >= command.limit
+    this.#hasMore = hasMore
     this.#limit = Math.min(4 * this.#limit, this.#maxRows)
     this.#rows = rows.filter(
       ({ partition, bytes }) => condition?.holds(partition.key, bytes, 0, command.nowSeconds) ?? true,

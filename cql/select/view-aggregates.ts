@@ -1,8 +1,9 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
+import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Token } from "../../data/topology.ts"
-import { groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
+import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { AggregateState } from "../functions/function.ts"
@@ -14,8 +15,8 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
 import { type DistinctCall, isDistinctCall } from "./distinct-calls.ts"
-import { expressionCql, nodesIn } from "../terms/expression-tree.ts"
-import { bareColumns, havingOf, isViewFunctionCall } from "./select-having.ts"
+import { columnsIn, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
 export interface Group {
@@ -58,6 +59,21 @@ interface GroupsDefinition {
   readonly nodes: ReadonlySet<Selectable>
 }
 
+/** Returns the command that requests the aggregates of one group. */
+export function aggregateCommand(table: TableSchema, { token, key, prefix }: Group, nowSeconds: number): ReadCommand {
+  return {
+    table,
+    nowSeconds,
+    target: { kind: "partition", token, key },
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    slices: [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }],
+    after: null,
+    aggregateLevel: GROUP_LEVEL,
+  }
+}
+
 const definitions = new WeakMap<ViewDescriptor, GroupsDefinition>()
 
 /** Returns the parsed definition of a view, which is cached. REQUIRES: the view has groups. */
@@ -72,7 +88,12 @@ export function groupsDefinition(table: TableSchema): GroupsDefinition {
       ...selector,
       alias: (groups.columns[index] as ColumnDescriptor).name,
     }))
-    const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
+    const byName = new Map(
+      selectors.map(({ alias, selectable }, index) => [
+        alias,
+        typed(selectable, groups.columns[index] as ColumnDescriptor),
+      ]),
+    )
     const conditions = havingOf({ ...statement, selectors })
     const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
     for (const node of [...nodes, ...conditions.flatMap(({ values }) => values).flatMap(nodesIn)]) markCall(node, view)
@@ -86,6 +107,12 @@ export function groupsDefinition(table: TableSchema): GroupsDefinition {
 /** Returns the calls of count(DISTINCT) in the order of `ViewGroups.distinct`. REQUIRES: the view has groups. */
 export function distinctCalls(view: TableSchema): DistinctCall[] {
   return [...groupsDefinition(view).nodes].filter(isDistinctCall)
+}
+
+/** A constant would take its type from the expression that a query puts around it, so it is cast to that of its column. */
+function typed(operand: Selectable, { type }: ColumnDescriptor): Selectable {
+  if (type.kind !== "native" || hasAggregate(operand) || columnsIn(operand).length > 0) return operand
+  return replaceColumns(parseExpression(`CAST(x AS ${type.name})`), () => operand)
 }
 
 /** Makes a call resolve to the same function in every query, whichever functions users create later. */
@@ -112,7 +139,7 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   }
   const { statement, having, nodes } = groupsDefinition(view)
   const operands = having.map(({ operand }) => operand)
-  // This counts the rows that meet the read condition (`passingAggregates`).
+  // This counts the rows that meet the read condition (`CachePlan.hasCondition`).
   if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
   if (view.view?.groups?.isSorted === true) return compileSelection(view, statement, { ...context, viewNodes: nodes })
   const selection = compileSelection(view, statement, context, operands)
@@ -137,16 +164,18 @@ export function hasPartialAggregates(view: TableSchema): boolean {
 export function aggregateIndexes(
   view: TableSchema,
   querySelection: Selection,
-  { schema, hidesMasked }: CompileContext,
+  { schema, hidesMasked, tokenTable }: CompileContext,
 ): readonly number[] | null {
-  // Replicas could aggregate only single branches.
-  if (view.view?.union !== undefined) return null
   const depth = groupDepth(view)
   if (!hasPartialAggregates(view)) return null
   // The group shows the key of its first row that meets the read condition, which only reading its rows can find.
   if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view)) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
+  // In a query that was rewritten from the base table, token() is that table's, but the replicas compute the view's.
+  const nodes = querySelection.aggregates.flatMap(({ node }) => nodesIn(node))
+  if (tokenTable !== undefined && nodes.some((node) => node.kind === "function" && node.name.name === "token"))
+    return null
   const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)
   // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
