@@ -1,6 +1,6 @@
 // The row source (row-source.ts) of an aggregate view. The view stores one row for each base row, and its replicas cache
-// partial aggregates: the aggregates' states over parts of a group. Where it can, this source passes on one row with
-// those results in place of a group's rows.
+// partial aggregates: the aggregates' states over parts of a group. Where it can, this source passes on those
+// results in place of a group's rows.
 //
 // A command that names one group requests the aggregates immediately. A forward read of a token range or of one slice
 // has the replicas scan the groups. Any other read, and one whose scan gives up, has to discover the groups: it reads a
@@ -8,13 +8,19 @@
 // to be small, it reads more rows at a time, which saves round trips. Each call of `read` takes one of these steps.
 import { componentCount } from "../../data/comparator.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { rowBytes } from "../../data/row-format.ts"
 import { SCAN_LEVEL, groupDepth } from "../../data/view-groups.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { type Reads, type RowSource, STORED_ROWS, type SourceCommand, type SourceSink } from "./row-source.ts"
+import {
+  type Reads,
+  type RowSource,
+  STORED_ROWS,
+  type SourceCommand,
+  type SourceSink,
+  type WholeGroup,
+} from "./row-source.ts"
 import { prefixOf } from "./select-groups.ts"
-import { LimitedOutput, readPage } from "./source-pages.ts"
+import { readPage } from "./source-pages.ts"
 import { type Group, type GroupAggregates, aggregateCommand } from "./view-aggregates.ts"
 
 export interface CachePlan {
@@ -36,8 +42,6 @@ const LARGE_GROUP_ROWS = 200
 
 const NO_PREFIX = Buffer.alloc(0)
 const WHOLE_PARTITION: ClusteringSlice = { start: NO_PREFIX, startInclusive: true, end: NO_PREFIX, endInclusive: true }
-const ROW_WITHOUT_PREFIX = emptyRow(NO_PREFIX)
-const NO_LIMITS = { limit: NO_LIMIT, perPartitionLimit: NO_LIMIT }
 const NO_ROWS = { partition() {}, row: () => true, rangeTombstone() {}, partitionEnd() {} }
 
 export class CachedGroups implements RowSource {
@@ -81,15 +85,14 @@ export class CachedGroups implements RowSource {
       reversed && this.#plan.needsFirstRow
         ? yield* readPage(STORED_ROWS, { ...command, limit: 1, aggregateLevel: undefined }, Infinity)
         : null
-    const output = new LimitedOutput(NO_LIMITS, sink)
     const aggregates = (stored: GroupAggregates | null): void => {
       if (stored === null) return void (this.#isAvailable = false)
       this.#rows = stored.rows >= LARGE_GROUP_ROWS ? this.#plan.firstRows : Math.min(2 * this.#rows, NO_LIMIT)
+      const whole = this.#whole(group, stored, head?.rows[0]?.bytes)
       // If the group's rows were deleted after some of them had been read, the sink must learn that it is empty.
-      if (after !== null || !this.#isEmpty(stored)) this.#emit(group, stored, output, head?.rows[0]?.bytes)
+      if (after !== null || whole.isEmpty !== true) sink.wholeGroup(whole)
     }
     yield { command, sink: { ...NO_ROWS, aggregates } }
-    output.end()
     return this.#isAvailable
   }
 
@@ -97,8 +100,7 @@ export class CachedGroups implements RowSource {
   *#scan(command: SourceCommand, depth: number, sink: SourceSink): Reads<boolean | null> {
     const { after, slices, groups } = command
     const clustering = after?.clustering ?? null
-    const output = new LimitedOutput(NO_LIMITS, sink)
-    let isComplete = false
+    let [hasPassedOn, isWanted, isComplete] = [false, true, false]
     yield {
       command: {
         ...command,
@@ -110,14 +112,18 @@ export class CachedGroups implements RowSource {
       },
       sink: {
         ...NO_ROWS,
-        group: (group, stored) => this.#isEmpty(stored) || this.#emit(group, stored, output),
+        group: (group, stored) => {
+          const whole = this.#whole(group, stored)
+          if (whole.isEmpty === true) return true
+          hasPassedOn = true
+          return (isWanted = sink.wholeGroup(whole))
+        },
         scanEnded: (hasEnded) => void (isComplete = hasEnded),
       },
     }
-    output.end()
     // The replicas have given up, unless it was the sink that ended the scan.
-    this.#mayScan = isComplete || output.wanted === 0
-    return isComplete || output.wanted < NO_LIMIT ? !isComplete : null
+    this.#mayScan = isComplete || !isWanted
+    return isComplete || hasPassedOn ? !isComplete : null
   }
 
   *#readRows(command: ReadCommand, sink: SourceSink): Reads<boolean> {
@@ -140,20 +146,15 @@ export class CachedGroups implements RowSource {
     return left <= 0
   }
 
-  /** Passes on the row that stands for a group. Returns false if the sink wants no more. */
-  #emit(group: Group, stored: GroupAggregates, output: LimitedOutput, firstRow?: Buffer): boolean {
-    const { prefix } = group
-    const row = firstRow ?? (prefix.length === 0 ? ROW_WITHOUT_PREFIX : emptyRow(prefix))
-    const results = this.#plan.indexes.map((index) => (index < 0 ? undefined : stored.states[index]))
-    output.enter(group)
-    output.row(row, row.length, { results, prefix, isEmpty: this.#isEmpty(stored), bytes: stored.bytes })
-    return output.wanted > 0
-  }
-
-  #isEmpty({ rows, states }: GroupAggregates): boolean {
-    if (!this.#plan.hasCondition) return rows === 0
-    const count = states.at(-1)?.compute() as Uint8Array
-    return count.every((byte) => byte === 0)
+  #whole({ token, key, prefix }: Group, { rows, states, bytes = 0 }: GroupAggregates, firstRow?: Buffer): WholeGroup {
+    const results = this.#plan.indexes.map((index) => (index < 0 ? undefined : states[index]))
+    const isEmpty = this.#plan.hasCondition
+      ? states
+          .at(-1)
+          ?.compute()
+          ?.every((byte) => byte === 0) === true
+      : rows === 0
+    return { token, key, prefix, results, isEmpty, firstRow, bytes }
   }
 }
 
@@ -164,10 +165,6 @@ function isScannable({ table, target, slices, after, reversed, index, groups }: 
   const columns = componentCount(after.clustering, 0, after.clustering.length)
   // A page can end after the first rows of a group, if they fail the view's read condition.
   return conditionColumn(table.descriptor) === null ? columns >= depth : columns === depth
-}
-
-function emptyRow(clustering: Buffer): Buffer {
-  return rowBytes({ isStatic: false, clustering, marker: null, deletion: null, complexDeletions: [], cells: [] })
 }
 
 /** Returns the clustering prefix if the slices select exactly one group of a partition, otherwise null. */

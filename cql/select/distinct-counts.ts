@@ -4,12 +4,12 @@
 // The view's own rows decide which groups exist. The SELECT evaluates HAVING and LIMIT as each group passes, so this
 // source holds back a page of its input, reads the counts of its groups, and then passes both on.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareTokens } from "../../data/token.ts"
 import { groupDepth } from "../../data/view-groups.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, assert } from "../../runtime/pure.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { CachedGroups } from "./cached-groups.ts"
 import type { DistinctPart } from "./distinct-plan.ts"
@@ -21,16 +21,23 @@ import {
   type SourceCommand,
   type SourceSink,
   type Supplied,
+  type WholeGroup,
 } from "./row-source.ts"
 import { prefixOf } from "./select-groups.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
-import { LimitedOutput, type SourceRow, afterRow, readPage } from "./source-pages.ts"
+import { LimitedOutput, type SourceRow, clusteringOf, readPage } from "./source-pages.ts"
 import { type AggregateResult, type Group, aggregateCommand } from "./view-aggregates.ts"
 
 interface CountedGroup extends Group {
   /** The distinct counts, by their indexes among the aggregates of the SELECT. */
-  readonly counts: (AggregateResult | undefined)[]
+  readonly results: (AggregateResult | undefined)[]
+}
+
+/** Computes a part's counts from the rows of one group. */
+interface RowCounter extends Supplied {
+  reset(): void
+  add(row: SourceRow): void
 }
 
 const ZERO = resultOf(Buffer.alloc(8))
@@ -42,7 +49,7 @@ export class DistinctCounts implements RowSource {
   readonly #input: RowSource
   readonly #sizes: InternalSizes
   /** The counts of a group that the parts lack. */
-  readonly #zeros: CountedGroup["counts"] = []
+  readonly #zeros: CountedGroup["results"] = []
   /** The most recent group, whose rows may continue in the next page of the input. */
   #last: CountedGroup | null = null
   #scale = 1
@@ -57,35 +64,45 @@ export class DistinctCounts implements RowSource {
   *read(command: SourceCommand, sink: SourceSink): Reads<boolean> {
     const { joinCommandRows, joinCommandBytes } = this.#sizes
     const limit = Math.min(command.limit, joinCommandRows)
-    const groups = command.groups && Math.min(command.groups * this.#scale, joinCommandRows)
-    const { rows, hasMore } = yield* readPage(this.#input, { ...command, limit, groups }, joinCommandBytes)
+    const wanted = command.groups && Math.min(command.groups * this.#scale, joinCommandRows)
+    const { rows, groups, hasMore } = yield* readPage(
+      this.#input,
+      { ...command, limit, groups: wanted },
+      joinCommandBytes,
+    )
     if (hasMore) this.#scale = Math.min(this.#scale * GROWTH, joinCommandRows)
-    const counted = yield* this.#count(rows, command)
-    const output = new LimitedOutput({ ...command, limit: NO_LIMIT }, sink)
-    for (const [index, { partition, bytes, supplied }] of rows.entries()) {
+    const depth = groupDepth(command.table)
+    const counted = yield* this.#count(groups.length > 0 ? groups : rows.map((row) => groupOf(row, depth)), command)
+    for (let index = 0; index < groups.length; index++) {
+      const { token, key, prefix, results: cached, isEmpty = false, firstRow, bytes } = groups[index] as WholeGroup
+      const results = (counted[index] as CountedGroup).results.map((count, at) => count ?? cached[at])
+      if (!sink.wholeGroup({ token, key, prefix, results, isEmpty, firstRow, bytes })) return true
+    }
+    const output = new LimitedOutput(command, sink)
+    for (const [index, { partition, bytes }] of rows.entries()) {
       if (output.wanted === 0) break
-      const results = (counted[index] as CountedGroup).counts.map((count, at) => count ?? supplied?.results[at])
       output.enter(partition)
-      output.row(bytes, bytes.length, { ...supplied, results })
+      output.row(bytes, bytes.length, counted[index])
     }
     output.end()
     return hasMore || output.wanted === 0
   }
 
-  /** Returns the group of each row, with its counts. */
-  *#count(rows: readonly SourceRow[], command: ReadCommand): Reads<CountedGroup[]> {
+  /** Returns the groups, which may repeat, with their counts. */
+  *#count(groups: readonly Group[], command: ReadCommand): Reads<CountedGroup[]> {
     const { table, slices, target, reversed } = command
-    const depth = groupDepth(table)
     // Each run of groups takes one read of each part. The first partition has its own, as it may begin in the middle.
     const runs: CountedGroup[][] = []
-    const counted = rows.map((row) => {
-      const [last, group] = [this.#last, groupOf(row, depth)]
+    const counted = groups.map((group) => {
+      const last = this.#last
       if (last !== null && compareGroups(table, last, group) === 0) return last
       // If the command skips groups between these two, reading a part from one to the other could take much longer.
       const isNext =
-        last?.key.equals(group.key) === true ? (slices?.length ?? 1) === 1 : slices === null && runs.length > 1
-      if (runs.length === 0 || !isNext) runs.push([])
-      this.#last = { token: group.token, key: group.key, prefix: group.prefix, counts: [...this.#zeros] }
+        slices === null
+          ? runs.length > 1 || last?.key.equals(group.key)
+          : slices.length === 1 && last?.key.equals(group.key)
+      if (runs.length === 0 || isNext !== true) runs.push([])
+      this.#last = { token: group.token, key: group.key, prefix: group.prefix, results: this.#zeros.slice() }
       runs.at(-1)?.push(this.#last)
       return this.#last
     })
@@ -107,47 +124,69 @@ export class DistinctCounts implements RowSource {
 
 /** Sets the counts that one part has for the groups. REQUIRES: they ascend, and the command covers them. */
 function* countFrom(part: DistinctPart, wanted: CountedGroup[], command: ReadCommand, sizes: InternalSizes): Reads {
-  const { table, selection, indexes } = part
-  const { nowSeconds } = command
+  const { table, indexes } = part
   const cache = { indexes, firstRows: sizes.groupFirstRows, needsFirstRow: false, hasCondition: false }
   const source = part.isCached ? new CachedGroups(cache) : STORED_ROWS
-  const [depth, condition] = [groupDepth(table), ReadCondition.of(table)]
+  const depth = groupDepth(table)
+  let done = 0
+  /** Takes the part's next group. The wanted groups before it have no values. */
+  const found = (stored: Group, results: Supplied["results"]): void => {
+    for (; done < wanted.length; done++) {
+      const group = wanted[done] as CountedGroup
+      const order = compareGroups(table, group, stored)
+      if (order > 0) return
+      if (order < 0) continue
+      results.forEach((result, at) => {
+        if (result !== undefined) group.results[at] = resultOf(result.compute())
+      })
+    }
+  }
+  /** The group whose rows are being added to `counter`, which most reads never need. */
+  let open: Group | null = null
+  let counter: RowCounter | undefined
+  const limit = sizes.joinCommandRows
+  for (let [after, scale] = [command.after, 1]; done < wanted.length; scale *= GROWTH) {
+    const next = { ...command, after, limit, groups: Math.min((wanted.length - done) * scale, limit) }
+    const { rows, groups, hasMore } = yield* readPage(source, next, sizes.joinCommandBytes)
+    for (const group of groups) {
+      assert(open === null || compareGroups(table, open, group) === 0, "rows are followed by their own whole group")
+      open = null
+      found(group, group.results)
+    }
+    for (const row of rows) {
+      const group = groupOf(row, depth)
+      counter ??= rowCounter(part, command.nowSeconds)
+      if (open === null || compareGroups(table, open, group) !== 0) {
+        if (open !== null) found(open, counter.results)
+        counter.reset()
+      }
+      open = group
+      counter.add(row)
+    }
+    if (!hasMore) break
+    const row = rows.at(-1)
+    const { token, key, prefix } =
+      row === undefined ? (groups.at(-1) as Group) : { ...row.partition, prefix: clusteringOf(row) }
+    if (prefix.length === 0 && command.target.kind === "partition") break
+    after = { token, key, clustering: prefix.length === 0 ? null : prefix }
+  }
+  if (open !== null) found(open, (counter as RowCounter).results)
+}
+
+function rowCounter({ table, selection, indexes }: DistinctPart, nowSeconds: number): RowCounter {
+  const condition = ReadCondition.of(table)
   const states = selection.aggregates.map((call) => call.function.newState())
   const reader = new RowReader(table, selection.fetched, selection.needsCells)
   const scope = { row: reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds }
-  let done = 0
-  /** The group whose rows are being added to `states`. */
-  let open: Group | null = null
-  /** Ends the open group. The wanted groups before it have no values in the part. */
-  const close = (results: Supplied["results"] = indexes.map((index) => states[index])): void => {
-    for (; open !== null && done < wanted.length; done++) {
-      const group = wanted[done] as CountedGroup
-      const order = compareGroups(table, group, open)
-      if (order > 0) break
-      if (order < 0) continue
-      for (const [at, result] of results.entries())
-        if (result !== undefined) group.counts[at] = resultOf(result.compute())
-    }
-    for (const state of states) state.reset()
-    open = null
-  }
-  const limit = sizes.joinCommandRows
-  for (let [after, scale] = [command.after, 1]; done < wanted.length; scale *= GROWTH) {
-    const groups = Math.min((wanted.length - done) * scale, limit)
-    const { rows, hasMore } = yield* readPage(source, { ...command, after, limit, groups }, sizes.joinCommandBytes)
-    for (const row of rows) {
-      const group = groupOf(row, depth)
-      if (open !== null && compareGroups(table, open, group) !== 0) close()
-      open = group
-      if (row.supplied !== undefined) close(row.supplied.results)
-      else if (condition?.holds(group.key, row.bytes, 0, nowSeconds) !== false) {
-        reader.partition(group.key)
-        reader.row(row.bytes, 0, nowSeconds)
-        selection.aggregates.forEach((call, at) => states[at]?.add(call.arguments.map((each) => each.evaluate(scope))))
-      }
-    }
-    if (hasMore) after = afterRow(rows.at(-1) as SourceRow)
-    if (!hasMore || (after?.clustering === null && command.target.kind === "partition")) return close()
+  return {
+    results: indexes.map((index) => states[index]),
+    reset: () => states.forEach((state) => state.reset()),
+    add({ partition: { key }, bytes }) {
+      if (condition?.holds(key, bytes, 0, nowSeconds) === false) return
+      reader.partition(key)
+      reader.row(bytes, 0, nowSeconds)
+      selection.aggregates.forEach((call, at) => states[at]?.add(call.arguments.map((each) => each.evaluate(scope))))
+    },
   }
 }
 
@@ -155,8 +194,8 @@ function resultOf(value: Uint8Array | null): AggregateResult {
   return { compute: () => value }
 }
 
-function groupOf({ partition: { token, key }, bytes, supplied }: SourceRow, depth: number): Group {
-  return { token, key, prefix: supplied?.prefix ?? prefixOf(bytes, clusteringStart(0), depth) }
+function groupOf({ partition: { token, key }, bytes }: SourceRow, depth: number): Group {
+  return { token, key, prefix: prefixOf(bytes, clusteringStart(0), depth) }
 }
 
 function compareGroups(view: TableSchema, a: Group, b: Group): number {

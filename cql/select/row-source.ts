@@ -22,23 +22,26 @@ export interface SourceCommand extends ReadCommand {
   readonly groups?: number | undefined
 }
 
-/** What a source has computed for the group of a row. The sink may keep it. */
+/** What a source has computed for a group. The sink may keep it. */
 export interface Supplied {
   /** Results for the whole group, by the index of the aggregate in the SELECT. The sink computes the others. */
   readonly results: readonly (AggregateResult | undefined)[]
-  /**
-   * The group's clustering prefix, if this row stands for all rows of the group, including those already passed on. Only
-   * the row's key counts then, and the read resumes after the prefix.
-   */
-  readonly prefix?: Buffer
   /** True if the group has no rows after all. */
   readonly isEmpty?: boolean
+}
+
+/** Stands for all rows of a group, including those that have already been passed on. */
+export interface WholeGroup extends Group, Supplied {
+  /** The group's first row, if its key is needed as that row has it. */
+  readonly firstRow: Buffer | undefined
   /** The estimated memory use of `results`. */
-  readonly bytes?: number | undefined
+  readonly bytes: number
 }
 
 export interface SourceSink extends RowSink {
   row(bytes: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean
+  /** Called outside any partition, and not by a read that also passes on rows. Returns false to stop the read. */
+  wholeGroup(group: WholeGroup): boolean
 }
 
 /** A source serves one page of one SELECT. */
@@ -73,7 +76,7 @@ export const STORED_ROWS: RowSource = {
 }
 
 /** The SELECT that issues the commands (select-run.ts). */
-export interface SourceReader extends Select {
+export interface SourceReader extends Select, Pick<SourceSink, "wholeGroup"> {
   /** `hasMore` is what the source has returned for the previous command. */
   next(hasMore?: boolean | void): SourceCommand | null
 }

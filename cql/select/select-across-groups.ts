@@ -1,10 +1,10 @@
 // Queries across all groups of a view with GROUP BY: totals, such as `sum(revenue)`, and rankings in an order other
 // than the stored one, such as `ORDER BY revenue DESC LIMIT 3`. The coordinator passes each completed group to a
 // collector and returns the result as a single page.
-import type { ByteWriter } from "../../data/bytes.ts"
+import { type ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
@@ -98,7 +98,7 @@ function totals({ aggregates, expressions }: Selection, scope: Scope): GroupColl
   const states = aggregates.map((call) => call.function.newState())
   return {
     add(group) {
-      const copy = copyOf(group)
+      const copy = copyGroup(group)
       first ??= copy
       scope.row = rowOf(copy)
       aggregates.forEach((call, index) =>
@@ -129,7 +129,7 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
   return {
     add(group) {
       if (cutoff !== undefined && compare(group, cutoff) >= 0) return
-      if (best.push(copyOf(group)) >= 2 * limit) trim()
+      if (best.push(copyGroup(group)) >= 2 * limit) trim()
     },
     finish(out) {
       trim()
@@ -139,8 +139,8 @@ function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: numbe
   }
 }
 
-function copyOf(group: Group): CopiedGroup {
-  return group.map((value) => (value === null ? null : Buffer.from(value)))
+function copyGroup(group: Group): CopiedGroup {
+  return group.map((value) => (value === null ? null : copyOf(value, 0, value.length)))
 }
 
 function rowOf(group: CopiedGroup): RowValues {

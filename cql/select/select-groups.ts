@@ -5,7 +5,7 @@
 // equal keys can differ in bytes (1.5 and 1.50), this is the first row in clustering order even in a reversed read, so
 // that a group shows the same key in both directions.
 import { Buffer } from "../../runtime/pure.ts"
-import { asBuffer } from "../../data/bytes.ts"
+import { asBuffer, copyOf } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
 import type { Cell } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
@@ -22,6 +22,7 @@ import type { Supplied } from "./row-source.ts"
 import type { AggregateResult } from "./view-aggregates.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
+const NO_CELLS: readonly Cell[] = []
 
 /** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
@@ -35,13 +36,16 @@ class FirstRow implements RowValues {
   keep(row: RowReader): void {
     this.unpacked = undefined
     for (let slot = 0; slot < this.#values.length; slot++) {
-      this.#values[slot] = copyOf(row.value(slot))
+      this.#values[slot] = copyValue(row.value(slot))
       this.#cells[slot] = row.cells(slot).map(copyOfCell)
     }
   }
   clear(): void {
-    this.#values.fill(null)
-    this.#cells.fill([])
+    // This runs for every group, and on short arrays a loop is faster than fill().
+    for (let slot = 0; slot < this.#values.length; slot++) {
+      this.#values[slot] = null
+      this.#cells[slot] = NO_CELLS
+    }
   }
   value(slot: number): Buffer | null {
     return this.#values[slot] ?? null
@@ -254,8 +258,8 @@ export class Groups {
   }
 }
 
-function copyOf(value: Uint8Array | null): Buffer | null {
-  return value === null ? null : Buffer.from(value)
+function copyValue(value: Uint8Array | null): Buffer | null {
+  return value === null ? null : copyOf(value, 0, value.length)
 }
 
 function equalValues(a: Uint8Array | null, b: Uint8Array | null): boolean {
@@ -267,7 +271,7 @@ export function prefixOf(bytes: Buffer, start: number, columns: number): Buffer 
   if (columns === 0) return NO_PREFIX
   let end = start
   for (let column = 0; column < columns; column++) end = componentEnd(bytes, end)
-  return Buffer.from(bytes.subarray(start, end))
+  return copyOf(bytes, start, end)
 }
 
 /** Copies a cell, because its path and value point into a buffer that the next row overwrites. */
@@ -275,7 +279,7 @@ function copyOfCell(cell: Cell): Cell {
   const { path, value } = cell
   return {
     ...cell,
-    path: path === null ? null : copyOf(asBuffer(path)),
-    value: value === null ? null : copyOf(asBuffer(value)),
+    path: path === null ? null : copyValue(asBuffer(path)),
+    value: value === null ? null : copyValue(asBuffer(value)),
   }
 }

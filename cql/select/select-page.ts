@@ -2,7 +2,7 @@
 // read in result order.
 import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
-import { clusteringStart } from "../../data/row-format.ts"
+import { clusteringStart, encodeRow } from "../../data/row-format.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
@@ -15,7 +15,7 @@ import type { SelectDefinition } from "./select-definition.ts"
 import type { Scope } from "./select-expression.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
-import type { Supplied } from "./row-source.ts"
+import type { Supplied, WholeGroup } from "./row-source.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
@@ -27,6 +27,7 @@ const FILTER_ROWS = 1000
 const INDEX_ROWS = 32
 
 const NO_PREFIX = Buffer.alloc(0)
+const NONE: readonly never[] = []
 
 /** The location of a result row in the output, with the clustering prefix to sort it by. */
 interface SortedRow {
@@ -47,6 +48,7 @@ export class Page {
   #collector: GroupCollector | null = null
   #predicates: readonly RowPredicate[] = []
   #out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
+  #groupRow: ByteWriter | null = null
   #sorted: SortedRow[] = []
   #nowSeconds = 0
   #max = 0
@@ -164,6 +166,17 @@ export class Page {
     this.#output.row(bytes, from, this.#out)
     this.#added(start, prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns))
     return true
+  }
+
+  /** Like `row`. Filters and selectors read the group's key from a row that has nothing else. */
+  wholeGroup(group: WholeGroup): boolean {
+    const out = (this.#groupRow ??= new ByteWriter(64))
+    out.reset()
+    encodeRow(
+      { isStatic: false, clustering: group.prefix, marker: null, deletion: null, complexDeletions: NONE, cells: NONE },
+      out,
+    )
+    return this.row(group.firstRow ?? out.buffer, 0, group)
   }
 
   #addGroup(scope: Scope, sortPrefix: Buffer): boolean {

@@ -15,6 +15,7 @@
 // The run tracks the position of the last row taken, where the next command or page resumes. The position is copied,
 // because rows are valid only during the call that delivers them.
 import { Buffer } from "../../runtime/pure.ts"
+import { copyOf } from "../../data/bytes.ts"
 import { componentCount } from "../../data/comparator.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
 import {
@@ -39,7 +40,7 @@ import { boundLimit } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import { ReadCondition } from "./read-condition.ts"
-import type { SourceCommand, SourceReader, SourceSink, Supplied } from "./row-source.ts"
+import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -294,7 +295,7 @@ export class SelectRun implements SourceReader, SourceSink {
   partition(_token: Token, key: Uint8Array, _deletion: Deletion | null): void {
     if (this.#stopped) return
     const target = this.#targets[this.#target]
-    this.#key = target?.kind === "key" ? target.key : Buffer.from(key)
+    this.#key = target?.kind === "key" ? target.key : copyOf(key, 0, key.length)
     this.#partitionRows = 0
     this.#staticLive = false
     // The position stays in the previous partition until a row of this one is taken.
@@ -319,18 +320,24 @@ export class SelectRun implements SourceReader, SourceSink {
     }
     if (!live) return true
     this.#counted++
-    const prefix = supplied?.prefix
-    if (this.#condition !== null && prefix === undefined && this.#skips(this.#condition, bytes, from)) this.#skipped++
+    if (this.#condition !== null && this.#skips(this.#condition, bytes, from)) this.#skipped++
     else if (this.#page.row(bytes, from, supplied)) this.#partitionRows++
     else {
       this.#stopped = true
       return false
     }
     const finishes = this.#isPartitionComplete || this.#definition.table.clustering.length === 0
-    if (finishes || prefix?.length === 0) this.#moveTo(NO_BYTES, 0, -1)
-    else if (prefix !== undefined) this.#moveTo(prefix, 0, prefix.length)
+    if (finishes) this.#moveTo(NO_BYTES, 0, -1)
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
     this.#stopIfDue()
+    return !this.#stopped
+  }
+
+  wholeGroup(group: WholeGroup): boolean {
+    const { token, key, prefix } = group
+    this.partition(token, key, null)
+    this.#stopped ||= !this.#page.wholeGroup(group)
+    if (!this.#stopped) this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
     return !this.#stopped
   }
 

@@ -1,9 +1,10 @@
 // The input and output of a row source (row-source.ts).
+import { copyOf } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
-import type { Reads, RowSource, SourceCommand, SourceSink, Supplied } from "./row-source.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { Reads, RowSource, SourceCommand, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 
 export interface Partition {
   readonly token: Token
@@ -14,12 +15,13 @@ export interface SourceRow {
   /** Within a page, the rows of a partition share this object. */
   readonly partition: Partition
   readonly bytes: Buffer
-  readonly supplied: Supplied | undefined
 }
 
 /** Copies of the live rows that one command returned, without static rows. */
 export interface SourcePage {
   readonly rows: readonly SourceRow[]
+  /** What an aggregating source has passed on instead of rows. */
+  readonly groups: readonly WholeGroup[]
   /** True if more rows may follow the last one. */
   readonly hasMore: boolean
 }
@@ -28,45 +30,48 @@ export interface SourcePage {
 export function* readPage(source: RowSource, command: SourceCommand, maxBytes: number): Reads<SourcePage> {
   const page = new PageSink(maxBytes, command.groups ?? Infinity)
   const hasMore = yield* source.read(command, page)
-  return { rows: page.rows, hasMore: hasMore ?? (page.isFull || page.rows.length >= command.limit) }
+  return {
+    rows: page.rows,
+    groups: page.groups,
+    hasMore: hasMore ?? (page.isFull || page.rows.length >= command.limit),
+  }
 }
 
 export function clusteringOf({ bytes }: SourceRow): Buffer {
   return bytes.subarray(clusteringStart(0), clusteringEnd(bytes, 0))
 }
 
-/** Returns the position from which a read continues after this row. */
-export function afterRow(row: SourceRow): ReadCommand["after"] {
-  const clustering = row.supplied?.prefix ?? clusteringOf(row)
-  return { ...row.partition, clustering: clustering.length === 0 ? null : clustering }
-}
-
 class PageSink implements SourceSink {
   readonly rows: SourceRow[] = []
+  readonly groups: WholeGroup[] = []
   #partition: Partition | null = null
   #freeBytes: number
-  #freeGroups: number
+  readonly #maxGroups: number
 
   constructor(maxBytes: number, maxGroups: number) {
     this.#freeBytes = maxBytes
-    this.#freeGroups = maxGroups
+    this.#maxGroups = maxGroups
   }
 
   get isFull(): boolean {
-    return this.#freeBytes <= 0 || this.#freeGroups <= 0
+    return this.#freeBytes <= 0 || this.groups.length >= this.#maxGroups
   }
 
   partition({ high, low }: Token, key: Uint8Array): void {
-    this.#partition = { token: { high, low }, key: Buffer.from(key) }
+    this.#partition = { token: { high, low }, key: copyOf(key, 0, key.length) }
   }
 
-  row(bytes: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean {
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (!live || (itemFlags(bytes as Buffer, from) & FLAG.static) !== 0) return true
     const partition = this.#partition as Partition
     this.#freeBytes -= to - from + (this.rows.at(-1)?.partition === partition ? 0 : partition.key.length)
-    this.#freeBytes -= supplied?.bytes ?? 0
-    if (supplied?.prefix !== undefined) this.#freeGroups--
-    this.rows.push({ partition, bytes: Buffer.from(bytes.subarray(from, to)), supplied })
+    this.rows.push({ partition, bytes: copyOf(bytes, from, to) })
+    return !this.isFull
+  }
+
+  wholeGroup(group: WholeGroup): boolean {
+    this.#freeBytes -= group.key.length + group.prefix.length + group.bytes
+    this.groups.push(group)
     return !this.isFull
   }
 
@@ -78,12 +83,12 @@ class PageSink implements SourceSink {
 export class LimitedOutput {
   /** The number of rows that the sink still accepts. */
   wanted: number
-  readonly #sink: SourceSink
+  readonly #sink: Omit<SourceSink, "wholeGroup">
   readonly #perPartitionLimit: number
   #wantedOfPartition = 0
   #key: Buffer | null = null
 
-  constructor({ limit, perPartitionLimit }: Pick<ReadCommand, "limit" | "perPartitionLimit">, sink: SourceSink) {
+  constructor({ limit, perPartitionLimit }: ReadCommand, sink: Omit<SourceSink, "wholeGroup">) {
     this.wanted = limit
     this.#sink = sink
     this.#perPartitionLimit = perPartitionLimit
