@@ -71,8 +71,6 @@ export class InvalidRequestError extends RequestError {
     super(ERROR_CODE.invalid, message)
   }
 }
-/** A view definition that one view cannot compute, but a chain of them may (schema/split-query.ts). */
-export class NeedsStageError extends InvalidRequestError {}
 /** A rejected view definition, with a corrected statement. */
 export class CorrectableError extends InvalidRequestError {
   readonly problem: string

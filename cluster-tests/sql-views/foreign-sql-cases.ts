@@ -159,10 +159,6 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["UNION without ALL", "SELECT id FROM customers UNION DISTINCT SELECT customer FROM orders"],
   ["equal", "SELECT name, amount FROM customers c JOIN orders o ON o.customer < c.id"],
   ["MINUS", "SELECT id FROM customers MINUS SELECT customer FROM orders"],
-  [
-    "UNION ALL",
-    "SELECT customer, count(*) AS n FROM orders GROUP BY customer UNION ALL SELECT manager, count(*) FROM employees GROUP BY manager",
-  ],
   ["ROLLUP", "SELECT customer, status, count(*) FROM orders GROUP BY ROLLUP (customer, status)"],
   ["CUBE", "SELECT customer, status, count(*) FROM orders GROUP BY CUBE (customer, status)"],
   ["GROUPING SETS", "SELECT customer, count(*) FROM orders GROUP BY GROUPING SETS ((customer), ())"],

@@ -125,12 +125,6 @@ test.for([
   ["CREATE MATERIALIZED VIEW v (k) AS (SELECT id FROM orders) UNION ALL SELECT id FROM customers", "in parentheses"],
   ["CREATE MATERIALIZED VIEW v (k, k) AS SELECT id, id FROM orders", "repeats a name"],
   ["SELECT id, at + INTERVAL '90 minutes' HOUR FROM orders", "not both"],
-  ["SELECT o.quantity % 2 AS quantity, count(*) FROM orders o GROUP BY o.quantity", "hides o.quantity"],
-  ["SELECT lower(e.v) AS v, count(*) FROM orders, UNNEST(details) AS e(k, v) GROUP BY e.v", "hides e.v"],
-  [
-    "CREATE MATERIALIZED VIEW v (k, customer) AS SELECT o.customer, count(*) FROM orders o GROUP BY 1 HAVING o.customer > 2",
-    "hides o.customer",
-  ],
 ] as const)("refuses rather than misreads %s", async ([definition, message]) => {
   expect(await refusal(await start(), definition)).toContain(message)
 })

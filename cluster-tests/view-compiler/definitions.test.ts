@@ -2,7 +2,7 @@
 // descriptor, to DESCRIBE, or to a warning or error goes unnoticed. dump.ts prints the texts behind the hashes.
 import { expect, test } from "vitest"
 import { generatedDefinitions } from "./definitions.ts"
-import { type Outcome, generatedOutcome } from "./outcome.ts"
+import { type Outcome, generatedOutcome, outcomeOf, sandboxFor } from "./outcome.ts"
 import { IS_UPDATING, readRecording, shortHash, writeRecording } from "./recording.ts"
 
 const RECORDING = "definitions.txt"
@@ -37,3 +37,17 @@ test("the first definitions compile as recorded", () => expectRecorded(0, QUICK_
 test("the other definitions compile as recorded", { tags: ["bulk"] }, () =>
   expectRecorded(QUICK_COUNT, DEFINITIONS.length),
 )
+
+test("DESCRIBE prints a statement that creates the same view", { tags: ["bulk"] }, () => {
+  for (const definition of DEFINITIONS.filter((_, index) => index % 4 === 0)) {
+    const first = generatedOutcome(definition)
+    if ("error" in first) continue
+    // The outcome omits default options, and with them the WITH before the others.
+    const hasOrder = first.describe.includes("\n WITH ")
+    const second = outcomeOf(
+      sandboxFor(definition),
+      hasOrder ? first.describe : first.describe.replace("\n    AND ", " WITH "),
+    )
+    expect(second, definition.text).toMatchObject({ describe: first.describe })
+  }
+})

@@ -2,43 +2,12 @@
 // Operators compose: each works over each other, whether its input is a subquery or a named view, and names resolve
 // alike over a table and over a join. Every view is compared with SQLite after its build and after each kind of write.
 import { expect, test } from "vitest"
-import { RequestError } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type Row, expectRows } from "../sql-views/harness/rows.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { Sqlite, readBase } from "../sql-views/harness/sqlite.ts"
 import { type Table, createTable } from "../sql-views/harness/tables.ts"
 import { CREATE_KEYSPACE } from "./sample-schema.ts"
-
-/** The cases that the compiler refuses. Each is a defect, and its test fails once it is accepted. */
-const REFUSED: readonly string[] = [
-  "distinct over union, as a subquery",
-  "distinct over union, by name",
-  "join over filter, by name",
-  "join over union, by name",
-  "join over unnest, by name",
-  "union over aggregate, as a subquery",
-  "union over distinct, as a subquery",
-  "union over join, as a subquery",
-  "union over rank, as a subquery",
-  "union over union, as a subquery",
-  "union over union, by name",
-  "unnest over aggregate, as a subquery",
-  "unnest over distinct, as a subquery",
-  "unnest over filter, as a subquery",
-  "unnest over join, as a subquery",
-  "unnest over rank, as a subquery",
-  "unnest over union, as a subquery",
-  "unnest over unnest, as a subquery",
-  "unnest over unnest, by name",
-  "a column that the group determines, over a table",
-  "a constant beside groups, over a table",
-  "a group in parentheses, over a table",
-  "a group selected twice, over a table",
-  "a repeated group, over a table",
-  "an alias in WHERE, over a join",
-  "an expression of the group, over a table",
-]
 
 interface Query {
   readonly cql: string
@@ -97,6 +66,26 @@ const NAME_RULES: Readonly<Record<string, Query & { readonly joined?: string }>>
     joined: "id",
   },
   "an alias in WHERE": query("SELECT k, v * 2 AS twice FROM source WHERE twice > 1"),
+  "an earlier alias in the select list": query(
+    "SELECT k, v + 1 AS next, next * 2 AS more FROM source",
+    "SELECT k, v + 1 AS next, (v + 1) * 2 AS more FROM source",
+  ),
+  "an alias of an aggregate in the select list": query(
+    "SELECT k, count(*) AS n, n + 1 AS more FROM source GROUP BY k",
+    "SELECT k, count(*) AS n, count(*) + 1 AS more FROM source WHERE k IS NOT NULL GROUP BY k",
+  ),
+  "a group named like a column that is aggregated": query(
+    "SELECT k % 2 AS k, sum(k) AS s FROM source GROUP BY k",
+    "SELECT k % 2 AS k, sum(k) AS s FROM source WHERE k IS NOT NULL GROUP BY 1",
+  ),
+  "a group named like the table's key": query(
+    "SELECT k AS id, count(*) AS n FROM source GROUP BY k",
+    "SELECT k AS id, count(*) AS n FROM source WHERE k IS NOT NULL GROUP BY k",
+  ),
+  "a qualified group that an alias hides": grouped("SELECT a.k % 2 AS k, count(*) AS n FROM source GROUP BY a.k"),
+  "a qualified column in HAVING that an alias hides": query(
+    "SELECT a.k AS g, count(*) AS k FROM source GROUP BY 1 HAVING a.k > 1",
+  ),
 }
 
 const TABLES = [table("a", "id", "k", "v", "tags"), table("b", "id", "k", "v", "tags"), table("c", "cid", "w")]
@@ -182,10 +171,6 @@ async function expectedRows(session: Session, { sqlite: sql }: Case): Promise<Ro
 
 async function check(session: Session, each: Case): Promise<void> {
   const create = `CREATE MATERIALIZED VIEW m AS ${each.cql}`
-  if (REFUSED.includes(each.name)) {
-    await expectedRows(session, each)
-    return expect(session.send(create)).rejects.toThrow(RequestError)
-  }
   await session.send(create)
   for (const [step, writes] of Object.entries(STEPS)) {
     await session.run([...(step === "build" ? [] : writes), "WAIT FOR VIEW m"])

@@ -10,12 +10,6 @@ const RECORDING = "results.txt"
 const SAMPLE_STEP = process.env["ALL_VIEWS"] === "1" ? 1 : 15
 const VIEWS_PER_TEST = 120
 
-/** Definitions that are accepted but do not work. Each is a defect, and its test fails once it is fixed or refused. */
-const FAILING: readonly number[] = [
-  // It groups by a key column on the right of a LEFT JOIN, and the stage cannot store the group of unmatched rows.
-  3389,
-]
-
 function lineOf({ index, text, error, failure, built, changed }: Result): string {
   if (failure !== undefined) throw new Error(`Definition ${index} fails: ${text}\n${failure}`)
   if (built === undefined || changed === undefined) return `${index} ${error}`
@@ -25,7 +19,7 @@ function lineOf({ index, text, error, failure, built, changed }: Result): string
 // Refused definitions are not recorded here, but by definitions.test.ts.
 if (IS_UPDATING) {
   const lines: string[] = []
-  for await (const result of resultsOf([...generatedDefinitions().keys()].filter((index) => !FAILING.includes(index))))
+  for await (const result of resultsOf([...generatedDefinitions().keys()]))
     if (result.error === undefined) lines.push(lineOf(result))
   writeRecording(RECORDING, lines)
 }
@@ -42,8 +36,4 @@ test.for(STARTS)("views return the recorded rows, from number %i of the sample",
       differences.push({ text: result.text, recorded: recorded.get(result.index), found })
   }
   expect(differences).toEqual([])
-})
-
-test("the definitions that are listed as failing still fail", async () => {
-  for await (const { index, failure } of resultsOf(FAILING)) expect(failure, String(index)).toBeDefined()
 })

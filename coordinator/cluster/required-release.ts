@@ -32,6 +32,8 @@ export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string |
 }
 
 function levelOf(view: ViewDescriptor | null): number {
+  // Earlier releases would describe a union that has stages by the names of its hidden views.
+  if (view?.union !== undefined && view.queryText !== undefined) return FEATURE_LEVEL.purgeProof
   if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
   return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
 }

@@ -14,9 +14,18 @@ export function parseUnnestedFrom(stream: TokenStream): From | null {
   if ((stream.isWord("hop") || stream.isWord("tumble")) && stream.isSymbol("(", 1)) return parseWindows(stream)
   const start = stream.at
   const table = { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
+  const unnest = takeUnnest(stream)
+  if (unnest !== null) return { ...table, unnest }
+  stream.reset(start)
+  return null
+}
+
+/** Parses `, UNNEST(...) AS e` after a table or subquery. Returns null, and consumes nothing, if there is none. */
+export function takeUnnest(stream: TokenStream): UnnestClause | null {
+  const start = stream.at
   if (stream.takeSymbol(",") || stream.takeWords("cross", "join")) {
     stream.takeWord("lateral")
-    if (stream.takeWord("unnest") && stream.takeSymbol("(")) return { ...table, unnest: parseUnnest(stream) }
+    if (stream.takeWord("unnest") && stream.takeSymbol("(")) return parseUnnest(stream)
   }
   stream.reset(start)
   return null

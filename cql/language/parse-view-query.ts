@@ -10,7 +10,7 @@ import { parseSelectable, parseSelector, parseSelectors, takeDistinct } from "./
 import { parseColumn } from "./parse-tables.ts"
 import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { parseUnnestedFrom } from "./parse-unnest.ts"
+import { parseUnnestedFrom, takeUnnest } from "./parse-unnest.ts"
 import { parseUnion } from "./parse-union.ts"
 import { parseWith } from "./parse-with.ts"
 
@@ -123,6 +123,8 @@ function parseFromSubquery(stream: TokenStream): From {
   const subquery = parseSubquery(stream)
   const { baseTable } = subquery
   const named = takeLastAlias(stream)
+  const unnest = takeUnnest(stream)
+  if (unnest !== null) return { baseTable, subquery, ...named, unnest }
   const steps = takeJoins(stream, parseSubquery)
   if (steps.length === 0) return { baseTable, subquery, ...named }
   return { baseTable, join: { leftAlias: named.alias ?? null, leftSubquery: subquery, steps } }

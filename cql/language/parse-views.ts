@@ -48,7 +48,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
   const text =
-    stream.isSql || query.join !== undefined
+    stream.isSql || query.join !== undefined || hasGroups(query)
       ? { queryText: named + stream.sourceSince(start).slice(source.length) }
       : {}
   if (stream.isSql) for (const property of parseDataClause(stream)) addProperty(properties, property)

@@ -50,10 +50,6 @@ function inlined(query: ViewQuery, lookup: Lookup): ViewQuery {
   if (join === undefined) {
     const subquery = source(baseTable, query.subquery)
     if (subquery === undefined) return query
-    if (query.unnest !== undefined)
-      throw new SyntaxError(
-        `UNNEST, hop() and tumble() cannot read a query of WITH: make ${baseTable.name} a view of its own`,
-      )
     const name = query.subquery === undefined ? { alias: baseTable.name } : {}
     return { ...name, ...query, subquery, baseTable: subquery.baseTable }
   }

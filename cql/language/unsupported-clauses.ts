@@ -171,10 +171,6 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   [/^Materialized views cannot have INTERSECT/, `${BOTH_SIDES} HAVING min(side) = 1 AND max(side) = 2`],
   [/^Materialized views cannot have EXCEPT/, `${BOTH_SIDES} HAVING max(side) = 1`],
   [
-    /^A branch of UNION ALL cannot have aggregates/,
-    "SELECT side, person, count(*) AS n FROM (SELECT 1 AS side, customer AS person FROM orders UNION ALL SELECT 2, manager FROM employees) GROUP BY side, person",
-  ],
-  [
     /^A ranking function in a materialized view needs an integer/,
     "SELECT id, row_number() OVER (ORDER BY amount) AS n FROM orders QUALIFY n <= 10",
   ],

@@ -19,13 +19,16 @@ const SQL_ADVICE: Advice = [
   ],
   [
     / (unnest|hop|tumble) \(.* unnest \(/,
-    "A materialized view can have only one UNNEST, hop() or tumble(): create a view for each, or group by floor(time, 10s) for windows that do not overlap",
+    "A SELECT of a materialized view can have only one UNNEST, hop() or tumble(): move one to a subquery, or group by floor(time, 10s) for windows that do not overlap",
   ],
   [
     /^(?=.* (unnest|hop|tumble) \().* join (?!(lateral )?unnest )/,
-    "A materialized view cannot combine JOIN with UNNEST, hop() or tumble(): create a view for each",
+    "A materialized view cannot combine JOIN with UNNEST, hop() or tumble() in one SELECT: move one to a subquery",
   ],
-  [/ unnest \(/, "UNNEST follows a table or view: FROM t, UNNEST(collection) [WITH ORDINALITY] AS e(name, ...)"],
+  [
+    / unnest \(/,
+    "UNNEST follows a table, view or subquery: FROM t, UNNEST(collection) [WITH ORDINALITY] AS e(name, ...)",
+  ],
   [
     / (hop|tumble) \(/,
     "Windows are written FROM hop(t, time, 2s, 10s), with the slide before the size, or FROM tumble(t, time, 10s)",

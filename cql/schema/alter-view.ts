@@ -19,7 +19,7 @@ import {
   withoutTable,
 } from "../catalog/edit.ts"
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
-import { LOW_GC_GRACE } from "./view.ts"
+import { LOW_GC_GRACE } from "../views/emit/rows.ts"
 import { withMaintenance, withoutMaintenance } from "../views/stored/maintenance.ts"
 import { checkNoViewsOn, partsOf, storedParts } from "../views/stored/dependencies.ts"
 import { checkAlteredRules } from "../views/stored/rules.ts"

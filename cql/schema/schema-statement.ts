@@ -20,6 +20,7 @@ import { checkGrowth } from "./growth.ts"
 import { alterKeyspace, createKeyspace, dropKeyspace } from "./keyspace.ts"
 import { alterType, createType, dropType } from "./user-types.ts"
 import { createTrigger, dropTrigger } from "./triggers.ts"
+import { checkDefinitionSize } from "../views/limits.ts"
 import { createView } from "./view.ts"
 import { withScyllaOptions } from "./scylla-statements.ts"
 import { dialectOf } from "../../data/dialect.ts"
@@ -93,6 +94,7 @@ function transformOf(
     case "dropTable":
       return dropTable(statement, keyspace)
     case "createView":
+      checkDefinitionSize(statement)
       return createView(statement, keyspace, functions)
     case "alterView":
       return alterView(statement, keyspace, functions)

@@ -1,4 +1,4 @@
-// A view that is split into stages keeps its query as one text (split-text.ts). A change to a table's columns can make a
+// A view that is split into stages keeps its query as one text (views/query-text.ts). A change to a table's columns can make a
 // name in that text ambiguous or undefined, or make it mean a column instead of an alias. The view would keep working,
 // but DESCRIBE would no longer recreate it. So the text is compiled before and after each such change.
 import { canonicalJson } from "../../data/canonical-json.ts"
@@ -8,7 +8,7 @@ import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseStatement } from "../language/parse.ts"
-import { takeName } from "../views/place/derived-key.ts"
+import { takeName } from "../views/plan/selection.ts"
 import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
 import { createView } from "./view.ts"

@@ -46,7 +46,8 @@ export const DETERMINISTIC_CONTEXT: TermContext["functions"] = {
  */
 export function computationOf(node: Selectable, table: TableSchema): Computation {
   const names = columnsIn(node)
-  const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${names.indexOf(name)}`)))
+  const positions = new Map(names.map((name, at) => [name, at]))
+  const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${positions.get(name)}`)))
   checkExpressionLength(text.length)
   return { text, sources: names.map((name) => (table.columnByName.get(name) as ColumnSchema).id) }
 }

@@ -24,6 +24,10 @@ export function columnNode(name: string): Selectable {
   return { kind: "column", name }
 }
 
+export function callNode(name: string, args: readonly Selectable[]): Extract<Selectable, { kind: "function" }> {
+  return { kind: "function", name: { keyspace: null, name }, arguments: args }
+}
+
 /** Returns the selector `node AS name`. The alias is omitted if the node is already the column of that name. */
 export function selectorOf(node: Selectable, name: string): Selector {
   return {
@@ -42,11 +46,11 @@ export function replaceNodes(node: Selectable, replacement: (node: Selectable) =
     if (Array.isArray(value)) return value.map(copy)
     if (typeof value !== "object" || value === null) return value
     const replaced = "kind" in value ? replacement(value as Selectable) : null
+    if (replaced !== null) return replaced
+    const result: Record<string, unknown> = { ...value }
     // Type nodes also have a `kind` but are not expressions, so they are skipped.
-    return (
-      replaced ??
-      Object.fromEntries(Object.entries(value).map(([key, part]) => [key, key === "type" ? part : copy(part)]))
-    )
+    for (const key in result) if (key !== "type") result[key] = copy(result[key])
+    return result
   }
   return copy(node) as Selectable
 }
@@ -60,13 +64,21 @@ export function asOperand(node: Selectable): Selectable {
   return ["arithmetic", "negation", "typeHint", "sql"].includes(node.kind) ? { kind: "tuple", elements: [node] } : node
 }
 
+/** Calls `visit` for the node and all its descendants, from the top down. */
+export function visitNodes(root: Selectable, visit: (node: Selectable) => void): void {
+  const walk = (value: unknown): void => {
+    if (typeof value !== "object" || value === null) return
+    if (Array.isArray(value)) return value.forEach(walk)
+    if ("kind" in value) visit(value as Selectable)
+    for (const key in value) if (key !== "type") walk((value as Record<string, unknown>)[key])
+  }
+  walk(root)
+}
+
 /** Returns the node and all its descendants. */
 export function nodesIn(node: Selectable): Selectable[] {
   const nodes: Selectable[] = []
-  replaceNodes(node, (each) => {
-    nodes.push(each)
-    return null
-  })
+  visitNodes(node, (each) => void nodes.push(each))
   return nodes
 }
 

@@ -1,20 +1,20 @@
 // Collects the tables that one CREATE MATERIALIZED VIEW adds: result tables, inner views, and finally the view itself.
 //
-// The code that compiles a view knows nothing of stages. It is given a keyspace in which each result table is an
+// The code that emits a view knows nothing of stages. It is given a keyspace in which each result table is an
 // ordinary table under the name of its source, so its rules, texts and errors are those of a view on a table.
 import { pushAll } from "../../data/arrays.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, Schema, TableDescriptor, TableId, ViewDescriptor } from "../../data/schema.ts"
 import { isHidden } from "../../data/shown-table.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
+import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { evaluatorOf } from "../select/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
 import { needsResult, resultTable } from "./stored/result-table.ts"
 import { checkStagedDefinition, checkStageOptions } from "./stored/stage-checks.ts"
 import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts"
-import type { CompiledView } from "./emit/union.ts"
+import type { CompiledView } from "./emit/view.ts"
 import { tableWithId } from "./stored/dependencies.ts"
 import { withJoinMasks } from "./stored/masks.ts"
 
@@ -23,8 +23,6 @@ interface DraftInput {
   readonly keyspace: KeyspaceDescriptor
   readonly firstId: TableId
   readonly newUuid: () => string
-  /** Compiles one view against the draft's `schema` and `keyspace`, with ids from `nextId`. */
-  readonly compile: (statement: CreateViewStatement, draft: ViewDraft) => CompiledView
 }
 
 /** A method that throws leaves the draft as it was. */
@@ -55,24 +53,24 @@ export class ViewDraft {
     return findTable(this.keyspace, name) as TableDescriptor
   }
 
-  /** Adds a hidden view and its result table, and returns the name under which later statements select from it. */
-  addInner(statement: CreateViewStatement): string {
-    const owner = statement.view.name
+  /** Adds a hidden view and its result table, and returns the latter. */
+  addInner(compiled: CompiledView): TableDescriptor {
+    const views = this.#marked(compiled)
+    const owner = (views[0] as TableDescriptor).name
     const name = `${owner}$${this.#inner.length + 1}`
-    const { views, warnings } = this.#compile({ ...statement, properties: [] })
     const renamed = views.map((each) => ({ ...each, name: name + each.name.slice(owner.length) }))
     const next = withJoinMasks(withTables(this.stored, renamed))
     const inner = tableWithId(next, this.nextId)
     checkStagedDefinition(next, inner)
     this.#addResult(next, inner, inner.id + views.length)
     this.#inner.push(inner.id)
-    pushAll(this.warnings, warnings)
-    return name
+    pushAll(this.warnings, compiled.warnings)
+    return findTable(this.keyspace, name) as TableDescriptor
   }
 
   /** Adds the visible view, which completes the draft. */
-  add(statement: CreateViewStatement, extra: Partial<ViewDescriptor> = {}): void {
-    const { views, warnings } = this.#compile(statement)
+  add(compiled: CompiledView, extra: Partial<ViewDescriptor> = {}): void {
+    const views = this.#marked(compiled)
     const owner = withFields(views[0] as TableDescriptor, extra)
     const inner = this.#inner.map((id) => withFields(tableWithId(this.stored, id), { innerOf: owner.id }))
     const next = withJoinMasks(withTables(this.stored, owner, views.slice(1), inner))
@@ -80,14 +78,14 @@ export class ViewDraft {
     checkStageOptions(next, owner)
     this.stored = withoutUnusedStages(withInnerOptions(next, owner))
     this.nextId += views.length
-    pushAll(this.warnings, warnings)
+    pushAll(this.warnings, compiled.warnings)
   }
 
-  #compile(statement: CreateViewStatement): CompiledView {
-    const { views, warnings } = this.#input.compile(statement, this)
-    const bases = baseTablesOf(views[0]?.view as ViewDescriptor)
-    if (bases.every((id) => tableWithId(this.stored, id).stage === undefined)) return { views, warnings }
-    return { views: views.map((each) => withFields(each, { isStaged: true, needsSqlViews: true })), warnings }
+  #marked({ views }: CompiledView): TableDescriptor[] {
+    assert(views[0]?.id === this.nextId, "a view is emitted with the draft's next id")
+    const bases = baseTablesOf(views[0].view as ViewDescriptor)
+    if (bases.every((id) => tableWithId(this.stored, id).stage === undefined)) return views
+    return views.map((each) => withFields(each, { isStaged: true, needsSqlViews: true }))
   }
 
   #addResult(keyspace: KeyspaceDescriptor, source: TableDescriptor, id: TableId): void {

@@ -1,29 +1,19 @@
-// Writes the text that DESCRIBE prints for a query that is split into stages (split-query.ts). It is the user's text with
-// the columns of each `*` listed, because the view does not gain the columns that its tables gain.
-import { resolveTable } from "../../data/resolve-schema.ts"
+// Writes the text that DESCRIBE prints for a query that is split into stages. It is the user's text with the columns of
+// each `*` listed, because the view does not gain the columns that its tables gain.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import type { CreateViewStatement, ViewQuery } from "../language/ast-schema.ts"
+import { assert } from "../../runtime/pure.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { tokenize } from "../language/lexer.ts"
 import { parseViewQuery, queriesIn } from "../language/parse-view-query.ts"
 import { TokenStream } from "../language/token-stream.ts"
 import { tokenAt } from "../language/tokens.ts"
-import { expressionCql, selectorName } from "../terms/expression-tree.ts"
-import type { JoinScope } from "./join-scope.ts"
-import { selectList } from "./resolved-join.ts"
-import { unnestedView } from "./unnested-view.ts"
-import type { ViewDraft } from "./draft.ts"
+import { type Binder, starKey } from "./bind/query.ts"
 
 /** These are not reserved, but could be misread at the start of a selector. */
 const KEYWORDS = ["case", "distinct"]
 
-/** Throws InvalidRequestError. `scopeOf` resolves a SELECT over a join, as it was written. */
-export function withoutStars(
-  { queryText: text = "", isSql, ...statement }: CreateViewStatement,
-  draft: ViewDraft,
-  scopeOf: (query: ViewQuery) => JoinScope,
-): string {
-  const { kind, view, ifNotExists, primaryKey, clusteringOrder, compactStorage, properties } = statement
-  const clauses = { kind, view, ifNotExists, primaryKey, clusteringOrder, compactStorage, properties }
+export function withoutStars({ queryText: text, isSql }: CreateViewStatement, stars: Binder["stars"]): string {
+  assert(text !== undefined, "the parser keeps the text of a query that can need stages")
   const [stream, tokens] = [new TokenStream(text, isSql), tokenize(text, isSql)]
   const offset = (at: number): number => tokenAt(tokens, at).start
   // The text is parsed as a whole, because a name in FROM may be defined by WITH.
@@ -35,7 +25,9 @@ export function withoutStars(
     const query = byStar.get(at)
     // The columns of a subquery are fixed by its own select list.
     if (query === undefined || query.subquery !== undefined) continue
-    const columns = query.join === undefined ? ofTable({ ...query, ...clauses }, draft) : ofJoin(query, scopeOf(query))
+    const ids = stars.get(starKey(query))
+    assert(ids !== undefined, "every star was bound")
+    const columns = query.join === undefined ? ids.map(quoted) : ids
     const before = text.slice(copied, offset(stream.isSymbol(".", at - 1) ? at - 2 : at))
     copied = offset(at) + 1
     result +=
@@ -44,13 +36,6 @@ export function withoutStars(
   return result + text.slice(copied)
 }
 
-function ofTable(query: CreateViewStatement, draft: ViewDraft): string[] {
-  const table = draft.source(query.baseTable.name)
-  const { selectors } = unnestedView({ ...query, selectors: null }, table, draft.schema).statement
-  const names = selectors?.map(selectorName) ?? resolveTable(table).columns.map(({ name }) => name)
-  return names.map((name) => (KEYWORDS.includes(name) ? `"${name}"` : quoteIdentifier(name)))
-}
-
-function ofJoin(query: ViewQuery, scope: JoinScope): string[] {
-  return selectList({ ...query, selectors: null }, scope).map(({ selectable }) => expressionCql(selectable))
+function quoted(name: string): string {
+  return KEYWORDS.includes(name) ? `"${name}"` : quoteIdentifier(name)
 }

@@ -15,7 +15,6 @@ import { isMultiCell } from "../../../data/cql-type.ts"
 import { viewEqualForms } from "../../../data/key-forms.ts"
 import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../../data/schema.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { ViewSelection } from "./selection.ts"
 import type { ViewSource } from "./source.ts"
 import { HIDDEN_NAME_PREFIX } from "../../catalog/columns.ts"
@@ -51,7 +50,7 @@ export class ViewColumns {
   }
 
   /** Adds the non-key and hidden columns, and returns the view's descriptor. */
-  finish(statement: CreateViewStatement, where: ViewWhere): ViewDescriptor {
+  finish(isStar: boolean, where: ViewWhere): ViewDescriptor {
     const source = this.#source
     const { base } = source
     const { columns, written, inputs } = this.#selection
@@ -101,7 +100,7 @@ export class ViewColumns {
     )
     return {
       baseTable: base.id,
-      includeAllColumns: statement.selectors === null && written === null,
+      includeAllColumns: isStar && written === null,
       whereClause: where.text,
       keyColumns,
       newKeyColumns: newKeyColumns.map(({ id }) => id),

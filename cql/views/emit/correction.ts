@@ -1,9 +1,12 @@
 // Suggests a corrected statement for the error message of a rejected CREATE MATERIALIZED VIEW.
 import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import type { Selector } from "../../language/ast-dml.ts"
-import type { CreateViewStatement, PrimaryKeyDefinition, ViewQuery } from "../../language/ast-schema.ts"
+import type { Selector, TableName } from "../../language/ast-dml.ts"
+import type { CreateViewStatement, PrimaryKeyDefinition } from "../../language/ast-schema.ts"
+import { tablesIn } from "../../language/parse-view-query.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../../terms/expression-tree.ts"
+import type { Key } from "../bind/key.ts"
+import type { Rows } from "../place/layout.ts"
 import { rowKeyOf } from "./source.ts"
 import { fromText, selectText } from "../stored/from-text.ts"
 
@@ -11,7 +14,7 @@ import { fromText, selectText } from "../stored/from-text.ts"
  * Returns the statement with common mistakes fixed: the view's key contains the whole base key and no duplicates, all
  * key columns are selected, and no static column is. The result may still be invalid for other reasons.
  */
-export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
+export function correctedView<Definition extends Rows>(statement: Definition, from: TableSchema): Definition {
   const plain = (name: string): Selector => selectorOf(columnNode(name), name)
   const given = statement.selectors ?? from.columns.map(({ name }) => plain(name))
   const aliases = new Map(
@@ -48,7 +51,8 @@ function correctedKey(
 
 /** Formats the statement as CQL, without its options. */
 export function viewText(
-  { view, selectors, baseTable, primaryKey }: CreateViewStatement,
+  { view, baseTable }: CreateViewStatement,
+  { selectors, primaryKey }: Rows,
   descriptor: ViewDescriptor,
 ): string {
   const { whereClause } = descriptor
@@ -60,23 +64,23 @@ export function viewText(
   return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})`
 }
 
-/** Formats a union of `queries`, whose stored views are `branches`. Its only option is the clustering order. */
+/** Formats a union whose stored views are `branches`. Its only option is the clustering order. */
 export function unionText(
-  { view, primaryKey, clusteringOrder }: CreateViewStatement,
-  queries: readonly ViewQuery[],
+  statement: CreateViewStatement,
+  { primaryKey, clusteringOrder }: Key,
   branches: readonly TableDescriptor[],
 ): string {
-  const selects = queries.map(({ baseTable }, at) =>
-    selectText(written(baseTable), branches[at]?.view as ViewDescriptor),
+  const selects = tablesIn(statement).map((table, at) =>
+    selectText(written(table), branches[at]?.view as ViewDescriptor),
   )
   const order = clusteringOrder.map(
     ({ column, descending }) => `${quoteIdentifier(column)} ${descending ? "DESC" : "ASC"}`,
   )
   const options = order.length === 0 ? "" : ` WITH CLUSTERING ORDER BY (${order.join(", ")})`
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS ${selects.join(" UNION ALL ")} PRIMARY KEY (${keyText(primaryKey)})${options}`
+  return `CREATE MATERIALIZED VIEW ${written(statement.view)} AS ${selects.join(" UNION ALL ")} PRIMARY KEY (${keyText(primaryKey)})${options}`
 }
 
-function written({ keyspace, name }: CreateViewStatement["view"]): string {
+function written({ keyspace, name }: TableName): string {
   return (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
 }
 

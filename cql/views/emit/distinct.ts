@@ -1,33 +1,39 @@
-// CREATE MATERIALIZED VIEW with count(DISTINCT).
+// Emits the parts of an aggregate view with count(DISTINCT).
 //
 // Each different argument gets a hidden part: an aggregate view with the same WHERE and groups, whose rows are sorted by
 // the argument within each group. Counting them needs constant memory (cql/functions/distinct-count.ts). Counts that
 // differ only in their FILTER share a part. The view itself cannot serve as one, because a part lacks the rows whose
 // argument is null.
 import { resolveTable } from "../../../data/resolve-schema.ts"
-import type { TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
-import { InvalidRequestError, NeedsStageError } from "../../errors.ts"
-import type { CreateViewStatement, ViewQuery } from "../../language/ast-schema.ts"
+import type { Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
+import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
-import { type DistinctCall, isDistinctCall } from "../../select/distinct-calls.ts"
-import { columnNode, expressionCql, nodesIn, replaceColumns, selectorOf } from "../../terms/expression-tree.ts"
+import type { DistinctCall } from "../../select/distinct-calls.ts"
 import { distinctCalls } from "../../select/view-aggregates.ts"
-import { takeName } from "../place/derived-key.ts"
-import { groupKeysOf, rowsOfGroups, withGroups } from "./groups.ts"
+import {
+  asOperand,
+  callNode,
+  columnNode,
+  expressionCql,
+  replaceColumns,
+  selectorOf,
+} from "../../terms/expression-tree.ts"
+import { rowsOfGroups } from "../place/groups.ts"
+import type { Groups, Rows } from "../place/layout.ts"
+import { takeName } from "../plan/selection.ts"
 import { asPart } from "../stored/dependencies.ts"
-import { asOperand } from "./source.ts"
-import type { WhereScope } from "./where.ts"
+import { withGroups } from "./groups.ts"
 
 /** Every write to the table updates each part. */
 const MAX_ARGUMENTS = 16
 
 export interface DistinctInput {
-  readonly statement: CreateViewStatement
+  readonly groups: Groups
   readonly from: TableSchema
-  readonly scope: WhereScope
-  /** Builds a view without aggregates. */
-  build(statement: CreateViewStatement, id: number): TableDescriptor
+  readonly schema: Schema
+  /** Emits the view with the aggregate view's WHERE that is `offset` places after it. */
+  build(rows: Omit<Rows, "where">, offset: number): TableDescriptor
 }
 
 interface Counted {
@@ -38,7 +44,7 @@ interface Counted {
 
 /** Returns the aggregate view, followed by the parts for its distinct counts. Throws InvalidRequestError. */
 export function withDistinctParts(table: TableDescriptor, input: DistinctInput): TableDescriptor[] {
-  const keys = groupKeysOf(input.statement, input.from)
+  const { keys } = input.groups
   const counted: Counted[] = []
   const distinct = distinctCalls(resolveTable(table)).map((call) => {
     const { value, conditions } = splitCall(call)
@@ -52,25 +58,10 @@ export function withDistinctParts(table: TableDescriptor, input: DistinctInput):
     throw new InvalidRequestError(
       `A materialized view can have at most ${MAX_ARGUMENTS} different arguments of count(DISTINCT): create several views`,
     )
-  const hidden = counted.map((each, at) => asPart(partFor(each, table.id + at + 1, input), table, `distinct${at + 1}`))
+  const hidden = counted.map((each, at) => asPart(partFor(each, at + 1, input), table, `distinct${at + 1}`))
   const view = table.view as ViewDescriptor
   const parts = hidden.map(({ id }) => ({ table: id, base: view.baseTable }))
   return [withGroupsChanged({ ...table, view: { ...view, parts } }, { distinct }), ...hidden]
-}
-
-/** The rows of a join are not stored, so they cannot be sorted by an argument. Throws InvalidRequestError. */
-export function refuseDistinctOverJoin({ join, selectors, having = [] }: ViewQuery): void {
-  if (join === undefined) return
-  const expressions = [
-    ...(selectors ?? []).map(({ selectable }) => selectable),
-    ...having.map(({ operand }) => operand),
-  ]
-  const call = expressions.flatMap(nodesIn).find(isDistinctCall)
-  if (call === undefined) return
-  throw new NeedsStageError(
-    `A materialized view cannot compute ${expressionCql(call)} over a join: ` +
-      "compute it in a view of the argument's table, grouped by the joined column",
-  )
 }
 
 /** `CASE WHEN c THEN x END` counts as x with the filter c. Unlike a key, a filter may test for nulls. */
@@ -83,32 +74,26 @@ function splitCall(call: DistinctCall): { value: Selectable; conditions: Selecta
   return { value: result, conditions: [...conditions, condition] }
 }
 
-function partFor({ argument, filters }: Counted, id: number, input: DistinctInput): TableDescriptor {
-  const { from, scope } = input
-  const { having: _, ...statement } = input.statement
-  const keys = statement.groupBy.length === 0 ? [] : [...groupKeysOf(statement, from)]
-  const taken = new Set([...from.columnByName.keys(), ...keys.map(([name]) => name)])
+function partFor({ argument, filters }: Counted, offset: number, input: DistinctInput): TableDescriptor {
+  const { from, schema, groups } = input
+  const keys = groups.isWhole ? [] : [...groups.keys]
+  const taken = new Set([...from.columnByName.keys(), ...groups.keys.keys()])
   const text = expressionCql(argument)
   const asKey = keys.find(([, node]) => expressionCql(node) === text)?.[0]
   const name = asKey ?? (argument.kind === "column" ? argument.name : takeName(text, "distinct", taken))
   const names = filters.map((_filter, at) => takeName(`count ${at + 1}`, "distinct", taken))
-  const selecting = (call: DistinctCall | { kind: "countRows" }): CreateViewStatement => ({
-    ...statement,
-    selectors: [
-      ...keys.map(([key, node]) => selectorOf(node, key)),
-      ...filters.map((each, at) =>
-        selectorOf(each.length === 0 ? call : { ...call, filter: allOf(each) }, names[at] as string),
-      ),
-    ],
-    groupBy: keys.map(([key]) => columnNode(key)),
-    properties: statement.properties.filter((property) => property.name !== "id"),
+  const selecting = (call: DistinctCall | { kind: "countRows" }): Groups => ({
+    ...groups,
+    values: filters.map((each, at) =>
+      selectorOf(each.length === 0 ? call : { ...call, filter: allOf(each) }, names[at] as string),
+    ),
+    having: [],
   })
   try {
     const sortedBy = new Map(asKey === undefined ? [[name, argument]] : [])
-    const rows = input.build(rowsOfGroups(selecting({ kind: "countRows" }), from, sortedBy), id)
-    const count = { keyspace: null, name: "count" }
-    const counts = selecting({ kind: "function", name: count, arguments: [columnNode(name)], isDistinct: true })
-    return withGroupsChanged(withGroups(rows, counts, from, scope), { isSorted: true })
+    const rows = input.build(rowsOfGroups(selecting({ kind: "countRows" }), from, sortedBy), offset)
+    const counts = selecting({ ...callNode("count", [columnNode(name)]), isDistinct: true })
+    return withGroupsChanged(withGroups(rows, counts, schema), { isSorted: true })
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
     throw new InvalidRequestError(`count(DISTINCT ${text}) makes its argument part of a view's key. ${error.message}`)

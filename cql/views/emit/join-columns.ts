@@ -7,7 +7,8 @@ import { checkBoolean } from "./predicates.ts"
 import { checkedType, computationOf } from "../../select/computation.ts"
 import { columnsIn } from "../../terms/expression-tree.ts"
 import type { JoinDefinition } from "./join-definition.ts"
-import { type JoinScope, type Output, qualifiedCql } from "../join-scope.ts"
+import { type Join, qualifiedCql } from "../plan/join.ts"
+import type { Output } from "../plan/operator.ts"
 import { sideIndex, sideName } from "../../../data/join-sides.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 
@@ -21,9 +22,9 @@ export function valuesOf({ outputs, where, partitionKey, clustering }: JoinDefin
   const key = new Set([...partitionKey, ...clustering].map(({ name }) => name))
   const values = outputs.filter(({ name }) => !key.has(name)).map((output): Value => ({ ...output, hidden: null }))
   if (where.readCondition !== null)
-    values.push({ name: CONDITION_COLUMN.name, expression: where.readCondition, hidden: "condition" })
+    values.push({ name: CONDITION_COLUMN.name, node: where.readCondition, hidden: "condition" })
   for (const [side, expression] of where.matches.entries())
-    if (expression !== null) values.push({ name: matchName(side), expression, hidden: "match" })
+    if (expression !== null) values.push({ name: matchName(side), node: expression, hidden: "match" })
   return values
 }
 
@@ -32,7 +33,7 @@ export function valuesOf({ outputs, where, partitionKey, clustering }: JoinDefin
  * lists the clustering columns in which equal values with different bytes, such as 1.5 and 1.50, are different rows.
  */
 export function joinedColumns(
-  scope: JoinScope,
+  join: Join,
   definition: JoinDefinition,
   sides: readonly TableDescriptor[],
   userFunctions: readonly string[],
@@ -48,28 +49,26 @@ export function joinedColumns(
   }
   for (const { name, expressions } of definition.partitionKey)
     show(0, qualifiedCql(expressions[0] as Selectable), { name })
-  definition.clustering.forEach(({ name, side, expression }, position) =>
-    show(side, qualifiedCql(expression), { name, position }),
-  )
+  definition.clustering.forEach(({ name, side, node }, position) => show(side, qualifiedCql(node), { name, position }))
   const apart = origins
     .filter(({ side, stored }) => sides[sideIndex(side)]?.view?.equalForms?.apart.includes(stored))
     .map(({ shown }) => shown)
   const regular = { kind: "regular", position: -1, reversed: false } as const
-  for (const { name, expression, hidden } of valuesOf(definition)) {
+  for (const { name, node: expression, hidden } of valuesOf(definition)) {
     const isCondition = hidden !== null
-    const plain = expression.kind === "column" && !isCondition ? scope.named(expression.name) : null
+    const plain = expression.kind === "column" && !isCondition ? join.named(expression.name) : null
     if (plain !== null && storedAs(plain.side, plain.fullName).kind === "regular") {
       show(plain.side, plain.fullName, { name })
       continue
     }
     // This column is computed at read time. That includes a column in one side's key, which has no cell and so no write
     // time.
-    const type = checkedType(expression, scope.both, userFunctions)
+    const type = checkedType(expression, join.table, userFunctions)
     if (isCondition) checkBoolean(type, qualifiedCql(expression))
     const sources = columnsIn(expression).map((each) =>
-      show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }),
+      show(join.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }),
     )
-    const computed = { ...computationOf(expression, scope.both), sources }
+    const computed = { ...computationOf(expression, join.table), sources }
     columns.push({
       id: columns.length,
       name,

@@ -1,21 +1,20 @@
 // Decides where a join tests each condition of ON and WHERE that its partition key does not imply.
 //
-// - A condition that one side can store as a filter (view-predicates.ts) goes to that side.
+// - A condition that one side can store as a filter (predicates.ts) goes to that side.
 // - The rest of a LEFT JOIN's ON is its match condition: a row that fails it with every partner is joined with nulls.
 // - The others form the read condition, which is applied to the joined rows, so a side never has its own. That includes
 //   WHERE on the table of a LEFT JOIN, where a filter alone would turn matched rows into unmatched ones.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import type { Relation, ViewRelation } from "../../language/ast-relations.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { allOf, conditionOf } from "../../language/conditions.ts"
+import { allOf, conditionOf, relationsOf } from "../../language/conditions.ts"
 import { columnsIn, expressionCql } from "../../terms/expression-tree.ts"
-import { type JoinColumn, type JoinScope, qualifiedCql } from "../join-scope.ts"
+import { type JoinColumn, type Join, qualifiedCql } from "../plan/join.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
 import { isPredicate } from "./sql-features.ts"
 import { asConjunct } from "./predicates.ts"
 import { checkedRelation } from "./where.ts"
-import type { JoinKey, JoinKeys } from "../place/join-keys.ts"
+import type { JoinKey, JoinKeys } from "../bind/join-keys.ts"
 
 /** The lists are indexed by side. Expressions refer to columns by their full names. */
 export interface JoinWhere {
@@ -30,25 +29,25 @@ export interface JoinWhere {
 }
 
 /** `keys` are those of the view's partition key, in its order. Throws InvalidRequestError. */
-export function joinWhere(statement: CreateViewStatement, { keys, on, where }: JoinKeys, scope: JoinScope): JoinWhere {
+export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Join): JoinWhere {
   const sides = on.map((): Relation[] => [])
   const implied = keys.flatMap(({ equalities }) => equalities.filter(({ isImplied }) => isImplied))
   const normalized = on.map((conjuncts) => withKeysFirst(conjuncts, keys))
   const tested = normalized.map((all) => all.filter((node) => !implied.some(({ ordered }) => ordered === node)))
-  const predicates = tested.flatMap((all, side) => (scope.isOuter(side) ? [] : all))
+  const predicates = tested.flatMap((all, side) => (join.isOuter(side) ? [] : all))
   const restricted = new Set<JoinColumn>()
   const keyInputs = keys.flatMap(({ expressions }) => expressions.flatMap(columnsIn))
-  const texts = where.map((given) => {
-    if (isPredicate(given) || comparesElements(given, scope)) {
-      const predicate = asConjunct(scope.qualify(conditionOf(given)))
+  const texts = where.flatMap(relationsOf).map((given) => {
+    if (isPredicate(given) || comparesElements(given, join)) {
+      const predicate = asConjunct(conditionOf(given))
       predicates.push(predicate)
       return qualifiedCql(predicate)
     }
-    const relation = checkedRelation(statement, given)
-    const found = scope.find(relation.column)
-    if (scope.isOuter(found.side)) predicates.push(scope.qualify(conditionOf(relation)))
+    const relation = checkedRelation(view, given)
+    const found = join.named(relation.column)
+    if (join.isOuter(found.side)) predicates.push(conditionOf(relation))
     // A computed key may need the filter to exclude nulls. The predicate then rejects the rows left unmatched by it.
-    if (!scope.isOuter(found.side) || keyInputs.includes(found.fullName)) {
+    if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) {
       restricted.add(found)
       sides[found.side]?.push({ ...relation, column: found.column.name })
     }
@@ -58,7 +57,7 @@ export function joinWhere(statement: CreateViewStatement, { keys, on, where }: J
   const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null => {
     const deferred: Selectable[] = []
     for (const condition of conditions) {
-      const inputs = columnsIn(condition).map((name) => scope.named(name))
+      const inputs = columnsIn(condition).map((name) => join.named(name))
       const side = inputs[0]?.side ?? 0
       const isPresent = (input: JoinColumn): boolean =>
         input.column.position >= 0 || restricted.has(input) || rejectsNull(condition, input.fullName)
@@ -66,7 +65,7 @@ export function joinWhere(statement: CreateViewStatement, { keys, on, where }: J
         mayFilter(side) &&
         inputs.every((each) => each.side === side && isPresent(each) && !isMultiCell(each.column.type))
       )
-        sides[side]?.push({ kind: "predicate", expression: scope.unqualify(condition) })
+        sides[side]?.push({ kind: "predicate", expression: join.unqualify(condition) })
       else deferred.push(condition)
     }
     return deferred.length === 0 ? null : allOf(deferred)
@@ -74,8 +73,8 @@ export function joinWhere(statement: CreateViewStatement, { keys, on, where }: J
   return {
     text: texts.join(" AND "),
     onTexts: normalized.map((conjuncts) => qualifiedCql(allOf(conjuncts))),
-    readCondition: place(predicates, (side) => !scope.isOuter(side)),
-    matches: tested.map((all, own) => (scope.isOuter(own) ? place(all, (side) => side === own) : null)),
+    readCondition: place(predicates, (side) => !join.isOuter(side)),
+    matches: tested.map((all, own) => (join.isOuter(own) ? place(all, (side) => side === own) : null)),
     sides,
     excludesNull: (input) =>
       input.column.position >= 0 ||
@@ -91,9 +90,9 @@ function withKeysFirst(conjuncts: readonly Selectable[], keys: readonly JoinKey[
   return [...ofKeys.map(({ ordered }) => ordered), ...others]
 }
 
-function comparesElements(relation: Relation, scope: JoinScope): boolean {
+function comparesElements(relation: Relation, join: Join): boolean {
   return (
-    (relation.kind === "comparison" || relation.kind === "in") && isMultiCell(scope.find(relation.column).column.type)
+    (relation.kind === "comparison" || relation.kind === "in") && isMultiCell(join.named(relation.column).column.type)
   )
 }
 

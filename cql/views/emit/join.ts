@@ -1,4 +1,4 @@
-// CREATE MATERIALIZED VIEW ... JOIN. A join consists of one ordinary view for each of its tables (its sides), all
+// Emits a view with JOIN. It consists of one ordinary view for each of its tables (its sides), all
 // partitioned by the joined values, plus a description of the columns that readers see.
 //
 // The view's own table stores the first side. Each other side is its table itself if that already has the required key
@@ -18,11 +18,10 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { baseColumnOf } from "../../../data/view-shape.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
-import { isGrouped } from "./groups.ts"
+import type { Rows } from "../place/layout.ts"
 import { columnNode, columnsIn, selectorOf } from "../../terms/expression-tree.ts"
-import { type JoinDefinition, joinDefinition } from "./join-definition.ts"
-import { type JoinScope, qualifiedCql } from "../join-scope.ts"
+import type { JoinDefinition } from "./join-definition.ts"
+import { type Join, qualifiedCql } from "../plan/join.ts"
 import { type Side, joinedColumnsWithForms } from "../stored/keys-by-value.ts"
 import { userFunctionNames } from "./source.ts"
 import { asPart } from "../stored/dependencies.ts"
@@ -31,11 +30,11 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { joinedColumns, valuesOf } from "./join-columns.ts"
 
 export interface JoinInput {
-  readonly statement: CreateViewStatement
-  readonly scope: JoinScope
+  readonly join: Join
+  readonly definition: JoinDefinition
   readonly schema: Schema
-  /** Creates the ordinary view that stores one side. `index` is its position among the views that are stored. */
-  readonly buildSide: (statement: CreateViewStatement, base: TableDescriptor, index: number) => TableDescriptor
+  /** Emits the ordinary view that stores one side. `offset` is its position among the views that are stored. */
+  readonly buildSide: (rows: Rows, side: number, offset: number) => TableDescriptor
 }
 
 interface BuiltSide extends Side {
@@ -48,12 +47,11 @@ interface BuiltSide extends Side {
  * `withJoinMasks`. Throws InvalidRequestError.
  */
 export function joinedView(input: JoinInput): TableDescriptor[] {
-  const { statement, scope } = input
-  checkTables(input)
-  const definition = joinDefinition(statement, scope)
-  const sides = builtSides(input, definition)
+  const { join, definition } = input
+  checkTables(join)
+  const sides = builtSides(input)
   const { rows: left, base } = sides[0] as BuiltSide
-  const hasNullKeys = definition.clustering.some(({ side }) => scope.isOuter(side))
+  const hasNullKeys = definition.clustering.some(({ side }) => join.isOuter(side))
   const hasMatches = definition.where.matches.some((match) => match !== null)
   const level = hasNullKeys || hasMatches ? { needsSqlViews: true as const } : {}
   const view: ViewDescriptor = {
@@ -62,9 +60,9 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
     whereClause: definition.where.text,
     written: {
       from: base.id,
-      selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })),
+      selectors: definition.outputs.map(({ name, node }) => ({ name, text: qualifiedCql(node) })),
     },
-    join: joinOf(input, definition, sides),
+    join: joinOf(input, sides),
     ...(sides.length > 2 ? { parts: sides.slice(2).map(partOf) } : {}),
   }
   const hidden = sides.flatMap(({ rows, isStored }, side) => {
@@ -75,11 +73,11 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   return [{ ...left, view }, ...hidden]
 }
 
-function builtSides(input: JoinInput, definition: JoinDefinition): BuiltSide[] {
+function builtSides(input: JoinInput): BuiltSide[] {
   const sides: BuiltSide[] = []
-  for (const [side, table] of input.scope.tables.entries()) {
+  for (const [side, table] of input.join.tables.entries()) {
     const index = sides.filter(({ isStored }) => isStored).length
-    const rows = input.buildSide(sideStatement(input, definition, side), table.descriptor, index)
+    const rows = input.buildSide(sideRows(input, side), side, index)
     sides.push({ rows, base: table.descriptor, isStored: side === 0 || !duplicatesTable(rows, table) })
   }
   // Reject a join column that one side must compare by bytes and another by value (keys-by-value.ts).
@@ -92,9 +90,9 @@ function builtSides(input: JoinInput, definition: JoinDefinition): BuiltSide[] {
   return sides
 }
 
-function joinOf({ scope, schema }: JoinInput, definition: JoinDefinition, sides: readonly BuiltSide[]): ViewJoin {
-  const joins = scope.tables.map(({ keyspace, name }, side) => {
-    const [alias, isOuter] = [scope.aliases[side] as string, scope.isOuter(side)]
+function joinOf({ join, definition, schema }: JoinInput, sides: readonly BuiltSide[]): ViewJoin {
+  const joins = join.tables.map(({ keyspace, name }, side) => {
+    const [alias, isOuter] = [join.aliases[side] as string, join.isOuter(side)]
     const table = `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${alias === name ? "" : ` AS ${quoteIdentifier(alias)}`}`
     const from = side === 0 ? table : `${isOuter ? "LEFT JOIN" : "JOIN"} ${table}`
     return { isOuter, alias, from, on: definition.where.onTexts[side] as string }
@@ -103,7 +101,7 @@ function joinOf({ scope, schema }: JoinInput, definition: JoinDefinition, sides:
   const [left, right, ...further] = joins as [Join, Join, ...Join[]]
   const { table, base } = partOf(sides[1] as BuiltSide)
   const views = sides.map(({ rows }) => rows)
-  const columns = joinedColumns(scope, definition, views, userFunctionNames(schema, scope.both.keyspace))
+  const columns = joinedColumns(join, definition, views, userFunctionNames(schema, join.table.keyspace))
   return {
     isOuter: right.isOuter,
     rightTable: base,
@@ -124,10 +122,9 @@ function partOf({ rows, base, isStored }: BuiltSide): ViewPart {
   return { table: isStored ? rows.id : base.id, base: base.id }
 }
 
-function checkTables({ statement, scope }: JoinInput): void {
-  assert(!isGrouped(statement), "groups are added after the join is built")
-  for (const { name, view, compact } of scope.tables.map(({ descriptor }) => descriptor)) {
-    if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
+function checkTables(join: Join): void {
+  for (const { name, view, compact } of join.tables.map(({ descriptor }) => descriptor)) {
+    assert(view === null, "a view is stored before it is joined")
     if (compact === true) {
       throw new InvalidRequestError(
         `Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`,
@@ -136,30 +133,24 @@ function checkTables({ statement, scope }: JoinInput): void {
   }
 }
 
-/**
- * Returns the statement that creates the view for one side. Its columns are named after their expressions, such as
- * `o.id`.
- */
-function sideStatement({ statement, scope }: JoinInput, definition: JoinDefinition, side: number): CreateViewStatement {
+/** Returns the view for one side. Its columns are named after their expressions, such as `o.id`. */
+function sideRows({ join, definition }: JoinInput, side: number): Rows {
   const partitionKey = definition.partitionKey.map(({ expressions }) => expressions[side] as Selectable)
   const clustering = definition.clustering.filter((each) => each.side === side)
   const read = valuesOf(definition)
-    .flatMap(({ expression }) => columnsIn(expression))
-    .filter((name) => scope.named(name).side === side)
-  const expressions = [...partitionKey, ...read.map(columnNode), ...clustering.map(({ expression }) => expression)]
+    .flatMap(({ node }) => columnsIn(node))
+    .filter((name) => join.named(name).side === side)
+  const expressions = [...partitionKey, ...read.map(columnNode), ...clustering.map(({ node }) => node)]
   return {
-    ...statement,
-    alias: scope.aliases[side] as string,
     where: definition.where.sides[side] ?? [],
-    selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
+    selectors: expressions.map((expression) => selectorOf(join.unqualify(expression), qualifiedCql(expression))),
     primaryKey: {
       partitionKey: partitionKey.map(qualifiedCql),
-      clustering: clustering.map(({ expression }) => qualifiedCql(expression)),
+      clustering: clustering.map(({ node }) => qualifiedCql(node)),
     },
-    clusteringOrder: clustering.flatMap(({ expression, descending }) =>
-      descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }],
+    clusteringOrder: clustering.flatMap(({ node, descending }) =>
+      descending === undefined ? [] : [{ column: qualifiedCql(node), descending }],
     ),
-    properties: statement.properties.filter(({ name }) => side === 0 || name !== "id"),
   }
 }
 

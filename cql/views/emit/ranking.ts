@@ -1,4 +1,4 @@
-// Completes the descriptor of a top-N view (ranked-view.ts) with the rank, the columns that are computed from it, and
+// Completes the descriptor of a top-N view (place/ranking.ts) with the rank, the columns that are computed from it, and
 // the conditions on ranked rows. None of them stores cells.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
@@ -9,32 +9,27 @@ import type {
   TableDescriptor,
   TableSchema,
   ViewDescriptor,
+  ViewJoin,
   ViewRanking,
   WrittenView,
 } from "../../../data/schema.ts"
+import { rowsTable } from "../../../data/shown-table.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import { baseColumnOf } from "../../../data/view-shape.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
 import { isRankingCall } from "../../language/parse-windows.ts"
 import { checkedType, computationOf } from "../../select/computation.ts"
-import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
+import { columnNode, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
+import type { Layout, Rank } from "../place/layout.ts"
+import { qualifiedCql } from "../plan/join.ts"
 import { withKeyPrefixByValue } from "../stored/keys-by-value.ts"
 import { hiddenName } from "./columns.ts"
 import { withMasksOf } from "../stored/masks.ts"
 import { asConjunct, checkBoolean } from "./predicates.ts"
 import { baseWithElements, overBase, userFunctionNames } from "./source.ts"
-
-/** Expressions are over the columns of FROM and the rank, as in flat-query.ts. */
-export interface RankDefinition {
-  readonly ranking: Pick<ViewRanking, "function" | "limit" | "orderColumns" | "isWhole">
-  /** The selected columns that depend on the rank. */
-  readonly columns: ReadonlyMap<string, Selectable>
-  /** The conditions on ranked rows, besides the limit. */
-  readonly conditions: readonly Selectable[]
-}
 
 interface RankScope {
   /** The columns of the rows to rank, by their names in resolved expressions. */
@@ -46,18 +41,8 @@ interface RankScope {
 
 type Content = Pick<ColumnDescriptor, "type" | "computed">
 
-/** Returns the columns of FROM that the view must store for `withRanking`. */
-export function rankInputs({ columns, conditions }: RankDefinition): string[] {
-  return [...new Set([...columns.values(), ...conditions].flatMap(columnsIn))]
-}
-
 /** `rows` is the view that stores the rows. Throws InvalidRequestError. */
-export function withRanking(
-  rows: TableDescriptor,
-  rank: RankDefinition,
-  from: TableSchema,
-  schema: Schema,
-): TableDescriptor {
+export function withRanking(rows: TableDescriptor, rank: Rank, from: TableSchema, schema: Schema): TableDescriptor {
   const { baseTable, unnest } = rows.view as ViewDescriptor
   const base = baseWithElements(schema.tableById(baseTable) as TableSchema, unnest)
   const rankedBy = resolveTable(rows).partitionKey.length + rank.ranking.orderColumns
@@ -79,10 +64,37 @@ export function withRanking(
   })
 }
 
-/** Returns the columns of `table` followed by the new ones, and the selectors of the latter. Throws InvalidRequestError. */
-export function rankColumns(
+/** The ranking of a join refers to the joined rows, not to the side that the view's own table stores. */
+export function withJoinRanking(
   table: TableDescriptor,
-  rank: RankDefinition,
+  { selectors: selected }: Layout,
+  rank: Rank,
+  schema: Schema,
+): TableDescriptor {
+  const view = table.view as ViewDescriptor
+  const rows = rowsTable(resolveTable(table))
+  const sources = rank.inputs.map((fullName) => {
+    const selector = selected?.find(({ selectable }) => selectable.kind === "column" && selectable.name === fullName)
+    const column = rows.columnByName.get(selector?.alias ?? fullName)
+    // A computed column cannot be the source of another. This one only copies its own source.
+    return [fullName, (column?.computed?.sources[0] ?? column?.id) as number] as const
+  })
+  const ranked = rankColumns(rows.descriptor, rank, { sources: new Map(sources), textOf: qualifiedCql }, schema)
+  const columns = ranked.columns.map((column) =>
+    rank.hidden.has(column.name)
+      ? { ...column, name: hiddenName("rank", column.name), hidden: "source" as const }
+      : column,
+  )
+  const written = view.written as WrittenView
+  const selectors = [...written.selectors.filter(({ name }) => !rank.hidden.has(name)), ...ranked.selectors]
+  const join = { ...(view.join as ViewJoin), columns }
+  return { ...table, view: { ...view, join, written: { ...written, selectors }, ranking: ranked.ranking } }
+}
+
+/** Returns the columns of `table` followed by the new ones, and the selectors of the latter. Throws InvalidRequestError. */
+function rankColumns(
+  table: TableDescriptor,
+  rank: Rank,
   { sources, resolve = (node) => node, textOf }: RankScope,
   schema: Schema,
 ): { columns: ColumnDescriptor[]; ranking: ViewRanking; selectors: WrittenView["selectors"] } {

@@ -3,9 +3,10 @@
 import type { ColumnSchema, WrittenView } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selector } from "../../language/ast-dml.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { columnNode, expressionCql, selectorName, selectorOf } from "../../terms/expression-tree.ts"
+import { twoColumns } from "../bind/select-list.ts"
+import type { Rows } from "../place/layout.ts"
 import type { ViewSource } from "./source.ts"
 
 export interface ViewSelection {
@@ -24,14 +25,14 @@ export interface ViewSelection {
  * `materialized_view_extensions_enabled`. `rankInputs` is null except for a top-N view. Throws InvalidRequestError.
  */
 export function viewSelection(
-  statement: CreateViewStatement,
+  view: string,
+  rows: Rows,
   source: ViewSource,
   isExtended: boolean,
   rankInputs: readonly string[] | null,
 ): ViewSelection {
   const { from } = source
-  const view = statement.view.name
-  const selectors = statement.selectors ?? from.columns.map(({ name }) => selectorOf(columnNode(name), name))
+  const selectors = rows.selectors ?? from.columns.map(({ name }) => selectorOf(columnNode(name), name))
   const columns = new Map<string, ColumnSchema>()
   for (const selector of selectors) {
     if (!isExtended) checkPlain(selector)
@@ -49,21 +50,13 @@ export function viewSelection(
   // A base column that is selected under several names is stored once, preferably under its name in the key. The other
   // names become computed copies.
   const stored = new Set<number>()
-  for (const name of new Set([
-    ...statement.primaryKey.partitionKey,
-    ...statement.primaryKey.clustering,
-    ...columns.keys(),
-  ])) {
+  for (const name of new Set([...rows.primaryKey.partitionKey, ...rows.primaryKey.clustering, ...columns.keys()])) {
     const column = columns.get(name)
     if (column === undefined) continue
     if (stored.has(column.id)) columns.set(name, source.copyOf(column))
     stored.add(column.id)
   }
   return { columns, written: writtenView(source, selectors, rankInputs !== null), inputs }
-}
-
-export function twoColumns(view: string, name: string): InvalidRequestError {
-  return new InvalidRequestError(`Materialized view '${view}' has two columns ${name}: give one another name with AS`)
 }
 
 function checkPlain({ selectable, alias, text }: Selector): void {

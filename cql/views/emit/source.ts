@@ -21,13 +21,20 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { freeze } from "../../values/types.ts"
 import { checkedType, computationOf, expressionOf } from "../../select/computation.ts"
-import { columnNode, columnsIn, expressionCql, parseExpression, replaceColumns } from "../../terms/expression-tree.ts"
+import {
+  asOperand,
+  columnNode,
+  columnsIn,
+  expressionCql,
+  parseExpression,
+  replaceColumns,
+} from "../../terms/expression-tree.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
 import { withElementColumns } from "../../../data/view-elements.ts"
-import { takeName } from "../place/derived-key.ts"
+import { takeName } from "../plan/selection.ts"
 import { isElement } from "../bind/element-columns.ts"
 
-/** The UNNEST or windows of a FROM (unnested-view.ts). */
+/** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
   readonly written: NonNullable<WrittenView["unnest"]>
 }
@@ -227,11 +234,6 @@ export function overBase(node: Selectable, from: TableSchema, base: TableSchema)
     const inner = computed === undefined ? stored(id) : expressionOf(computed, stored)
     return node.kind === "column" ? inner : asOperand(inner)
   })
-}
-
-/** Adds the parentheses that an expression needs in order to replace a column in another one. */
-export function asOperand(node: Selectable): Selectable {
-  return ["arithmetic", "negation", "typeHint", "sql"].includes(node.kind) ? { kind: "tuple", elements: [node] } : node
 }
 
 /** Returns the expression over base columns that defines `id`, an id from the view's `keyColumns` or `filters`. */

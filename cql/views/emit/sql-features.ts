@@ -3,23 +3,27 @@ import type { Computation, Schema, TableSchema, TableDescriptor, ViewDescriptor 
 import { conditionColumn } from "../../../data/view-shape.ts"
 import { isViewFunction } from "../../functions/view-function-names.ts"
 import type { Relation } from "../../language/ast-relations.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { nodesIn, parseExpression, usesSql } from "../../terms/expression-tree.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
 import { compilesAsCql, sourceTable } from "../../select/computation.ts"
 import { groupsDefinition } from "../../select/view-aggregates.ts"
+import { Join } from "../plan/join.ts"
+import { havingConditions } from "../place/groups.ts"
+import type { Layout } from "../place/layout.ts"
 
 /** Returns the parts of a new view, with `needsSqlViews` set if necessary. `from` is the table or view in FROM. */
 export function withFeatureLevel(
   parts: TableDescriptor[],
-  statement: CreateViewStatement,
+  layout: Layout,
+  isSql: boolean,
   from: TableDescriptor,
   schema: Schema,
 ): TableDescriptor[] {
   const isNeeded =
-    needsSqlViews(statement) ||
+    isSql ||
+    needsSqlViews(layout) ||
     from.view?.needsSqlViews === true ||
     parts.some((part) => conditionColumn(part) !== null || !hasCqlTypes(part, schema))
   if (!isNeeded) return parts
@@ -40,11 +44,12 @@ export function isPredicate(relation: Relation): boolean {
   return !["in", "isNotNull", "token", "customIndex"].includes(relation.kind)
 }
 
-function needsSqlViews({ isSql, selectors, where, groupBy, having = [] }: CreateViewStatement): boolean {
+function needsSqlViews({ source, selectors, where, groups }: Layout): boolean {
+  if (groups !== undefined && source instanceof Join) return true
+  const having = groups === undefined ? [] : havingConditions(groups)
   return (
-    isSql === true ||
     where.some(isPredicate) ||
-    [...(selectors ?? []).map(({ selectable }) => selectable), ...groupBy].some(isSqlExpression) ||
+    [...(selectors ?? []), ...(groups?.values ?? [])].some(({ selectable }) => isSqlExpression(selectable)) ||
     having.some(({ operand, values }) => isSqlExpression(operand) || values.some(isSqlTerm))
   )
 }

@@ -1,71 +1,78 @@
 // The warnings of CREATE MATERIALIZED VIEW. Each names a case in which the view would silently differ from the same
 // query in SQL, and suggests what to write instead.
+import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
-import type { ColumnSchema, Schema, TableDescriptor, TableSchema } from "../../../data/schema.ts"
+import type { ColumnSchema, Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import { rowsTable } from "../../../data/shown-table.ts"
 import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
+import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../../data/view-elements.ts"
 import { baseColumnOf } from "../../../data/view-shape.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
+import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { groupKeysOf, isGrouped } from "./groups.ts"
+import { DETERMINISTIC_CONTEXT } from "../../select/computation.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
 import { SelectableCompiler, isTerm } from "../../select/selectable.ts"
 import { groupsDefinition } from "../../select/view-aggregates.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
-import { DETERMINISTIC_CONTEXT } from "../../select/computation.ts"
-import { columnsIn, expressionCql, nodesIn, parseExpression, selectorName } from "../../terms/expression-tree.ts"
-import { rowsTable } from "../../../data/shown-table.ts"
-import { overJoinedTables } from "../over-join.ts"
-import { JoinScope, qualifiedCql } from "../join-scope.ts"
-import { rejectsNull } from "../plan/null-inputs.ts"
+import {
+  columnsIn,
+  expressionCql,
+  nodesIn,
+  parseExpression,
+  replaceColumns,
+  selectorName,
+} from "../../terms/expression-tree.ts"
 import { isElement } from "../bind/element-columns.ts"
-import { isMultiCell } from "../../../data/cql-type.ts"
-import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../../data/view-elements.ts"
-import { joinSides } from "../../../data/join-sides.ts"
-import { joinDefinition } from "./join-definition.ts"
+import type { Layout } from "../place/layout.ts"
+import { type Join, qualifiedCql } from "../plan/join.ts"
+import { rejectsNull } from "../plan/null-inputs.ts"
+import { nodesOf } from "../plan/operator.ts"
+import type { JoinDefinition } from "./join-definition.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
+export const NO_GROUP = ": null forms no group"
+export const NO_RANK = ": they have no rank"
 
-/** A new view with aggregates or a ranking. */
-interface GroupedView {
-  readonly statement: CreateViewStatement
-  /** The table or view in the FROM clause. */
-  readonly from: TableSchema
-  /** The expressions that it groups or ranks by, keyed by their column names in the view. */
-  readonly keys: ReadonlyMap<string, Selectable>
-  readonly view: TableSchema
-  readonly schema: Schema
+/** Returns the warnings for the groups or ranking of a view without a join. */
+export function tableWarnings(layout: Layout, table: TableDescriptor, schema: Schema): string[] {
+  const { groups, rank, selectors, where } = layout
+  if ((groups ?? rank) === undefined) return []
+  const [from, view] = [layout.source.table, resolveTable(table)]
+  const selected = (selectors ?? []).map((each) => [selectorName(each), each.selectable] as const)
+  const keys = [...(groups?.keys ?? selected.filter(([name]) => view.columnByName.get(name)?.kind !== "regular"))]
+  const restricted = new Set(where.flatMap(nonNullColumns))
+  const nullable = keys
+    .flatMap(([name, node]) => (restricted.has(name) && !from.columnByName.has(name) ? [] : columnsIn(node)))
+    .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
+  const terms = keys.map(([, node]) => node)
+  return [
+    ...nullable.map((name) => nullWarning(view.name, quoteIdentifier(name), groups === undefined ? NO_RANK : NO_GROUP)),
+    ...earlyDateWarnings(terms, { ...from, name: view.name }, schema, expressionCql),
+    ...(groups === undefined ? [] : overflowWarnings([...groupsDefinition(view).nodes], view, schema, expressionCql)),
+  ]
 }
 
-/**
- * Returns the warnings for a new view. `from` is the table or view in the FROM clause. REQUIRES: `view` was created
- * from `statement`.
- */
-export function viewWarnings(
-  statement: CreateViewStatement,
-  from: TableDescriptor,
-  view: TableDescriptor,
-  schema: Schema,
-): string[] {
-  const { join } = statement
-  if (join !== undefined) {
-    const tables = joinSides(view).map(({ base }) => (schema.tableById(base) as TableSchema).descriptor)
-    const scope = new JoinScope(tables, join)
-    return [
-      ...joinWarnings(statement, scope),
-      ...overJoinWarnings(statement, scope, rowsTable(resolveTable(view)), schema),
-    ]
-  }
-  if (view.view?.ranking !== undefined)
-    return rankingWarnings(statement, resolveTable(from), resolveTable(view), schema)
-  if (!isGrouped(statement)) return []
-  const source = resolveTable(from)
-  const grouped = { statement, from: source, keys: groupKeysOf(statement, source), view: resolveTable(view), schema }
+/** Warns about nullable key columns, because a side stores no row with a null there, and about groups or a ranking. */
+export function joinWarnings(definition: JoinDefinition, join: Join, table: TableDescriptor, schema: Schema): string[] {
+  const { partitionKey, clustering, where, outputs } = definition
+  const { groups, ranking } = table.view as ViewDescriptor
+  const nullable = (nodes: readonly Selectable[]): string[] =>
+    nodes.flatMap(columnsIn).filter((name) => !where.excludesNull(join.named(name)))
+  const despite = join.sides.slice(1).every(({ isOuter }) => isOuter) ? ", although it is a LEFT JOIN" : ""
+  const ofKey = nullable(partitionKey.flatMap(({ expressions }) => expressions))
+    .filter((name) => !join.isOuter(join.named(name).side))
+    .map((name) => nullWarning(table.name, name, despite))
+  if ((groups ?? ranking) === undefined) return ofKey
+  const view = rowsTable(resolveTable(table))
+  const overTables = (node: Selectable): string =>
+    qualifiedCql(replaceColumns(node, (name) => outputs.find((each) => each.name === name)?.node as Selectable))
   return [
-    ...new Set([
-      ...nullKeyWarnings(grouped, ": null forms no group"),
-      ...floorWarnings(grouped),
-      ...sumWarnings(grouped),
-    ]),
+    ...ofKey,
+    ...nullable(nodesOf(clustering)).map((name) =>
+      nullWarning(table.name, name, groups === undefined ? NO_RANK : NO_GROUP),
+    ),
+    ...earlyDateWarnings(nodesOf(clustering), { ...join.table, name: table.name }, schema, qualifiedCql),
+    ...(groups === undefined ? [] : overflowWarnings([...groupsDefinition(view).nodes], view, schema, overTables)),
   ]
 }
 
@@ -80,68 +87,7 @@ export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema):
   ]
 }
 
-/**
- * Warns about nullable join columns. They form the partition key of all sides, so a row with a null there is not
- * stored.
- */
-function joinWarnings(statement: CreateViewStatement, scope: JoinScope): string[] {
-  const { partitionKey, where } = joinDefinition(statement, scope)
-  const nullable = [...new Set(partitionKey.flatMap(({ expressions }) => expressions.flatMap(columnsIn)))]
-    .map((name) => scope.named(name))
-    .filter((joined) => !scope.isOuter(joined.side) && !where.excludesNull(joined))
-  const despite = scope.tables.every((_, side) => side === 0 || scope.isOuter(side))
-    ? ", although it is a LEFT JOIN"
-    : ""
-  return nullable.map(({ fullName }) => nullWarning(statement.view.name, fullName, despite))
-}
-
-/** Warns about the groups or ranking of a join. `view` is the schema of the joined rows. */
-function overJoinWarnings(
-  statement: CreateViewStatement,
-  scope: JoinScope,
-  view: TableSchema,
-  schema: Schema,
-): string[] {
-  if (view.view === null || (view.view.groups ?? view.view.ranking) === undefined) return []
-  const isRanked = view.view.groups === undefined
-  const { clustering, where } = joinDefinition(statement, scope)
-  const keys = new Map(clustering.map(({ name, expression }) => [name, expression]))
-  const grouped = { statement, from: scope.both, keys, view, schema }
-  const nullable = [...keys.values()].flatMap(columnsIn).filter((name) => !where.excludesNull(scope.named(name)))
-  const overTables = overJoinedTables(view.view)
-  return [
-    ...new Set([
-      ...nullable.map((name) =>
-        nullWarning(view.name, name, isRanked ? ": they have no rank" : ": null forms no group"),
-      ),
-      ...floorWarnings(grouped, qualifiedCql),
-      ...(isRanked ? [] : sumWarnings(grouped, (node) => expressionCql(overTables(node)))),
-    ]),
-  ]
-}
-
-function rankingWarnings(
-  statement: CreateViewStatement,
-  from: TableSchema,
-  view: TableSchema,
-  schema: Schema,
-): string[] {
-  const selected = (statement.selectors ?? []).map((each) => [selectorName(each), each.selectable] as const)
-  const keys = new Map(selected.filter(([name]) => view.columnByName.get(name)?.kind !== "regular"))
-  const ranked = { statement, from, keys, view, schema }
-  return [...new Set([...nullKeyWarnings(ranked, ": they have no rank"), ...floorWarnings(ranked)])]
-}
-
-function nullKeyWarnings({ statement, from, keys }: GroupedView, detail: string): string[] {
-  const restricted = new Set(statement.where.flatMap(nonNullColumns))
-  const unrestricted = [...keys].filter(([name]) => !restricted.has(name) || from.columnByName.has(name))
-  return unrestricted
-    .flatMap(([, expression]) => columnsIn(expression))
-    .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
-    .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), detail))
-}
-
-function nonNullColumns(relation: CreateViewStatement["where"][number]): string[] {
+function nonNullColumns(relation: Relation): string[] {
   if (relation.kind !== "predicate") return "column" in relation ? [relation.column] : []
   return columnsIn(relation.expression).filter((name) => rejectsNull(relation.expression, name))
 }
@@ -163,13 +109,8 @@ export function nullWarning(view: string, column: string, detail: string): strin
 
 /**
  * Warns about floor() of a date without a third argument. It counts from 1970 and fails for earlier values, which are
- * common among dates.
+ * common among dates. `view` has the view's name, and the columns that the keys read.
  */
-function floorWarnings({ statement, from, keys, schema }: GroupedView, textOf = expressionCql): string[] {
-  return earlyDateWarnings([...keys.values()], { ...from, name: statement.view.name }, schema, textOf)
-}
-
-/** `view` has the view's name, and the columns that the keys read. */
 export function earlyDateWarnings(
   keys: readonly Selectable[],
   view: TableSchema,
@@ -185,10 +126,6 @@ export function earlyDateWarnings(
         `for which ${textOf(node)} fails. Write an earlier start: ${started}`,
     ]
   })
-}
-
-function sumWarnings({ view, schema }: GroupedView, textOf = expressionCql): string[] {
-  return overflowWarnings([...groupsDefinition(view).nodes], view, schema, textOf)
 }
 
 export function overflowWarnings(

@@ -3,7 +3,7 @@
 // Under Cassandra's rules, every column of the view's key must be restricted, and columns outside the base table's
 // primary key may only have IS NOT NULL. With `materialized_view_extensions_enabled`, regular columns may have
 // comparisons too, and IS NOT NULL is implied for unrestricted key columns. Every comparison becomes a filter of the
-// view. Any other condition is a predicate (view-predicates.ts).
+// view. Any other condition is a predicate (predicates.ts).
 import type { ColumnDescriptor, ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../../data/schema.ts"
 import { packCollection } from "../../../data/types/collections.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
@@ -13,16 +13,23 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { FunctionContext } from "../../functions/context.ts"
 import type { Relation, ViewRelation } from "../../language/ast-relations.ts"
 import type { Selectable, Term } from "../../language/ast-terms.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import { BindVariables, NO_VALUES } from "../../terms/bind-variables.ts"
 import { cqlLiteral } from "../../terms/cql-literal.ts"
 import { compileTerm } from "../../terms/compile-term.ts"
 import { referencesDuration } from "../../values/types.ts"
 import { type TermContext, UNSET, columnReceiver } from "../../terms/term.ts"
 import { termCql } from "../../terms/term-text.ts"
-import { columnNode, columnsIn, expressionCql, replaceColumns, selectorName } from "../../terms/expression-tree.ts"
+import {
+  asOperand,
+  columnNode,
+  columnsIn,
+  expressionCql,
+  replaceColumns,
+  selectorName,
+} from "../../terms/expression-tree.ts"
+import type { Rows } from "../place/layout.ts"
 import type { ViewSelection } from "./selection.ts"
-import { type ViewSource, asOperand, notNull } from "./source.ts"
+import { type ViewSource, notNull } from "./source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../../select/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { isPredicate, isSqlExpression } from "./sql-features.ts"
@@ -48,22 +55,22 @@ export interface WhereScope {
  * otherwise to an alias. Throws InvalidRequestError.
  */
 export function viewWhere(
-  statement: CreateViewStatement,
+  rows: Rows & { readonly view: string; readonly alias: string | undefined },
   source: ViewSource,
   selection: ViewSelection,
   scope: WhereScope,
 ): ViewWhere {
   const { from } = source
-  const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
+  const keyNames = [...rows.primaryKey.partitionKey, ...rows.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
   const withEquality = new Set<string>()
-  if (isExtended) statement.where.forEach(refuseWithAdvice)
+  if (isExtended) rows.where.forEach(refuseWithAdvice)
   const general = new Set(
     isExtended
-      ? statement.where.filter((each) => needsPredicate(each, source, selection, scope))
-      : dialectPredicates(statement, scope),
+      ? rows.where.filter((each) => needsPredicate(each, source, selection, scope))
+      : dialectPredicates(rows, scope),
   )
-  const relations = statement.where.filter((each) => !general.has(each)).map((each) => checkedRelation(statement, each))
+  const relations = rows.where.filter((each) => !general.has(each)).map((each) => checkedRelation(rows.view, each))
   const predicates = [...general].map((relation) => asConjunct(conditionOf(relation)))
   const filters: ViewFilter[] = []
   const filtered = new Set<string>()
@@ -111,15 +118,15 @@ export function viewWhere(
     source,
     key,
     filters: [...source.inheritedFilters(), ...filters],
-    predicates: [...source.inheritedPredicates(), ...predicates.map((node) => predicateId(node, statement, source))],
-    alias: statement.alias,
+    predicates: [...source.inheritedPredicates(), ...predicates.map((node) => predicateId(node, rows, source))],
+    alias: rows.alias,
   })
   const keyIds = key.map(({ id }) => id)
   return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
 }
 
 /** Returns the conditions, such as `!=`, that the dialect accepts without view extensions and no filter can state. */
-function dialectPredicates({ where }: CreateViewStatement, { functions }: WhereScope): Relation[] {
+function dialectPredicates({ where }: Rows, { functions }: WhereScope): Relation[] {
   return dialectOf(functions).hasNegatedRelations ? where.filter(isPredicate) : []
 }
 
@@ -168,7 +175,7 @@ function needsPredicate(relation: Relation, source: ViewSource, selection: ViewS
 }
 
 /** Validates a predicate, and returns the id of the column that computes it. */
-function predicateId(predicate: Selectable, { selectors }: CreateViewStatement, source: ViewSource): ColumnId {
+function predicateId(predicate: Selectable, { selectors }: Rows, source: ViewSource): ColumnId {
   const overFrom = replaceColumns(predicate, (name) => {
     const aliased = source.from.columnByName.has(name)
       ? undefined
@@ -242,10 +249,7 @@ function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
 }
 
 /** Returns the relation if views support its kind, and throws InvalidRequestError otherwise. */
-export function checkedRelation(
-  statement: CreateViewStatement,
-  relation: CreateViewStatement["where"][number],
-): ViewRelation {
+export function checkedRelation(view: string, relation: Relation): ViewRelation {
   switch (relation.kind) {
     case "comparison":
     case "isNotNull":
@@ -255,7 +259,7 @@ export function checkedRelation(
       throw new InvalidRequestError(NO_TOKEN)
     case "customIndex":
       throw new InvalidRequestError(
-        `WHERE clause for materialized view '${statement.view.name}' cannot contain custom index expressions`,
+        `WHERE clause for materialized view '${view}' cannot contain custom index expressions`,
       )
     case "contains":
     case "like":

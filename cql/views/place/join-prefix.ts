@@ -5,18 +5,17 @@
 // DETERMINES has one value for all rows with that prefix. It needs no place in the key, and so may be null.
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import { NeedsStageError } from "../../errors.ts"
-import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { checkedType } from "../../select/computation.ts"
 import { columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
-import { joinKeys } from "./join-keys.ts"
-import { type JoinColumn, type JoinScope, qualifiedCql } from "../join-scope.ts"
+import { joinKeys } from "../bind/join-keys.ts"
+import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { PRACTICALLY_UNIQUE } from "../stored/rules.ts"
+import type { Misfit } from "./layout.ts"
 
 /** Expressions use full names. Methods throw InvalidRequestError. */
 export class JoinPrefix {
-  readonly #scope: JoinScope
+  readonly #join: Join
   /** The spelling of each join key on each side. */
   readonly #keys: readonly (readonly Selectable[])[]
   /** The texts of all spellings of the join keys in the partition key. */
@@ -26,9 +25,9 @@ export class JoinPrefix {
   /** The sides that contribute the same row, or no row, to all joined rows with the prefix. */
   readonly #fixedSides = new Set<number>()
 
-  constructor(statement: CreateViewStatement, scope: JoinScope) {
-    this.#scope = scope
-    this.#keys = joinKeys(statement.where, scope).keys.map(({ expressions }) => expressions)
+  constructor(where: readonly Selectable[], join: Join) {
+    this.#join = join
+    this.#keys = joinKeys(where, join).keys.map(({ expressions }) => expressions)
   }
 
   /** The join key, for error messages. */
@@ -41,7 +40,7 @@ export class JoinPrefix {
     const text = expressionCql(term)
     // On the right of a LEFT JOIN, the key is null in unmatched rows.
     const inner = (key: readonly Selectable[]): string[] =>
-      key.filter((_, side) => !this.#scope.isOuter(side)).map(expressionCql)
+      key.filter((_, side) => !this.#join.isOuter(side)).map(expressionCql)
     const key = this.#keys.find((each) => inner(each).includes(text))
     if (key === undefined || this.#joined.has(text)) return false
     for (const spelling of key) this.#joined.add(expressionCql(spelling))
@@ -53,7 +52,7 @@ export class JoinPrefix {
   addClustering(term: Selectable): boolean {
     if (this.#known.has(expressionCql(term))) return false
     // Equal values can give different results: 1.5 and 1.50 have different texts.
-    const hasOneForm = (node: Selectable): boolean => keyFormOf(checkedType(node, this.#scope.both, [])) === null
+    const hasOneForm = (node: Selectable): boolean => keyFormOf(checkedType(node, this.#join.table, [])) === null
     if (this.undetermined(term, hasOneForm).length === 0) return false
     this.add(expressionCql(term))
     return true
@@ -62,7 +61,7 @@ export class JoinPrefix {
   /** Adds the term with this text, even if the prefix determines it. */
   add(text: string): void {
     this.#known.add(text)
-    for (const side of this.#scope.tables.keys()) if (this.#isFixed(side)) this.#fixedSides.add(side)
+    for (const side of this.#join.tables.keys()) if (this.#isFixed(side)) this.#fixedSides.add(side)
   }
 
   /** Returns the columns of the expression that may differ between rows with the same prefix. */
@@ -71,46 +70,44 @@ export class JoinPrefix {
       this.#known.has(expressionCql(node)) && counts(node) ? { kind: "null" } : null,
     )
     return columnsIn(rest)
-      .map((name) => this.#scope.named(name))
+      .map((name) => this.#join.named(name))
       .filter(({ side }) => !this.#fixedSides.has(side))
   }
 
   /** The last table that the term reads. */
   sideOf(term: Selectable): number {
-    return columnsIn(term).reduce((last, name) => Math.max(last, this.#scope.named(name).side), 0)
+    return columnsIn(term).reduce((last, name) => Math.max(last, this.#join.named(name).side), 0)
   }
 
   /** Checks the added clustering terms in their final order, and returns the key columns that must follow them. */
-  complete(terms: readonly Selectable[], verb: "group" | "rank"): JoinColumn[] {
-    const scope = this.#scope
-    const rest = scope.columns.filter((each) => this.#isUnjoinedKey(each) && !this.#isKnown(each))
+  complete(terms: readonly Selectable[], verb: "group" | "rank"): JoinColumn[] | Misfit {
+    const join = this.#join
+    const rest = join.columns.filter((each) => this.#isUnjoinedKey(each) && !this.#isKnown(each))
     let nextSide = rest[0]?.side ?? Infinity
     for (const term of terms.toReversed()) {
       const [side, text] = [this.sideOf(term), qualifiedCql(term)]
-      const refuse = (reason: string): never => {
-        throw new NeedsStageError(`A materialized view cannot ${verb} a join by ${text}, ${reason}`)
-      }
-      if (columnsIn(term).some((name) => scope.named(name).side !== side))
-        refuse(`which is computed from several tables: ${verb} by columns of one table`)
+      const because = (reason: string): Misfit => `A materialized view cannot ${verb} a join by ${text}, ${reason}`
+      if (columnsIn(term).some((name) => join.named(name).side !== side))
+        return because(`which is computed from several tables: ${verb} by columns of one table`)
       if (side > nextSide)
-        refuse(
-          `because its rows are sorted by the primary key of ${scope.aliases[nextSide]} first: ` +
+        return because(
+          `because its rows are sorted by the primary key of ${join.aliases[nextSide]} first: ` +
             `${verb} by columns of one table, and name that table first in FROM`,
         )
-      if (term.kind === "column" && isComparedByBytes(scope.named(term.name)))
-        refuse(`a partition key column in which 1.5 and 1.50 differ: write coalesce(${text}, ${text})`)
+      if (term.kind === "column" && isComparedByBytes(join.named(term.name)))
+        return because(`a partition key column in which 1.5 and 1.50 differ: write coalesce(${text}, ${text})`)
       nextSide = side
     }
     return rest
   }
 
   #isFixed(side: number): boolean {
-    const scope = this.#scope
-    const key = scope.columns.filter((each) => each.side === side && this.#isUnjoinedKey(each))
+    const join = this.#join
+    const key = join.columns.filter((each) => each.side === side && this.#isUnjoinedKey(each))
     if (!key.every((each) => this.#isKnown(each))) return false
-    if (!scope.isOuter(side) || key.length > 0) return true
+    if (!join.isOuter(side) || key.length > 0) return true
     // There is one candidate row, but it may match only some rows of the earlier tables.
-    return (scope.on[side] ?? []).flatMap((node) => this.undetermined(node)).every((each) => each.side === side)
+    return (join.on[side] ?? []).flatMap((node) => this.undetermined(node)).every((each) => each.side === side)
   }
 
   #isUnjoinedKey({ column, fullName }: JoinColumn): boolean {

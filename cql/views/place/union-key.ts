@@ -9,8 +9,8 @@ import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { computationOf, evaluatorOf } from "../../select/computation.ts"
 import { columnNode, columnsIn, parseExpression } from "../../terms/expression-tree.ts"
-import { takeName } from "./derived-key.ts"
-import { type Branch, type UnionColumn, hasUserType } from "../union-branches.ts"
+import { takeName } from "../plan/selection.ts"
+import { type Branch, type UnionColumn, hasUserType } from "./union-branches.ts"
 import { rowKeyOf } from "../emit/source.ts"
 
 export interface KeyedColumns {

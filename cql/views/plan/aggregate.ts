@@ -45,6 +45,10 @@ export class Aggregate implements Operator {
     return new Aggregate(input, outputs, this.groupBy, replacedTerms(this.having, replace))
   }
 
+  selecting(outputs: readonly Output[]): Aggregate {
+    return new Aggregate(this.inputs[0], outputs, this.groupBy, this.having)
+  }
+
   describe(print: Print): string {
     const { keys, values, having } = this
     return [

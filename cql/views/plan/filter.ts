@@ -12,6 +12,13 @@ export class Filter implements Operator {
     this.conditions = conditions
   }
 
+  static of(input: Operator, conditions: readonly Selectable[]): Filter {
+    return new Filter(
+      input,
+      conditions.map((node) => ({ node })),
+    )
+  }
+
   get names(): readonly string[] {
     return this.inputs[0].names
   }

@@ -27,6 +27,10 @@ export class Project implements Operator {
     return new Project(input, replacedOutputs(this.outputs, replace))
   }
 
+  selecting(outputs: readonly Output[]): Project {
+    return new Project(this.inputs[0], outputs)
+  }
+
   describe(print: Print): string {
     return `Project ${outputsText(this.outputs, print)}`
   }

@@ -53,6 +53,10 @@ export class Window implements Operator {
     return new Window(input, outputs, { ...this.ranking, partitionBy, orderBy }, this.qualify.map(replace))
   }
 
+  selecting(outputs: readonly Output[]): Window {
+    return new Window(this.inputs[0], outputs, this.ranking, this.qualify)
+  }
+
   describe(print: Print): string {
     const { function: name, ...over } = this.ranking
     const call = print({ kind: "function", name: { keyspace: null, name }, arguments: [], over })

@@ -5,126 +5,123 @@
 // query too. Each aggregate becomes a partial one over the facts and a final one over the joined rows, whose result has
 // exactly the same type and bytes. If any part of the query needs single facts, it is left as it is.
 import { keyFormOf } from "../../../data/types/key-form.ts"
-import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
+import { typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { allOf, conjunctsOf, relationsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { allOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
+import { isNativeAggregate } from "../../select/select-having.ts"
 import {
+  asOperand,
+  callNode,
   columnNode,
   columnsIn,
   expressionCql,
   parseExpression,
-  replaceColumns,
   replaceNodes,
-  selectorOf,
 } from "../../terms/expression-tree.ts"
-import { isNativeAggregate } from "../../select/select-having.ts"
-import { takeName } from "../place/derived-key.ts"
-import type { JoinScope } from "../join-scope.ts"
+import { coversKey, equalities, isAmong } from "../bind/join-keys.ts"
+import { Aggregate } from "../plan/aggregate.ts"
+import { Filter } from "../plan/filter.ts"
+import { Join, fullNameOf } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
-import { type ResolvedJoin, type Stages, callNode, coversKey, equalities, isAmong } from "../resolved-join.ts"
-import { joinSteps } from "../split-join.ts"
-import { asOperand } from "../emit/source.ts"
+import { type Output, nodesOf, replacedOutputs } from "../plan/operator.ts"
+import { Scan } from "../plan/scan.ts"
+import { takeName } from "../plan/selection.ts"
+import { sourceOf, whereOf } from "./merge.ts"
 
-type Aggregate = Extract<Selectable, { kind: "function" | "countRows" }>
+type Call = Extract<Selectable, { kind: "function" | "countRows" }>
+/** Stores an aggregate, and returns the Scan of its result. Throws InvalidRequestError. */
+type Store = (facts: Aggregate) => Scan
 
-const COUNT_ROWS: Aggregate = { kind: "countRows" }
+const COUNT_ROWS: Call = { kind: "countRows" }
 const EXACT_TYPES = ["tinyint", "smallint", "int", "bigint", "varint", "decimal"]
 const EXTREMES = ["min", "max", "min_by", "max_by"]
 
-export function withPartialAggregates(join: ResolvedJoin, stages: Stages): ResolvedJoin {
-  for (const side of join.isGrouped ? join.scope.tables.keys() : []) {
+/** Returns `aggregate` itself if no table can be aggregated first. REQUIRES: its source is a Join. */
+export function aggregatedFirst(aggregate: Aggregate, store: Store): Aggregate {
+  for (const side of sourceOf(aggregate).inputs.keys()) {
     try {
-      return new Facts(join, side).aggregated(stages)
+      return new Facts(aggregate, side).aggregated(store)
     } catch (error) {
-      // A mistake in the query is reported when the unchanged query is built.
+      // A mistake in the query is reported when the unchanged query is emitted.
       if (!(error instanceof InvalidRequestError)) throw error
     }
   }
-  return join
+  return aggregate
 }
 
 /** Methods throw InvalidRequestError if this table cannot be aggregated first. */
 class Facts {
-  readonly #join: ResolvedJoin
-  readonly #scope: JoinScope
+  readonly #aggregate: Aggregate
+  readonly #join: Join
   readonly #side: number
   readonly #joinKeys: readonly Selectable[]
   /** The columns of the hidden view, by the text of their expressions. */
-  readonly #columns = new Map<string, { name: string; node: Selectable }>()
+  readonly #columns = new Map<string, Output>()
   readonly #taken: Set<string>
 
-  constructor(join: ResolvedJoin, side: number) {
-    const { scope, where } = join
+  constructor(aggregate: Aggregate, side: number) {
+    const join = sourceOf(aggregate) as Join
+    this.#aggregate = aggregate
     this.#join = join
-    this.#scope = scope
     this.#side = side
-    this.#taken = new Set(scope.tables[side]?.columnByName.keys())
+    this.#taken = new Set(join.tables[side]?.columnByName.keys())
     // The ON of another table's LEFT JOIN excludes no facts, unless its only equality becomes the partition key.
-    const pairs = [...scope.on, where].flatMap((conjuncts, at) => {
-      const found = equalities(conjuncts, scope)
-      return scope.isOuter(at) && at !== side && found.length > 1 ? [] : found
+    const pairs = [...join.on, whereOf(aggregate)].flatMap((conjuncts, at) => {
+      const found = equalities(conjuncts, join)
+      return join.isOuter(at) && at !== side && found.length > 1 ? [] : found
     })
     this.#joinKeys = pairs.flat().filter((node) => this.#isOwn(node))
   }
 
-  aggregated(stages: Stages): ResolvedJoin {
-    const [join, scope, side] = [this.#join, this.#scope, this.#side]
-    const terms = join.groupBy.map((name) => join.columns.get(name) as Selectable).filter((node) => this.#isOwn(node))
+  aggregated(store: Store): Aggregate {
+    const [aggregate, join, side] = [this.#aggregate, this.#join, this.#side]
+    const terms = nodesOf(aggregate.keys).filter((node) => this.#isOwn(node))
     const keys = [...this.#joinKeys, ...terms]
-    onlyIf(this.#joinKeys.length > 0 && !coversKey(keys, side, scope))
+    onlyIf(this.#joinKeys.length > 0 && !coversKey(keys, side, join))
     // Groups are compared by value, but a join may compare bytes.
-    onlyIf(this.#joinKeys.every((node) => keyFormOf(checkedType(node, scope.both, [])) === null))
+    onlyIf(this.#joinKeys.every((node) => keyFormOf(checkedType(node, join.table, [])) === null))
     // After LEFT JOIN, a stored expression is null in unmatched rows, and further keys would be null too.
-    if (scope.isOuter(side)) {
-      const own = equalities(scope.on[side] ?? [], scope).flat()
+    if (join.isOuter(side)) {
+      const own = equalities(join.on[side] ?? [], join).flat()
       onlyIf(keys.every((node) => isAmong(node, own) && isStrict(node)))
     }
     for (const key of keys) this.#column(key)
-    const groupBy = [...this.#columns.values()].map(({ name }) => columnNode(name))
+    const groupBy = [...this.#columns.values()].map(({ name }) => name)
     const filters: Selectable[] = []
-    const on = [...scope.on, join.where].map((conjuncts, at) =>
+    const on = [...join.on, whereOf(aggregate)].map((conjuncts, at) =>
       conjuncts.flatMap((node) => {
-        const isFilter = this.#isOwn(node) && (scope.isOuter(side) ? at === side : !scope.isOuter(at))
-        if (isFilter) filters.push(scope.unqualify(node))
+        const isFilter = this.#isOwn(node) && (join.isOuter(side) ? at === side : !join.isOuter(at))
+        if (isFilter) filters.push(join.unqualify(node))
         return isFilter ? [] : this.#overKeys(node)
       }),
     )
     const where = on.pop() as Selectable[]
-    const final = (node: Selectable): Selectable => (terms.includes(node) ? this.#column(node) : this.#overKeys(node))
-    const columns = new Map([...join.columns].map(([name, node]) => [name, final(node)]))
-    const having = join.having.map(final)
-    const facts: ViewQuery = {
-      selectors: [...this.#columns.values()].map(({ name, node }) => selectorOf(scope.unqualify(node), name)),
-      baseTable: { keyspace: null, name: scope.tables[side]?.name as string },
-      alias: takeName("facts", "of", this.#taken),
-      where: filters.flatMap(relationsOf),
-      groupBy,
-    }
-    const table = stages.store(facts)
-    const written = on.map((conjuncts) => conjuncts.map((node) => replaceColumns(node, parseExpression)))
-    const steps = joinSteps(scope, written).map((step, at) => (at + 1 === side ? { ...step, table } : step))
-    const baseTable = side === 0 ? table : { keyspace: null, name: scope.both.name }
-    const joined = { ...facts, baseTable, join: { leftAlias: scope.aliases[0] as string, steps } }
-    return { ...join, scope: stages.scopeOf(joined), columns, where, having }
+    const final = aggregate.over(aggregate.inputs, (node) =>
+      terms.includes(node) ? this.#column(node) : this.#overKeys(node),
+    )
+    const table = new Scan((join.inputs[side] as Scan).table)
+    const outputs = replacedOutputs([...this.#columns.values()], (node) => join.unqualify(node))
+    const facts = store(new Aggregate(Filter.of(table, filters), outputs, groupBy, []))
+    const sides = join.sides.map(({ alias, isOuter }, at) => ({ alias, isOuter, on: on[at] as Selectable[] }))
+    return final.over([Filter.of(new Join(join.inputs.with(side, facts), sides), where)], (node) => node)
   }
 
   /** Rewrites an expression that may read the facts only through their join keys and through aggregates. */
   #overKeys(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
-      if (isNativeAggregate(node)) return this.#final(node as Aggregate)
+      if (isNativeAggregate(node)) return this.#final(node as Call)
       if (isAmong(node, this.#joinKeys)) return this.#column(node)
       onlyIf(node.kind !== "column" || !this.#isOwn(node))
       return null
     })
   }
 
-  #final(call: Aggregate): Selectable {
+  #final(call: Call): Selectable {
     const [name, args] = call.kind === "function" ? [call.name.name, call.arguments] : ["count", []]
     const conditions = call.filter === undefined ? [] : conjunctsOf(call.filter)
-    for (const node of [...args, ...conditions]) checkedType(node, this.#scope.both, [])
+    for (const node of [...args, ...conditions]) checkedType(node, this.#join.table, [])
     onlyIf(call.kind === "countRows" || args.length === (name.endsWith("_by") ? 2 : 1))
     const isOwn = args.every((node) => this.#isOwn(node))
     const overKeys = (nodes: readonly Selectable[]): Selectable[] => nodes.map((node) => this.#overKeys(node))
@@ -142,7 +139,7 @@ class Facts {
         : final("sum", [partial(name, [])], [sqlNode("isNull", overKeys(args), true)])
     if (name.endsWith("_by")) return final(name, [partial(name, args), partial(name.slice(0, 3), args.slice(1))])
     const value = withoutParentheses(args[0] as Selectable)
-    const type = typeName(checkedType(value, this.#scope.both, []))
+    const type = typeName(checkedType(value, this.#join.table, []))
     const isExactSum = name === "sum" && EXACT_TYPES.includes(type)
     if (isOwn && (isExactSum || EXTREMES.includes(name))) return final(name, [partial(name, args)])
     if (isOwn) return final(`${name}$merge`, [partial(`${name}$state`, args), parseExpression(`(${type}) 0`)])
@@ -165,7 +162,7 @@ class Facts {
     const skipsNulls =
       args.slice(-1).some(isStrict) ||
       conditions.some((node) => columnsIn(node).some((each) => rejectsNull(node, each)))
-    if (!this.#scope.isOuter(this.#side) || skipsNulls) return column
+    if (!this.#join.isOuter(this.#side) || skipsNulls) return column
     // An unmatched row has no partial aggregates, and counts as one row.
     onlyIf(args.length === 0 && conditions.length === 0)
     return callNode("coalesce", [column, parseExpression("(bigint) 1")])
@@ -178,14 +175,14 @@ class Facts {
     const name =
       this.#columns.get(text)?.name ??
       (node.kind === "column"
-        ? this.#scope.named(node.name).column.name
+        ? this.#join.named(node.name).column.name
         : takeName(`part${this.#columns.size}`, "of", this.#taken))
     this.#columns.set(text, { name, node })
-    return columnNode(`${quoteIdentifier(this.#scope.aliases[this.#side] as string)}.${quoteIdentifier(name)}`)
+    return columnNode(fullNameOf(this.#join.aliases[this.#side] as string, name))
   }
 
   #isOwn(node: Selectable): boolean {
-    const sides = this.#scope.sidesOf(node)
+    const sides = this.#join.sidesOf(node)
     return sides.length === 1 && sides[0] === this.#side
   }
 }
@@ -199,7 +196,7 @@ function isStrict(node: Selectable): boolean {
   return columnsIn(node).some((name) => propagatesNull(node, name))
 }
 
-function filtered(call: Aggregate, conditions: readonly Selectable[]): Selectable {
+function filtered(call: Call, conditions: readonly Selectable[]): Selectable {
   return conditions.length === 0 ? call : { ...call, filter: allOf(conditions) }
 }
 

@@ -1,6 +1,6 @@
 // Edits a keyspace descriptor to manage the hidden copies of a view that exist while the view is rebuilt.
 //
-// The successor `NAME$new` derives its rows by the current rules (view-rules.ts) and is built alongside the view. It
+// The successor `NAME$new` derives its rows by the current rules (rules.ts) and is built alongside the view. It
 // then takes over the view's name, and the old view is kept for a while as the predecessor `NAME$old`. A copy is
 // `partOf` the view that clients see, so it is hidden, and is dropped and authorized together with that view. Each of
 // its hidden parts is copied too. Copies have their own table ids but share the

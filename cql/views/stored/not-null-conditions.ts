@@ -51,7 +51,7 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
   const missing = unfiltered(table, requiredColumns(root, base)).filter(({ kind }) => kind === "regular")
   if (missing.length === 0) return table
   // A filter needs the column's cells in the view. They go into a hidden column: a context column or, for a non-frozen
-  // column that the view lacks, a virtual column, which stores cells without values (view-columns.ts).
+  // column that the view lacks, a virtual column, which stores cells without values (emit/columns.ts).
   const held = new Set([...view.selected, ...view.virtual].map((pair) => pair.base))
   const stored = missing.filter(({ id, type }) => !isMultiCell(type) || !held.has(id))
   const added = stored.map(({ name, type }, index): ColumnDescriptor => {

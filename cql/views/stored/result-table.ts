@@ -1,7 +1,7 @@
 // Describes the hidden table that stores the result of a view (data/stages.ts). It has the key and columns that readers
 // of that view see. It holds real values, so its columns carry the masks that the views on it inherit.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+import { sideIndex } from "../../../data/join-sides.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type {
   ColumnDescriptor,
@@ -17,7 +17,13 @@ import { isImmediate } from "../../../data/view-maintenance.ts"
 import { UnstorableResultError } from "../../errors.ts"
 import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
-import { storedParts } from "./dependencies.ts"
+import { innerConditions } from "../bind/join-keys.ts"
+import { decodeView } from "../plan/decode.ts"
+import { Filter } from "../plan/filter.ts"
+import { Join } from "../plan/join.ts"
+import { rejectsNull } from "../plan/null-inputs.ts"
+import { operatorsIn } from "../plan/operator.ts"
+import { storedParts, tableWithId } from "./dependencies.ts"
 import { MASK_NULL } from "./masks.ts"
 import { withCurrentRules } from "./rules.ts"
 
@@ -33,7 +39,7 @@ export function resultTable(
   id: TableId,
   uuid: string,
 ): TableDescriptor {
-  const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(source)
+  const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(keyspace, source)
   if (obstacle !== null) {
     const what = source.name === shownName(source) ? `'${source.name}', which` : "an intermediate result that"
     throw new UnstorableResultError(`Cannot create a materialized view on ${what} ${obstacle}`)
@@ -102,16 +108,28 @@ function stateObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): s
 }
 
 /** The visible key has to identify each row, as a table's key does. */
-function keyObstacle(source: TableDescriptor): string | null {
+function keyObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): string | null {
   const { clustering, view } = shownTable(resolveTable(source))
-  if (view?.groups !== undefined) return null
-  const sides = joinSides(source)
+  const optional = optionalSides(keyspace, source)
   const nullable = clustering.find(({ id }) =>
-    view?.join?.origins.some(({ shown, side }) => shown === id && sides[sideIndex(side)]?.isOuter === true),
+    view?.join?.origins.some(({ shown, side }) => shown === id && optional.includes(sideIndex(side))),
   )
   if (nullable !== undefined)
     return `has a null in key column ${nullable.name} where its LEFT JOIN finds no match: use JOIN, or GROUP BY the joined columns`
+  if (view?.groups !== undefined) return null
   if (!clustering.some(({ id, hidden }) => hidden !== null || view?.equalForms?.apart.includes(id) === true))
     return null
   return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY, or, to filter it, write its query as a subquery in FROM"
+}
+
+/** Returns the tables of LEFT JOINs, except where the view's conditions exclude the unmatched rows. */
+function optionalSides(keyspace: KeyspaceDescriptor, source: TableDescriptor): number[] {
+  if (source.view?.join === undefined) return []
+  const operators = operatorsIn(decodeView(source, (id) => tableWithId(keyspace, id)))
+  const join = operators.find((each) => each instanceof Join) as Join
+  const where = operators.flatMap((each) => (each instanceof Filter ? each.expressions : []))
+  const conditions = innerConditions(join, where)
+  const isMatched = (side: number): boolean =>
+    conditions.some((node) => columnsIn(node).some((name) => join.named(name).side === side && rejectsNull(node, name)))
+  return [...join.sides.keys()].filter((side) => join.isOuter(side) && !isMatched(side))
 }

@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from "vitest"
 import type { KeyspaceDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { keyspaceElements, tableAndAllViews } from "../describe/describe-elements.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
-import { renumbered, withAllViewsCurrent, withSwitchedView } from "../views/stored/copies.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
+import { renumbered, withAllViewsCurrent, withSwitchedView } from "./stored/copies.ts"
 
 let box: SchemaSandbox
 

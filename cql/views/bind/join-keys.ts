@@ -1,13 +1,12 @@
 // Finds the keys of a join: the values that its equalities require to be the same in every table. Only those can
-// partition all sides alike. All other conditions are tested on rows (join-where.ts).
+// partition all sides alike. All other conditions are tested on rows (emit/join-where.ts).
 import { typeName } from "../../../data/types/type-name.ts"
-import { InvalidRequestError, NeedsStageError } from "../../errors.ts"
-import type { Relation } from "../../language/ast-relations.ts"
+import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
-import { columnsIn, expressionCql } from "../../terms/expression-tree.ts"
-import { type JoinColumn, type JoinScope, qualifiedCql } from "../join-scope.ts"
+import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
+import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
 
 export interface JoinKey {
@@ -17,11 +16,12 @@ export interface JoinKey {
 }
 
 export interface JoinKeys {
+  /** Empty if the tables have no common key. */
   readonly keys: readonly JoinKey[]
   /** The conjuncts of each side's ON. A table without ON gets the equalities of WHERE that join it. */
   readonly on: readonly (readonly Selectable[])[]
   /** The rest of WHERE. */
-  readonly where: readonly Relation[]
+  readonly where: readonly Selectable[]
 }
 
 export interface Equality {
@@ -46,45 +46,75 @@ interface EqualOperands {
   readonly equalities: readonly Equality[]
 }
 
-/** Throws InvalidRequestError if the tables have no common key. */
-export function joinKeys(given: readonly Relation[], scope: JoinScope): JoinKeys {
-  const on = scope.on.map((conjuncts) => [...conjuncts])
-  const where = given.filter((relation) => {
-    if (relation.kind !== "predicate") return true
-    const conjunct = scope.qualify(relation.expression)
-    const sides = operandsOf(conjunct, scope)?.map(({ side }) => side) ?? []
-    if (!sides.some((side) => side > 0 && scope.on[side]?.length === 0) || scope.isOuter(sides[1] as number))
-      return true
+/** `given` are the conjuncts of WHERE. */
+export function joinKeys(given: readonly Selectable[], join: Join): JoinKeys {
+  const on = join.on.map((conjuncts) => [...conjuncts])
+  const where = given.filter((conjunct) => {
+    const sides = operandsOf(conjunct, join)?.map(({ side }) => side) ?? []
+    if (!sides.some((side) => side > 0 && join.on[side]?.length === 0) || join.isOuter(sides[1] as number)) return true
     on[sides[1] as number]?.push(conjunct)
     return false
   })
   let sets: readonly EqualOperands[] = []
   for (const [side, conjuncts] of on.entries())
-    for (const conjunct of conjuncts) sets = withEquality(sets, conjunct, side, scope)
+    for (const conjunct of conjuncts) sets = withEquality(sets, conjunct, side, join)
   const keys = sets
     .filter(({ operands }) => operands.length === on.length)
     .map(({ operands, equalities }) => ({
       expressions: operands.toSorted((a, b) => a.side - b.side).map(({ node }) => node),
       equalities,
     }))
-  if (keys.length === 0) throw noCommonKey(on.flat(), sets, scope)
   return { keys, on, where }
 }
 
-/** Returns the columns of `*`. Of the columns that are joined with each other, it has the first. */
-export function starredColumns(scope: JoinScope, keys: readonly JoinKey[]): JoinColumn[] {
-  const repeated = keys.flatMap(({ expressions }) => plainColumns(expressions).slice(1))
-  return scope.columns.filter((each) => !repeated.includes(each.fullName) && !scope.merged.has(each))
+/** Throws InvalidRequestError if tables without a common key cannot be joined in stages either. */
+export function checkJoinable({ on }: JoinKeys, join: Join): void {
+  for (const conjunct of on.flat()) {
+    const [first, second] = operandsOf(conjunct, join)?.map((each) => typeOf(each, join)) ?? []
+    if (first === second) continue
+    throw new InvalidRequestError(
+      `Joined columns must be of the same type, not ${first} and ${second} (got ${qualifiedCql(conjunct)}): convert one with CAST`,
+    )
+  }
+  const joined = new Set(on.flat().flatMap((conjunct) => operandsOf(conjunct, join)?.map(({ side }) => side) ?? []))
+  const alone = join.aliases.findLast((_, side) => !joined.has(side))
+  if (alone === undefined) return
+  throw new InvalidRequestError(
+    `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND. For a CROSS JOIN of small tables, join on a constant`,
+  )
+}
+
+/** Returns the operands of each equality between two tables, in the order of FROM. */
+export function equalities(conditions: readonly Selectable[], join: Join): [Selectable, Selectable][] {
+  return conditions.flatMap((conjunct) => {
+    const pair = operandsOf(conjunct, join)
+    return pair === null ? [] : [[pair[0].node, pair[1].node]]
+  })
+}
+
+/** Returns the conditions that every joined row meets. */
+export function innerConditions(join: Join, where: readonly Selectable[]): Selectable[] {
+  return [...join.on.flatMap((conjuncts, side) => (join.isOuter(side) ? [] : conjuncts)), ...where]
+}
+
+/** Whether the terms include the whole primary key of one table. */
+export function coversKey(terms: readonly Selectable[], side: number, join: Join): boolean {
+  const key = join.columns.filter((each) => each.side === side && each.column.position >= 0)
+  return key.every(({ fullName }) => isAmong(columnNode(fullName), terms))
 }
 
 /** Returns the primary key columns of all tables that are not themselves among the keys. */
-export function unjoinedKeyColumns(scope: JoinScope, keys: readonly JoinKey[]): JoinColumn[] {
+export function unjoinedKeyColumns(join: Join, keys: readonly JoinKey[]): JoinColumn[] {
   const joined = keys.flatMap(({ expressions }) => plainColumns(expressions))
-  return scope.columns.filter(({ column, fullName }) => column.position >= 0 && !joined.includes(fullName))
+  return join.columns.filter(({ column, fullName }) => column.position >= 0 && !joined.includes(fullName))
 }
 
 export function isSameExpression(a: Selectable, b: Selectable): boolean {
   return expressionCql(withoutParentheses(a)) === expressionCql(withoutParentheses(b))
+}
+
+export function isAmong(node: Selectable, nodes: readonly Selectable[]): boolean {
+  return nodes.some((each) => isSameExpression(each, node))
 }
 
 function plainColumns(expressions: readonly Selectable[]): string[] {
@@ -96,16 +126,16 @@ function withEquality(
   sets: readonly EqualOperands[],
   conjunct: Selectable,
   side: number,
-  scope: JoinScope,
+  join: Join,
 ): readonly EqualOperands[] {
-  const pair = operandsOf(conjunct, scope)
-  if (pair === null || typeOf(pair[0], scope) !== typeOf(pair[1], scope)) return sets
+  const pair = operandsOf(conjunct, join)
+  if (pair === null || typeOf(pair[0], join) !== typeOf(pair[1], join)) return sets
   const setOf = ({ text }: Operand): EqualOperands | undefined =>
     sets.find(({ operands }) => operands.some((each) => each.text === text))
   // The ON of a LEFT JOIN says nothing about how earlier tables relate to each other.
-  if (scope.isOuter(side) && (pair[1].side !== side || setOf(pair[1]) !== undefined)) return sets
+  if (join.isOuter(side) && (pair[1].side !== side || setOf(pair[1]) !== undefined)) return sets
   // Nor does a later ON decide what a LEFT JOIN matches. An unmatched row must not join another partition either.
-  const optional = pair.filter((each) => each.side !== side && scope.isOuter(each.side))
+  const optional = pair.filter((each) => each.side !== side && join.isOuter(each.side))
   const isStrict = ({ node }: Operand): boolean => columnsIn(node).some((name) => propagatesNull(node, name))
   if (optional.some((each) => setOf(each) === undefined || !isStrict(each))) return sets
   const old = pair.map((each) => setOf(each) ?? { operands: [each], equalities: [] })
@@ -117,10 +147,10 @@ function withEquality(
 }
 
 /** Returns the operands of an equality between two sides, in the order of FROM, or null for any other condition. */
-export function operandsOf(conjunct: Selectable, scope: JoinScope): [Operand, Operand] | null {
+function operandsOf(conjunct: Selectable, join: Join): [Operand, Operand] | null {
   if (conjunct.kind !== "sql" || conjunct.operator !== "=") return null
   const [a, b] = conjunct.operands.map(withoutParentheses).flatMap((node) => {
-    const [side, other] = scope.sidesOf(node)
+    const [side, other] = join.sidesOf(node)
     // Tuples are compared element by element, and so differ from keys where an element is null.
     if (side === undefined || other !== undefined || node.kind === "tuple") return []
     return [{ side, node, text: qualifiedCql(node) }]
@@ -129,26 +159,6 @@ export function operandsOf(conjunct: Selectable, scope: JoinScope): [Operand, Op
   return a.side < b.side ? [a, b] : [b, a]
 }
 
-function typeOf({ node }: Operand, scope: JoinScope): string {
-  return typeName(checkedType(node, scope.both, []))
-}
-
-function noCommonKey(on: readonly Selectable[], sets: readonly EqualOperands[], scope: JoinScope): InvalidRequestError {
-  for (const conjunct of on) {
-    const [first, second] = operandsOf(conjunct, scope)?.map((each) => typeOf(each, scope)) ?? []
-    if (first === second) continue
-    return new InvalidRequestError(
-      `Joined columns must be of the same type, not ${first} and ${second} (got ${qualifiedCql(conjunct)}): convert one with CAST`,
-    )
-  }
-  const joined = new Set(on.flatMap((conjunct) => operandsOf(conjunct, scope) ?? []).map(({ side }) => side))
-  const alone = scope.aliases.findLast((_, side) => !joined.has(side))
-  if (alone !== undefined)
-    return new InvalidRequestError(
-      `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND. For a CROSS JOIN of small tables, join on a constant`,
-    )
-  const found = sets.map(({ operands }) => operands.map(({ text }) => text).join(" = ")).join("; ")
-  return new NeedsStageError(
-    `A materialized view cannot join tables on different keys (got ${found}): create a view for each key`,
-  )
+function typeOf({ node }: Operand, join: Join): string {
+  return typeName(checkedType(node, join.table, []))
 }

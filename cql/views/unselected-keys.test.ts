@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { SchemaSandbox } from "./testing-schema.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const SUMS = "(SELECT sum(n) AS t FROM o GROUP BY customer)"
 const BOTH = "(SELECT n AS t FROM o UNION ALL SELECT customer FROM o)"

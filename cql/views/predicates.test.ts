@@ -4,7 +4,7 @@ import type { TableDescriptor } from "../../data/schema.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 function created(definition: string): TableDescriptor {
   const sandbox = new SchemaSandbox()

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import { lookupIn } from "../../data/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const RANK = "rank() OVER (PARTITION BY a ORDER BY b DESC)"
 const RANKED = `SELECT *, ${RANK} AS n FROM t`
@@ -77,12 +77,12 @@ test.each([
   ],
   [`${TOP} ORDER BY n`, "remove it", TOP],
   [`${TOP} AND rank() OVER (ORDER BY c) < 3`, "only once", TOP],
-  [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "only once", LIMITED],
+  [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "several rows with equal keys", LIMITED],
   ["SELECT DISTINCT ON (a) * FROM t ORDER BY a LIMIT 3", "only once", LIMITED],
   [`${TOP} PRIMARY KEY (k, c)`, "implies PRIMARY KEY ((a), b, k, c)", `${TOP} PRIMARY KEY ((a), b, k, c)`],
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
   [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
-  ["SELECT *, count(*) FROM t GROUP BY a", "list the columns", GROUPED],
+  ["SELECT *, count(*) FROM t GROUP BY a", "k must be in the GROUP BY", GROUPED],
   ["SELECT * FROM t WHERE a IN (SELECT b FROM t)", "IN or ANY with a subquery", JOINED],
   ["SELECT b FROM (SELECT a FROM t)", "the subquery does not select it", "SELECT b FROM (SELECT b FROM t)"],
   ["SELECT a FROM (SELECT a, lowr(d) AS e FROM t)", "lowr", "SELECT a FROM (SELECT a, lower(d) AS e, 1 AS f FROM t)"],

@@ -2,9 +2,9 @@ import { beforeEach, expect, test } from "vitest"
 import { rowsTable } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { tableElement } from "../describe/describe-elements.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
-import { renumbered, withSwitchedView } from "../views/stored/copies.ts"
-import { storedParts } from "../views/stored/dependencies.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
+import { renumbered, withSwitchedView } from "./stored/copies.ts"
+import { storedParts } from "./stored/dependencies.ts"
 
 const BOTH = "SELECT x FROM a UNION ALL SELECT x FROM b"
 const JOINED = "SELECT a.k, b.x FROM a JOIN b ON a.k = b.x"
@@ -121,11 +121,7 @@ test.each([
   [`${BOTH} UNION ALL SELECT ? FROM a`, "Bind variables", BOTH],
   [`${BOTH} UNION ALL SELECT x FROM other.a`, "different keyspace", BOTH],
   [`${BOTH} UNION ALL SELECT NULL FROM a PRIMARY KEY (x)`, "null in branch 3", BOTH],
-  [`${BOTH} GROUP BY x`, "cannot have aggregates", `SELECT x FROM (${BOTH}) GROUP BY x`],
-  [`(SELECT x FROM a ORDER BY x LIMIT 1) UNION ALL ${BOTH}`, "cannot have a ranking", TOP],
-  [`${JOINED} UNION ALL ${TAGGED}`, "cannot have a join", JOINED],
-  ["SELECT a.k FROM a JOIN tagged u ON a.k = u.x", "cannot join a UNION ALL", JOINED],
-  [`${BOTH} UNION ALL SELECT x FROM tagged`, "list all branches", `${BOTH} UNION ALL ${BOTH}`],
+  [`${JOINED} UNION ALL ${TAGGED}`, "several rows with equal keys", JOINED],
   ["SELECT 1 AS z, * FROM a UNION ALL SELECT *, 2 FROM a", "list the columns", TAGGED],
   [`${BOTH} UNION ALL SELECT e FROM a, UNNEST(l) e`, "use a set", `${BOTH} UNION ALL SELECT e FROM a, UNNEST(s) e`],
   [
@@ -135,11 +131,6 @@ test.each([
   ],
   [`SELECT DISTINCT * FROM (${BOTH})`, "DISTINCT", `SELECT DISTINCT x FROM (${BOTH})`],
   [`${TOP} AND kind = 'a'`, "do so when reading", TOP],
-  [
-    "SELECT kind, count(DISTINCT x) FROM tagged GROUP BY kind",
-    "count(DISTINCT)",
-    "SELECT kind, x FROM tagged GROUP BY kind, x",
-  ],
   [
     `SELECT * FROM (${BOTH}) PRIMARY KEY (x)`,
     "key (k, id, branch, c)",
@@ -152,6 +143,21 @@ test.each([
   create(TAGGED, "tagged")
   expect(errorOf(query)).toContain(message)
   create(alternative)
+})
+
+test.each([
+  `${BOTH} GROUP BY x`,
+  `(SELECT x FROM a ORDER BY x LIMIT 1) UNION ALL ${BOTH}`,
+  "SELECT t, x FROM a UNION ALL SELECT NULL, count(*) FROM a GROUP BY k",
+  "SELECT t, x FROM a UNION ALL (SELECT NULL, x FROM a ORDER BY x LIMIT 1)",
+  "SELECT a.k FROM a JOIN tagged u ON a.k = u.x",
+  `${BOTH} UNION ALL SELECT x FROM tagged`,
+  "SELECT kind, count(DISTINCT x) FROM tagged GROUP BY kind",
+])("%s has stages, and is described as it was written", (query) => {
+  create(TAGGED, "tagged")
+  create(query)
+  expect(sandbox.table("v$1$result").stage).toBeDefined()
+  expect(described("v")).toContain(query)
 })
 
 test("every branch keeps what it selects from", () => {

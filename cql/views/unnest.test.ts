@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import { lookupIn } from "../../data/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const TAGS = "SELECT * FROM t, UNNEST(tags) AS tag"
 const HOP = "SELECT * FROM hop(t, at, 2s, 10s)"
@@ -51,10 +51,8 @@ test.each([
 test.each([
   ["SELECT * FROM t, UNNEST(tags)", "needs a name", TAGS],
   ["SELECT unnest(tags) FROM t", "belongs in FROM", TAGS],
-  ["SELECT * FROM (SELECT * FROM t) q, UNNEST(tags) tag", "follows a table or view", TAGS],
   ["SELECT * FROM t LEFT JOIN UNNEST(tags) tag ON true", "IS NULL", "SELECT * FROM t WHERE tags IS NULL"],
   [`${TAGS}, UNNEST(f) x`, "only one UNNEST", PER_TAG_AND_TIME],
-  ["SELECT * FROM tumble(by_tag, at, 10s)", "only one", PER_TAG_AND_TIME],
   [`${TAGS} JOIN t u ON t.k = u.k`, "cannot combine JOIN", TAGS],
   ["SELECT tags FROM t, UNNEST(tags) tag", "only its elements", "SELECT f FROM t, UNNEST(f) x"],
   [`${TAGS} WHERE tags CONTAINS 'a'`, "only its elements", `${TAGS} WHERE tag = 'a'`],
@@ -84,6 +82,16 @@ test.each([
   create(TAGS, "by_tag")
   expect(() => create(query)).toThrow(message)
   create(alternative)
+})
+
+test.each([
+  "SELECT tag FROM (SELECT k, tags FROM t) q, UNNEST(q.tags) tag",
+  "WITH q AS (SELECT k, at FROM t) SELECT window_start FROM tumble(q, at, 10s)",
+  "SELECT tag, window_start FROM tumble(by_tag, at, 10s)",
+])("%s reads a stored result", (query) => {
+  create(TAGS, "by_tag")
+  create(query)
+  expect(sandbox.table("v").view?.baseTable).toBe(sandbox.table("v$1$result").id)
 })
 
 test("a key without the element is refused with a corrected statement", () => {

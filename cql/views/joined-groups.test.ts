@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest"
 import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
-import { SchemaSandbox } from "./testing-schema.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const JOIN = "FROM c JOIN o ON o.customer = c.id"
 const LEFT = "FROM c LEFT JOIN o ON o.customer = c.id"

@@ -1,0 +1,144 @@
+// The names that one SELECT can use: the columns of its FROM, and the aliases of its select list. These rules are the
+// same over a table, a subquery and a join.
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { InvalidRequestError } from "../../errors.ts"
+import { isStateFunction } from "../../functions/partial-states.ts"
+import { QUALIFIER_MARK, type ViewQuery } from "../../language/ast-schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { isRankingCall } from "../../language/parse-windows.ts"
+import { checkTreeDepth } from "../../language/tree-depth.ts"
+import { checkExpressionLength } from "../../select/computation.ts"
+import { isNativeAggregate } from "../../select/select-having.ts"
+import { asOperand, columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import { undefinedColumn } from "../../terms/find-table.ts"
+import { Join } from "../plan/join.ts"
+import type { Operator } from "../plan/operator.ts"
+import { Scan } from "../plan/scan.ts"
+import { Unnest } from "../plan/unnest.ts"
+
+export interface Bound {
+  readonly plan: Operator
+  /** The columns that a subquery returns without selecting them, because they are part of its key. */
+  readonly unselected: ReadonlySet<string>
+}
+
+/** Methods throw InvalidRequestError. */
+export class Scope {
+  readonly from: Bound
+  /** The expressions that have been selected so far, by name. */
+  readonly aliases = new Map<string, Selectable>()
+  readonly #query: ViewQuery
+  readonly #names: ReadonlySet<string>
+  /** The aliases that give an expression another name than its own. */
+  readonly #renames: ReadonlySet<string>
+  readonly #lastSide: number
+
+  /** An ON sees only the tables of the join up to `lastSide`. */
+  constructor(from: Bound, query: ViewQuery, lastSide = Infinity) {
+    this.from = from
+    this.#query = query
+    this.#names = new Set(from.plan.names)
+    this.#lastSide = lastSide
+    const renames = (query.selectors ?? []).flatMap(({ selectable, alias }) => {
+      const plain = this.unqualified(selectable)
+      return alias === null || (plain.kind === "column" && plain.name === alias) ? [] : [alias]
+    })
+    this.#renames = new Set(renames)
+  }
+
+  /** A name is a column, or else an alias. With `prefersAliases`, it is the reverse, except within aggregates. */
+  bind(written: Selectable, prefersAliases = false): Selectable {
+    const marked = this.#marked(written)
+    let length = 0
+    const resolved = (expression: Selectable, prefers: boolean): Selectable =>
+      replaceNodes(expression, (node) => {
+        checkCall(node)
+        if (prefers && isNativeAggregate(node)) return resolved(node, false)
+        if (node.kind !== "column") return null
+        const found = (prefers ? this.aliases.get(node.name) : undefined) ?? this.#resolve(node.name)
+        // Each alias can multiply the size of an expression.
+        if (found.kind !== "column") checkExpressionLength((length += expressionCql(found).length))
+        return node === marked ? found : asOperand(found)
+      })
+    const bound = resolved(marked, prefersAliases)
+    if (length > 0) checkTreeDepth(bound)
+    return bound
+  }
+
+  /** Whether every name in the expression is a column, or an alias that has been selected. */
+  canBind(written: Selectable): boolean {
+    return columnsIn(this.#marked(written)).every((name) => this.#isColumn(name) || this.aliases.has(name))
+  }
+
+  /** Returns the expression with `t.a` as `a`. */
+  unqualified(written: Selectable): Selectable {
+    return replaceNodes(written, (node) => (this.#qualifierOf(node) === null ? null : columnNode(fieldOf(node))))
+  }
+
+  #resolve(name: string): Selectable {
+    const { plan, unselected } = this.from
+    const isJoin = plan instanceof Join
+    if (!this.#isColumn(name)) {
+      const aliased = this.aliases.get(isJoin ? name : withoutMark(name))
+      if (aliased !== undefined) return aliased
+      if (!isJoin) throw this.#undefined(withoutMark(name))
+    }
+    const id = isJoin ? plan.find(name, this.#lastSide).fullName : withoutMark(name)
+    // In SQL the subquery would lack this column, and the name would mean the alias.
+    if (unselected.has(id) && this.#renames.has(name))
+      throw new InvalidRequestError(
+        `Name ${quoteIdentifier(name)} is both an alias and a key column that the subquery does not select: choose another alias`,
+      )
+    return columnNode(id)
+  }
+
+  #isColumn(name: string): boolean {
+    const { plan } = this.from
+    return plan instanceof Join ? plan.candidates(name).length > 0 : this.#names.has(withoutMark(name))
+  }
+
+  /** The parser reads `t.a` as the field `a` of a column `t`. This makes it one name, with QUALIFIER_MARK. */
+  #marked(written: Selectable): Selectable {
+    return replaceNodes(written, (node) => {
+      const qualifier = this.#qualifierOf(node)
+      return qualifier === null ? null : columnNode(qualifier + QUALIFIER_MARK + fieldOf(node))
+    })
+  }
+
+  #qualifierOf(node: Selectable): string | null {
+    if (node.kind !== "field" || node.operand.kind !== "column") return null
+    const { name } = node.operand
+    const { plan } = this.from
+    const { alias, subquery, baseTable, unnest } = this.#query
+    if (plan instanceof Join) return plan.aliases.includes(name) ? name : null
+    if (name === alias) return name
+    const isTable = alias === undefined && subquery === undefined && name === baseTable.name
+    const isElement = name === unnest?.alias && unnest.names.includes(node.field)
+    // If a column of a user type has the same name, `t.f` is a field of that column.
+    const isField =
+      (plan instanceof Scan || plan instanceof Unnest) && plan.table.columnByName.get(name)?.type.kind === "udt"
+    return (isTable || isElement) && !isField ? name : null
+  }
+
+  #undefined(name: string): Error {
+    const { plan } = this.from
+    if (plan instanceof Scan || plan instanceof Unnest) return undefinedColumn(name, plan.table)
+    return new InvalidRequestError(`Undefined column name ${quoteIdentifier(name)}: the subquery does not select it`)
+  }
+}
+
+function checkCall(node: Selectable): void {
+  // Only rewrite/aggregate-first.ts may call the aggregates of partial states.
+  if (node.kind === "function" && isStateFunction(node.name))
+    throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
+  if (isRankingCall(node) && node.over === undefined)
+    throw new InvalidRequestError(`${expressionCql(node)} needs a window: add OVER (PARTITION BY ... ORDER BY ...)`)
+}
+
+function fieldOf(node: Selectable): string {
+  return (node as Extract<Selectable, { kind: "field" }>).field
+}
+
+function withoutMark(name: string): string {
+  return name.slice(name.indexOf(QUALIFIER_MARK) + 1)
+}

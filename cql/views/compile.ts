@@ -1,0 +1,161 @@
+// Compiles the query of CREATE MATERIALIZED VIEW in four passes: bind, rewrite, place and emit. Each stage that is found
+// on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
+import { pushAll } from "../../data/arrays.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { Schema } from "../../data/schema.ts"
+import { assert } from "../../runtime/pure.ts"
+import { InvalidRequestError, problemOf } from "../errors.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { tablesIn } from "../language/parse-view-query.ts"
+import { columnNode } from "../terms/expression-tree.ts"
+import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
+import { Binder, type Consumer, type Sources } from "./bind/query.ts"
+import type { ViewDraft } from "./draft.ts"
+import type { Target } from "./emit/rows.ts"
+import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
+import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
+import { type Stages, needsStage, place } from "./place/place.ts"
+import { branchesOf } from "./place/union-branches.ts"
+import { Filter } from "./plan/filter.ts"
+import type { Operator } from "./plan/operator.ts"
+import { Project } from "./plan/project.ts"
+import { Scan } from "./plan/scan.ts"
+import { scanOf } from "./plan/selection.ts"
+import { Union } from "./plan/union.ts"
+import { withoutStars } from "./query-text.ts"
+import { explainingRefusals } from "./refusals.ts"
+import { isBlock } from "./rewrite/merge.ts"
+import { storedParts } from "./stored/dependencies.ts"
+
+type Request = Omit<Target, "schema" | "keyspace" | "id">
+
+/** Each stage adds a table, several writes for each change, and a delay. */
+const MAX_HIDDEN_VIEWS = 12
+
+/** Adds the view to the draft, with any hidden views that it needs. Throws RequestError. */
+export function compileView(draft: ViewDraft, request: Request): void {
+  const { statement, functions } = request
+  const compilation = new Compilation(draft, request)
+  if (functions.hasViewExtensions === true) {
+    for (const { name } of tablesIn(statement)) draft.source(name)
+    return explainingRefusals(statement, draft.stored, () => compilation.addView())
+  }
+  if (statement.join !== undefined)
+    throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
+  if (hasGroupClauses(statement))
+    throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
+  compilation.addCassandraView()
+}
+
+function hasGroupClauses(statement: CreateViewStatement): boolean {
+  return statement.groupBy.length > 0 || statement.having !== undefined || !isGiven(statement)
+}
+
+/** Methods throw RequestError. */
+class Compilation implements Sources, Stages {
+  readonly view: string
+  readonly #draft: ViewDraft
+  readonly #request: Request
+  /** The names of the hidden views. */
+  readonly #stored: string[] = []
+
+  constructor(draft: ViewDraft, request: Request) {
+    this.view = request.statement.view.name
+    this.#draft = draft
+    this.#request = request
+  }
+
+  get schema(): Schema {
+    return this.#draft.schema
+  }
+
+  /** The statement is its own layout. Emitting it directly reports Cassandra's errors, in Cassandra's order. */
+  addCassandraView(): void {
+    const { statement } = this.#request
+    const { baseTable, selectors, where, primaryKey, clusteringOrder } = statement
+    const layout = { source: this.named(baseTable.name), selectors, where, primaryKey, clusteringOrder }
+    this.#draft.add(emitView(layout, this.#target(statement)))
+  }
+
+  addView(): void {
+    const { statement } = this.#request
+    const isCql = (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement)
+    const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
+    if (isCql && hasOnlyColumns && this.named(statement.baseTable.name).branches.length === 0)
+      return this.addCassandraView()
+    try {
+      const binder = new Binder(this)
+      const { plan } = binder.bind(statement)
+      const compiled = this.#emit(plan, bindKey(statement, plan), false)
+      this.#draft.add(compiled, this.#stored.length === 0 ? {} : { queryText: withoutStars(statement, binder.stars) })
+    } catch (error) {
+      if (!(error instanceof InvalidRequestError) || this.#stored.length === 0) throw error
+      // A corrected statement would be that of one stage.
+      throw new InvalidRequestError(
+        this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), problemOf(error)),
+      )
+    }
+  }
+
+  named(name: string): Scan {
+    const table = this.#draft.source(name)
+    const branches = table.view?.union === undefined ? [] : storedParts(this.#draft.keyspace, table)
+    return new Scan(resolveTable(table), undefined, branches)
+  }
+
+  readable(plan: Operator, consumer: Consumer): Operator {
+    if (!needsStage(plan, consumer))
+      return plan instanceof Union ? unstoredUnion(branchesOf(plan, this.store), this.#innerTarget()) : plan
+    if (!(plan instanceof Scan)) return this.store(plan)
+    const all = plan.names.map((name) => ({ name, node: columnNode(name) }))
+    return this.store(new Project(new Filter(plan, []), all, true))
+  }
+
+  readonly store = (plan: Operator): Scan => {
+    // A corrected statement would be that of the stage.
+    const compiled = withCorrection(
+      () => this.#emit(plan, NO_KEY, true),
+      (problem) => new InvalidRequestError(problem),
+    )
+    const result = this.#draft.addInner(compiled)
+    if (this.#stored.push(result.name) > MAX_HIDDEN_VIEWS)
+      throw new InvalidRequestError(
+        `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,
+      )
+    const scan = new Scan(resolveTable(result))
+    assert(
+      plan.names.every((name) => scan.table.columnByName.has(name)),
+      "a stored result has every column of its plan",
+    )
+    return scan
+  }
+
+  warning<T>(warnings: readonly string[], work: () => T): T {
+    pushAll(this.#draft.warnings, warnings)
+    const count = this.#draft.warnings.length
+    const result = work()
+    this.#draft.warnings.length = count
+    return result
+  }
+
+  #emit(plan: Operator, key: Key, isStage: boolean): CompiledView {
+    // Placement adds stages, so the target's id and schema are taken after it.
+    const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
+    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store), key, target())
+    assert(isBlock(plan), "a query is a union or one SELECT")
+    const { layout, hasOwnWarnings } = place(plan, key, this, isStage)
+    const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
+    const { views, warnings } = emit(layout, target())
+    return { views, warnings: hasOwnWarnings ? warnings : [] }
+  }
+
+  /** A hidden view gets its options from the finished view. */
+  #innerTarget(): Target {
+    return this.#target({ ...this.#request.statement, properties: [], isSql: true })
+  }
+
+  #target(statement: CreateViewStatement): Target {
+    const { schema, keyspace, nextId: id } = this.#draft
+    return { ...this.#request, statement, schema, keyspace, id }
+  }
+}

@@ -1,0 +1,105 @@
+// The last pass: writes the descriptors of one placed view, which are the view and its hidden parts.
+import type { TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
+import { assert } from "../../../runtime/pure.ts"
+import { withTables } from "../../catalog/edit.ts"
+import { CorrectableError, InvalidRequestError, RequestError, problemOf } from "../../errors.ts"
+import type { Layout } from "../place/layout.ts"
+import { Join } from "../plan/join.ts"
+import { Scan } from "../plan/scan.ts"
+import { scanOf } from "../plan/selection.ts"
+import type { Unnest } from "../plan/unnest.ts"
+import { withMaintenance } from "../stored/maintenance.ts"
+import { withSqlNotNull } from "../stored/not-null-conditions.ts"
+import { checkRules, withCurrentRules } from "../stored/rules.ts"
+import { correctedView, viewText } from "./correction.ts"
+import { withDistinctParts } from "./distinct.ts"
+import { withGroups } from "./groups.ts"
+import { joinDefinition } from "./join-definition.ts"
+import { joinedView } from "./join.ts"
+import { withJoinRanking, withRanking } from "./ranking.ts"
+import { type Target, partTarget, rowsView } from "./rows.ts"
+import { withFeatureLevel } from "./sql-features.ts"
+import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
+
+export interface CompiledView {
+  /** The view, followed by its hidden parts. */
+  readonly views: TableDescriptor[]
+  readonly warnings: readonly string[]
+}
+
+/** Throws InvalidRequestError. REQUIRES: the source is not a union (union.ts), though it may be a branch of one. */
+export function emitView(layout: Layout, target: Target): CompiledView {
+  const { statement, schema } = target
+  const { source } = layout
+  const from = scanOf(source).table.descriptor
+  const built = source instanceof Join ? ofJoin(layout, source, target) : ofTable(layout, source, target)
+  assert(
+    built.views.every(({ id }, at) => id === target.id + at),
+    "a view and its parts have consecutive ids",
+  )
+  const maintained = withFeatureLevel(built.views, layout, statement.isSql === true, from, schema).map((view) =>
+    withSqlNotNull(withMaintenance(view, statement.properties, target.nowMicros), from),
+  )
+  const keyspace = withTables(target.keyspace, maintained)
+  const created = maintained[0] as TableDescriptor
+  const warnings = [...checkRules(keyspace, created), ...built.warnings, ...unnestWarnings(created, schema)]
+  return { views: withCurrentRules(keyspace, created), warnings }
+}
+
+/** If `build` fails and `advise` succeeds, its error is thrown instead. It replaces any earlier advice. */
+export function withCorrection<T>(build: () => T, advise: (problem: string) => InvalidRequestError): T {
+  try {
+    return build()
+  } catch (error) {
+    if (!(error instanceof InvalidRequestError)) throw error
+    let refusal = error instanceof CorrectableError ? new InvalidRequestError(problemOf(error)) : error
+    try {
+      refusal = advise(refusal.message)
+    } catch (other) {
+      if (!(other instanceof RequestError)) throw other
+    }
+    throw refusal
+  }
+}
+
+function ofTable(layout: Layout, source: Scan | Unnest, target: Target): CompiledView {
+  const views = storedViews(layout, source, target)
+  return { views, warnings: tableWarnings(layout, views[0] as TableDescriptor, target.schema) }
+}
+
+function storedViews(layout: Layout, source: Scan | Unnest, target: Target): TableDescriptor[] {
+  const { groups, rank, where } = layout
+  const { schema } = target
+  const rows = (): TableDescriptor => rowsView(layout, source, target)
+  if (rank !== undefined) return [withRanking(rows(), rank, source.table, schema)]
+  if (groups !== undefined)
+    return withDistinctParts(withGroups(rows(), groups, schema), {
+      groups,
+      from: source.table,
+      schema,
+      build: (part, offset) => rowsView({ ...part, where }, source, partTarget(target, offset)),
+    })
+  if (target.functions.hasViewExtensions !== true) return [rows()]
+  const advise = (problem: string): InvalidRequestError => {
+    const corrected = correctedView(layout, source.table)
+    const { view } = rowsView(corrected, source, target)
+    return new CorrectableError(problem, viewText(target.statement, corrected, view as ViewDescriptor))
+  }
+  return [withCorrection(rows, advise)]
+}
+
+function ofJoin(layout: Layout, join: Join, target: Target): CompiledView {
+  const { groups, rank } = layout
+  const { schema } = target
+  const definition = joinDefinition(target.statement.view.name, layout, join)
+  const [rows, ...parts] = joinedView({
+    join,
+    definition,
+    schema,
+    buildSide: (side, at, offset) =>
+      rowsView(side, new Scan((join.inputs[at] as Scan).table, join.aliases[at]), partTarget(target, offset)),
+  }) as [TableDescriptor, ...TableDescriptor[]]
+  const grouped = groups === undefined ? rows : withGroups(rows, groups, schema)
+  const view = rank === undefined ? grouped : withJoinRanking(rows, layout, rank, schema)
+  return { views: [view, ...parts], warnings: joinWarnings(definition, join, view, schema) }
+}

@@ -1,0 +1,43 @@
+// Bounds the size of a new definition, because a node compiles it on its only thread. The limits are checked on the
+// syntax tree, before any other work. Views that exist or are restored are not compiled again, so they never apply there.
+import { InvalidRequestError } from "../errors.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { conjunctsOf } from "../language/conditions.ts"
+import { queriesIn } from "../language/parse-view-query.ts"
+import { visitNodes } from "../terms/expression-tree.ts"
+
+/** Compilation takes time in proportion to this count. A query of WITH counts once for each use. */
+const MAX_NODES = 10_000
+/** These lists form keys, and their items are compared with each other. */
+const MAX_KEY_TERMS = 200
+
+/** Throws InvalidRequestError. */
+export function checkDefinitionSize(statement: CreateViewStatement): void {
+  let count = 0
+  const tally = (size: number): void => {
+    if ((count += size) <= MAX_NODES) return
+    throw new InvalidRequestError(
+      `A materialized view cannot have more than ${MAX_NODES} names, constants and operators: create several views, or keep a long list of values in a table and join it`,
+    )
+  }
+  visitNodes(statement as unknown as Selectable, (node) => {
+    tally(1)
+    if ("over" in node) checkTerms([...node.over.partitionBy, ...node.over.orderBy], "terms in OVER")
+  })
+  for (const { groupBy, distinctOn = [], orderBy = [], join, where } of queriesIn(statement)) {
+    checkTerms(groupBy, "terms in GROUP BY or SELECT DISTINCT")
+    checkTerms([...distinctOn, ...orderBy], "terms in DISTINCT ON and ORDER BY")
+    const on = (join?.steps ?? []).flatMap((step): readonly unknown[] =>
+      step.on === null ? (step.using ?? []) : conjunctsOf(step.on),
+    )
+    if (join !== undefined) checkTerms([...on, ...where], "conditions between ANDs in one join")
+  }
+  const { partitionKey, clustering } = statement.primaryKey
+  tally(partitionKey.length + clustering.length + statement.clusteringOrder.length)
+}
+
+function checkTerms({ length }: readonly unknown[], what: string): void {
+  if (length > MAX_KEY_TERMS)
+    throw new InvalidRequestError(`A materialized view cannot have more than ${MAX_KEY_TERMS} ${what} (got ${length})`)
+}

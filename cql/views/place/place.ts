@@ -1,0 +1,152 @@
+// The third pass: decides what is stored. It compares the key and order that a block needs with those that its source
+// can be given. Where one base row determines each row, a view with another key provides them (a Layout). Otherwise a
+// part of the plan becomes a stage: a hidden view whose result is stored, and read like a table.
+import { canonicalJson } from "../../../data/canonical-json.ts"
+import type { Schema } from "../../../data/schema.ts"
+import { assert } from "../../../runtime/pure.ts"
+import { InvalidRequestError, UnstorableResultError } from "../../errors.ts"
+import { QUALIFIER_MARK } from "../../language/ast-schema.ts"
+import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { columnNode } from "../../terms/expression-tree.ts"
+import { checkJoinable, joinKeys } from "../bind/join-keys.ts"
+import { type Key, NO_KEY, isGiven, withKeyNames } from "../bind/key.ts"
+import type { Consumer } from "../bind/query.ts"
+import { userFunctionNames } from "../emit/source.ts"
+import { Aggregate } from "../plan/aggregate.ts"
+import { Filter } from "../plan/filter.ts"
+import { Join } from "../plan/join.ts"
+import { propagatesNull } from "../plan/null-inputs.ts"
+import { type Operator, operatorsIn, replacedOutputs } from "../plan/operator.ts"
+import { Project } from "../plan/project.ts"
+import { Scan } from "../plan/scan.ts"
+import { Selection, scanOf } from "../plan/selection.ts"
+import { Union } from "../plan/union.ts"
+import { Window } from "../plan/window.ts"
+import { aggregatedFirst } from "../rewrite/aggregate-first.ts"
+import { type Block, type Source, isBlock, merged, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
+import { withoutBareColumns } from "./bare-columns.ts"
+import { checkDeterministic, groupsLayout } from "./groups.ts"
+import { joinGroupsLayout } from "./join-groups.ts"
+import type { Layout, Misfit } from "./layout.ts"
+import { rankingLayout } from "./ranking.ts"
+import { rowsLayout } from "./rows.ts"
+import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
+import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
+
+export interface Stages {
+  readonly view: string
+  readonly schema: Schema
+  readonly store: Store
+  /** Reports `warnings` instead of those of the stages that `work` stores, which would name generated columns. */
+  warning<T>(warnings: readonly string[], work: () => T): T
+}
+
+export interface Placed {
+  readonly layout: Layout
+  /** False if the layout's warnings have been reported in terms of the query. */
+  readonly hasOwnWarnings: boolean
+}
+
+/** Whether the rows of a table or subquery have to be stored before `consumer` can read them. */
+export function needsStage(input: Operator, consumer: Consumer): boolean {
+  if (input instanceof Scan) {
+    const views = [input.table, ...input.branches].map(({ view }) => view)
+    // The sides of a join are views of tables, and a view has only one UNNEST.
+    return views.some((view) => (consumer === "join" ? view !== null : consumer === "unnest" && view?.unnest))
+  }
+  if (input instanceof Aggregate || consumer === "join" || consumer === "unnest") return true
+  if (input instanceof Union || consumer === "project") return false
+  // An aggregate can then group by expressions that replace nulls, which cannot be computed when a row is written.
+  return consumer === "aggregate" || operatorsIn(input).some((each) => each instanceof Window)
+}
+
+/** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
+export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
+  const block = merged(plan)
+  const source = sourceOf(block)
+  if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
+  if (block instanceof Aggregate)
+    checkDeterministic(block, userFunctionNames(stages.schema, scanOf(block).table.keyspace))
+  const layout = layoutOf(block, key, stages.view)
+  if (typeof layout === "string") return inStages(plan, key, stages, layout)
+  const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null
+  return cheaper === null ? { layout, hasOwnWarnings: true } : { layout: cheaper, hasOwnWarnings: false }
+}
+
+function layoutOf(block: Block, key: Key, view: string): Layout | Misfit {
+  const source = sourceOf(block) as Source
+  assert(!isBlock(source) && !(source instanceof Union), "subqueries are merged or stored before they are laid out")
+  if (source instanceof Join) {
+    const keys = joinKeys(whereOf(block), source)
+    if (keys.keys.length === 0) {
+      checkJoinable(keys, source)
+      return "A materialized view joins tables on different keys in stages: create a view for each key"
+    }
+  }
+  if (block instanceof Project) return rowsLayout(block, source, key)
+  if (block instanceof Window) return rankingLayout(block, source, key)
+  return source instanceof Join ? joinGroupsLayout(block, source, key, view) : groupsLayout(block, source, key, view)
+}
+
+/**
+ * A stage computes a group again when one of its rows changes, and the groups of a join have no cached totals. So one
+ * table is aggregated before the join, if the groups keep their key. Returns null otherwise.
+ */
+function withFewerRows(aggregate: Aggregate, layout: Layout, stages: Stages): Layout | null {
+  if (!(layout.source instanceof Join)) return null
+  const warnings = splitJoinWarnings(aggregate, stages.view, stages.schema)
+  const rewritten = stages.warning([], () => aggregatedFirst(aggregate, stages.store))
+  const cheaper = rewritten === aggregate ? null : layoutOf(rewritten, NO_KEY, stages.view)
+  if (cheaper === null || typeof cheaper === "string") return null
+  if (canonicalJson(cheaper.groups?.key) !== canonicalJson(layout.groups?.key)) return null
+  return stages.warning(warnings, () => cheaper)
+}
+
+/** The conditions change no result. They replace the advice to write them, which would name the stored columns. */
+function overStoredGroups(block: Block, groups: Aggregate, stages: Stages): Block {
+  const stored = stages.store(groups)
+  if (!(block instanceof Window)) return withSource(block, stored)
+  const ranked = groups.outputs.filter(({ name }) => block.terms.some((term) => propagatesNull(term, name)))
+  const where = ranked.map(({ name }) => sqlNode("isNull", [columnNode(name)], true))
+  return stages.warning(rankedGroupWarnings(groups, ranked, stages.view), () =>
+    block.over([Filter.of(stored, where)], (node) => node),
+  )
+}
+
+/** Splits the lowest SELECT of the plan, which is the one that reads the source, and places the rest. */
+function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed {
+  const levels = operatorsIn(plan).filter(isBlock)
+  const [lowest, ...above] = levels.toReversed() as [Block, ...Block[]]
+  const keyed = above.length === 0 ? withKeyColumns(lowest, key) : { block: lowest, key }
+  const source = sourceOf(lowest)
+  const bare = keyed.block.selecting(replacedOutputs(keyed.block.outputs, withoutParentheses))
+  const needsRows = levels.some((level) => !(level instanceof Project)) || isGiven(key)
+  const split = (block: Block): Block => {
+    if (!needsRows) return overStoredPrefix(block, stages.store)
+    if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store)
+    const whole = withoutBareColumns(block, stages.view)
+    return overStoredRows(source instanceof Join ? aggregatedFirst(whole, stages.store) : whole, stages.store)
+  }
+  const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
+  try {
+    const { layout } = stages.warning(warnings, () => {
+      const rest = above.reduce((input, level) => withSource(level, input), split(bare))
+      return place(rest, keyed.key, stages, false)
+    })
+    // The warnings of the join do not cover a ranking above it.
+    return { layout, hasOwnWarnings: !(source instanceof Join) || above.some((level) => level instanceof Window) }
+  } catch (error) {
+    if (!(error instanceof UnstorableResultError)) throw error
+    throw new InvalidRequestError(`${error.message}. Or avoid the intermediate result. ${misfit}`)
+  }
+}
+
+/** Selects the columns of a join that the key names, because the block will no longer read the join. */
+function withKeyColumns(block: Block, written: Key): { block: Block; key: Key } {
+  const shown = new Selection(sourceOf(block), block.outputs)
+  // Without PRIMARY KEY, CLUSTERING ORDER BY may name key columns that have yet to be added.
+  const key = withKeyNames(written, (name) =>
+    isGiven(written) || name.includes(QUALIFIER_MARK) ? shown.keyName(name) : name,
+  )
+  return { block: block.selecting(shown.outputs), key }
+}

@@ -1,0 +1,51 @@
+// Lays out a Project. Without PRIMARY KEY, it gets the key of its source. Key columns that it does not select are added,
+// because drivers need a view's whole key.
+import type { TableSchema } from "../../../data/schema.ts"
+import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { columnNode } from "../../terms/expression-tree.ts"
+import { isElement } from "../bind/element-columns.ts"
+import { isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
+import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
+import { Join } from "../plan/join.ts"
+import type { Project } from "../plan/project.ts"
+import { Selection } from "../plan/selection.ts"
+import { type Source, filterOf, whereOf } from "../rewrite/merge.ts"
+import { type Layout, relationsIn } from "./layout.ts"
+
+/** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
+export function rowsLayout(project: Project, source: Source, given: Key): Layout {
+  const rows = new Selection(source, project.outputs)
+  const select = (name: string): string => rows.select(columnNode(name))
+  const derived = (): PrimaryKeyDefinition => {
+    if (source instanceof Join) return keyOfJoin(project, source, rows)
+    const { partitionKey, clustering } = keyOfTable(source.table)
+    return { partitionKey: partitionKey.map(select), clustering: clustering.map(select) }
+  }
+  const key = withKeyNames(isGiven(given) ? given : { ...given, primaryKey: derived() }, (name) => rows.keyName(name))
+  const selectors = project.isStar ? null : rows.selectors
+  return { source, selectors, where: relationsIn(filterOf(project), project.names), ...key }
+}
+
+/** With UNNEST or windows, the first column that they add comes before the table's key, as the partition key. */
+export function keyOfTable(table: TableSchema): PrimaryKeyDefinition {
+  const element = table.descriptor.columns.find(({ id }) => isElement(id))
+  const partitionKey = (element === undefined ? table.partitionKey : [element]).map(({ name }) => name)
+  const clustering = [...table.partitionKey, ...table.clustering].flatMap(({ name, hidden }) =>
+    hidden === "source" || partitionKey.includes(name) ? [] : [name],
+  )
+  return { partitionKey, clustering }
+}
+
+/** A join is keyed by its joined values, and then by the other key columns of all tables. */
+function keyOfJoin(project: Project, join: Join, rows: Selection): PrimaryKeyDefinition {
+  const nameOf = (equal: readonly Selectable[]): string => {
+    const [selected] = equal.flatMap((each) => project.outputs.filter(({ node }) => isSameExpression(node, each)))
+    return selected?.name ?? rows.add(equal.find(({ kind }) => kind === "column") ?? (equal[0] as Selectable))
+  }
+  const { keys } = joinKeys(whereOf(project), join)
+  return {
+    partitionKey: keys.map(({ expressions }) => nameOf(expressions.filter((_, side) => !join.isOuter(side)))),
+    clustering: unjoinedKeyColumns(join, keys).map(({ fullName }) => rows.select(columnNode(fullName))),
+  }
+}

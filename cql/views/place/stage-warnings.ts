@@ -1,0 +1,59 @@
+// The warnings of emit/warnings.ts for a SELECT that is split into stages, in terms of the query that the user wrote.
+import type { Schema } from "../../../data/schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { withoutParentheses } from "../../language/conditions.ts"
+import { columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { equalities, innerConditions, isAmong, isSameExpression } from "../bind/join-keys.ts"
+import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "../emit/warnings.ts"
+import { Aggregate } from "../plan/aggregate.ts"
+import { Join, qualifiedCql } from "../plan/join.ts"
+import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
+import { type Output, nodesOf } from "../plan/operator.ts"
+import { Window } from "../plan/window.ts"
+import { type Block, sourceOf, whereOf } from "../rewrite/merge.ts"
+
+const NEVER_NULL = ["count", "sum", "avg", "coalesce"]
+
+/** REQUIRES: the block's source is a Join. */
+export function splitJoinWarnings(block: Block, view: string, schema: Schema): string[] {
+  const join = sourceOf(block) as Join
+  const conditions = innerConditions(join, whereOf(block))
+  const mayBeNull = (name: string): boolean => {
+    const { side, column } = join.named(name)
+    return (column.position < 0 || join.isOuter(side)) && !conditions.some((node) => rejectsNull(node, name))
+  }
+  const ofNulls = (terms: readonly Selectable[], detail: string): string[] =>
+    terms
+      .flatMap((term) => columnsIn(term).filter((name) => propagatesNull(term, name) && mayBeNull(name)))
+      .map((name) => nullWarning(view, name, detail))
+  const outer = join.on.flatMap((conjuncts, side) => (join.isOuter(side) ? equalities(conjuncts, join) : []))
+  const grouped = block instanceof Aggregate ? nodesOf(block.keys) : []
+  const ranked = block instanceof Window ? block.terms : []
+  const rows = { ...join.table, name: view }
+  return [
+    ...ofNulls(
+      outer.map(([left]) => left),
+      ", although it is a LEFT JOIN",
+    ),
+    ...ofNulls(grouped, NO_GROUP),
+    ...ofNulls(ranked, NO_RANK),
+    ...earlyDateWarnings([...grouped, ...ranked], rows, schema, qualifiedCql),
+    ...overflowWarnings(block.expressions.flatMap(nodesIn), rows, schema, qualifiedCql),
+  ]
+}
+
+/** `ranked` are the outputs that a ranking of the groups needs. */
+export function rankedGroupWarnings(groups: Aggregate, ranked: readonly Output[], view: string): string[] {
+  const mayBeNull = ({ name, node: written }: Output): boolean => {
+    const node = withoutParentheses(written)
+    if (isAmong(node, nodesOf(groups.keys)) || node.kind === "countRows") return false
+    if (node.kind === "function" && NEVER_NULL.includes(node.name.name)) return false
+    const named = (each: Selectable): Selectable | null => (isSameExpression(each, node) ? columnNode(name) : null)
+    return !groups.having.some((condition) => rejectsNull(replaceNodes(condition.node, named), name))
+  }
+  const print = sourceOf(groups) instanceof Join ? qualifiedCql : expressionCql
+  return ranked.filter(mayBeNull).map(({ node, spelling }) => {
+    const text = spelling ?? print(node)
+    return `Materialized view '${view}' leaves out groups in which ${text} is null${NO_RANK}. Write HAVING ${text} IS NOT NULL to confirm`
+  })
+}
