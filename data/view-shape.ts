@@ -245,3 +245,10 @@ function condition(operator: ViewFilter["operator"], type: CqlType, operand: Buf
   const [compare, satisfies] = [compareValues(type), SATISFIES[operator]]
   return (value) => satisfies(compare(value, 0, value.length, operand, 0, operand.length))
 }
+
+/** The id of window_end while a view is compiled. It is the lowest id that the base table must leave unused. */
+export const WINDOW_END = ELEMENT_PATH - 1
+
+export function isElement(id: ColumnId): boolean {
+  return id >= WINDOW_END && id <= ELEMENT_VALUE
+}

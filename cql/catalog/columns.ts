@@ -1,5 +1,6 @@
 // Column checks that tables and views share: valid names, and the CLUSTERING ORDER BY clause.
 import { Buffer } from "../../runtime/pure.ts"
+import type { HiddenRole } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ClusteringOrder } from "../language/ast-schema.ts"
 
@@ -39,4 +40,9 @@ export function checkClusteringOrder(order: readonly ClusteringOrder[], where: s
     descending.set(column, isDescending)
   }
   return descending
+}
+
+/** Names a column that a view stores for its own use. */
+export function hiddenName(role: HiddenRole, column: string): string {
+  return `${HIDDEN_NAME_PREFIX}${role} ${column}`
 }

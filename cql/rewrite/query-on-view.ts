@@ -18,7 +18,7 @@ import {
   parseExpression,
   replaceNodes,
 } from "../terms/expression-tree.ts"
-import { overBase } from "../views/emit/source.ts"
+import { overBase } from "../views/stored/source.ts"
 import { isSqlExpression } from "../views/emit/sql-features.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>

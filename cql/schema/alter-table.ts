@@ -26,7 +26,7 @@ import type { SchemaPlan } from "../plan.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
 import { checkConstraintNames, withConstraints } from "../constraints/define-constraints.ts"
 import { dropCompactStorage } from "../writes/compact.ts"
-import { checkColumnName } from "../catalog/columns.ts"
+import { checkColumnName, hiddenName } from "../catalog/columns.ts"
 import { checkNestedCollections, refuseStatics, refuseTimeToLive } from "./create-table.ts"
 import {
   changed,
@@ -47,12 +47,11 @@ import { alteredOptions } from "./options.ts"
 import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { checkQueryTexts } from "./view-text-checks.ts"
-import { hiddenName } from "../views/emit/columns.ts"
 import { LOW_GC_GRACE } from "../views/emit/rows.ts"
 import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "../views/stored/dependencies.ts"
 import { withJoinMasks, withMasksOf } from "../views/stored/masks.ts"
 import { withRenamedColumn } from "../views/stored/renames.ts"
-import { WINDOW_END } from "../views/bind/element-columns.ts"
+import { WINDOW_END } from "../../data/view-shape.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>

@@ -8,7 +8,7 @@ import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import { type TrafficMetrics, trafficMetrics } from "../metrics/traffic-metrics.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/terms/expression-tree.ts"
-import { overBase } from "../../cql/views/emit/source.ts"
+import { overBase } from "../../cql/views/stored/source.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 export interface NodeWatch {

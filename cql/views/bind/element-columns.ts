@@ -3,7 +3,7 @@
 import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
 import type { ColumnDescriptor, ColumnId, ViewUnnest } from "../../../data/schema.ts"
 import { nativeType, typeName } from "../../../data/types/type-name.ts"
-import { ELEMENT_PATH, ELEMENT_VALUE } from "../../../data/view-shape.ts"
+import { ELEMENT_PATH, ELEMENT_VALUE, WINDOW_END } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { UnnestClause } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -11,15 +11,9 @@ import { expressionCql } from "../../terms/expression-tree.ts"
 import { durationMs } from "../../values/duration-text.ts"
 import { freeze } from "../../values/types.ts"
 
-/** The id of window_end while a view is compiled. It is the lowest id that the base table must leave unused. */
-export const WINDOW_END = ELEMENT_PATH - 1
 /** Each window of a row is one stored view row. */
 const MAX_WINDOWS_PER_ROW = 1000
 const MAX_WINDOW_DAYS = 36_500
-
-export function isElement(id: ColumnId): boolean {
-  return id >= WINDOW_END && id <= ELEMENT_VALUE
-}
 
 /**
  * Returns the columns in the order of their names. A path without a name is last, and hidden. `type` is the type of the

@@ -92,11 +92,6 @@ export function equalities(conditions: readonly Selectable[], join: Join): [Sele
   })
 }
 
-/** Returns the conditions that every joined row meets. */
-export function innerConditions(join: Join, where: readonly Selectable[]): Selectable[] {
-  return [...join.on.flatMap((conjuncts, side) => (join.isOuter(side) ? [] : conjuncts)), ...where]
-}
-
 /** Whether the terms include the whole primary key of one table. */
 export function coversKey(terms: readonly Selectable[], side: number, join: Join): boolean {
   const key = join.columns.filter((each) => each.side === side && each.column.position >= 0)

@@ -4,14 +4,14 @@
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { ColumnDescriptor, Schema, TableDescriptor, TableSchema } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import { ELEMENT_PATH, ELEMENT_VALUE } from "../../../data/view-shape.ts"
+import { ELEMENT_PATH, ELEMENT_VALUE, WINDOW_END } from "../../../data/view-shape.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { UnnestClause } from "../../language/ast-schema.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
-import { type Unnesting, ViewSource } from "../emit/source.ts"
-import { WINDOW_END, elementsOf } from "./element-columns.ts"
+import { type Unnesting, ViewSource } from "../stored/source.ts"
+import { elementsOf } from "./element-columns.ts"
 
 /** Returns `from` with the columns that the clause adds. Throws InvalidRequestError. */
 export function unnested(

@@ -13,11 +13,11 @@
 // columns unless the view already has them. The read condition is a hidden computed column.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { viewEqualForms } from "../../../data/key-forms.ts"
-import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../../data/schema.ts"
+import type { ColumnDescriptor, ColumnId, ColumnSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import type { ViewSelection } from "./selection.ts"
-import type { ViewSource } from "./source.ts"
-import { HIDDEN_NAME_PREFIX } from "../../catalog/columns.ts"
+import type { ViewSource } from "../stored/source.ts"
+import { HIDDEN_NAME_PREFIX, hiddenName } from "../../catalog/columns.ts"
 import type { ViewWhere } from "./where.ts"
 import { ELEMENT_VALUE } from "../../../data/view-shape.ts"
 
@@ -159,7 +159,3 @@ export class ViewColumns {
 
 export const CONDITION_COLUMN = { name: `${HIDDEN_NAME_PREFIX}condition`, hidden: "condition" } as const
 const WITNESS_NAME = `${HIDDEN_NAME_PREFIX}witness`
-
-export function hiddenName(role: HiddenRole, column: string): string {
-  return `${HIDDEN_NAME_PREFIX}${role} ${column}`
-}

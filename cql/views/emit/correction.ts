@@ -7,7 +7,7 @@ import { tablesIn } from "../../language/parse-view-query.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../../terms/expression-tree.ts"
 import type { Key } from "../bind/key.ts"
 import type { Rows } from "../place/layout.ts"
-import { rowKeyOf } from "./source.ts"
+import { rowKeyOf } from "../stored/source.ts"
 import { fromText, selectText } from "../stored/from-text.ts"
 
 /**

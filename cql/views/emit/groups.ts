@@ -15,7 +15,7 @@ import { BindVariables, NO_VALUES } from "../../terms/bind-variables.ts"
 import { nodesIn } from "../../terms/expression-tree.ts"
 import { havingConditions } from "../place/groups.ts"
 import type { Groups } from "../place/layout.ts"
-import { userFunctionNames } from "./source.ts"
+import { userFunctionNames } from "../stored/source.ts"
 
 /** Validates the aggregates and HAVING, and adds their definition to `rows`. Throws InvalidRequestError. */
 export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema): TableDescriptor {

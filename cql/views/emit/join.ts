@@ -23,7 +23,7 @@ import { columnNode, columnsIn, selectorOf } from "../../terms/expression-tree.t
 import type { JoinDefinition } from "./join-definition.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { type Side, joinedColumnsWithForms } from "../stored/keys-by-value.ts"
-import { userFunctionNames } from "./source.ts"
+import { userFunctionNames } from "../stored/source.ts"
 import { asPart } from "../stored/dependencies.ts"
 import { sideIndex } from "../../../data/join-sides.ts"
 import type { Selectable } from "../../language/ast-terms.ts"

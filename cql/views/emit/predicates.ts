@@ -12,8 +12,8 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
 import { isSqlExpression } from "./sql-features.ts"
-import type { ViewSource } from "./source.ts"
-import { isElement } from "../bind/element-columns.ts"
+import type { ViewSource } from "../stored/source.ts"
+import { isElement } from "../../../data/view-shape.ts"
 
 const TRUE_BASE64 = "AQ=="
 

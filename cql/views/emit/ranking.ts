@@ -22,14 +22,13 @@ import { isRankingCall } from "../../language/parse-windows.ts"
 import { checkedType, computationOf } from "../../select/computation.ts"
 import { columnNode, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
-import { checkColumnName } from "../../catalog/columns.ts"
+import { checkColumnName, hiddenName } from "../../catalog/columns.ts"
 import type { Layout, Rank } from "../place/layout.ts"
 import { qualifiedCql } from "../plan/join.ts"
 import { withKeyPrefixByValue } from "../stored/keys-by-value.ts"
-import { hiddenName } from "./columns.ts"
 import { withMasksOf } from "../stored/masks.ts"
 import { asConjunct, checkBoolean } from "./predicates.ts"
-import { baseWithElements, overBase, userFunctionNames } from "./source.ts"
+import { baseWithElements, overBase, userFunctionNames } from "../stored/source.ts"
 
 interface RankScope {
   /** The columns of the rows to rank, by their names in resolved expressions. */

@@ -19,7 +19,7 @@ import { Unnest } from "../plan/unnest.ts"
 import { withMasksOf } from "../stored/masks.ts"
 import { ViewColumns } from "./columns.ts"
 import { type ViewSelection, viewSelection } from "./selection.ts"
-import { ViewSource } from "./source.ts"
+import { ViewSource } from "../stored/source.ts"
 import { type WhereScope, viewWhere } from "./where.ts"
 
 /** Where the descriptors of one view go. */

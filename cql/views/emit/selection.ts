@@ -7,7 +7,7 @@ import { checkColumnName } from "../../catalog/columns.ts"
 import { columnNode, expressionCql, selectorName, selectorOf } from "../../terms/expression-tree.ts"
 import { twoColumns } from "../bind/select-list.ts"
 import type { Rows } from "../place/layout.ts"
-import type { ViewSource } from "./source.ts"
+import type { ViewSource } from "../stored/source.ts"
 
 export interface ViewSelection {
   /** The base column or computed column for each view column name. No base column appears twice. */

@@ -20,7 +20,7 @@ import { scanOf } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { correctedView, unionText, viewText } from "./correction.ts"
 import { type Target, partTarget } from "./rows.ts"
-import { rowKeyOf } from "./source.ts"
+import { rowKeyOf } from "../stored/source.ts"
 import { combinedBranches } from "./union-layout.ts"
 import { type CompiledView, emitView, withCorrection } from "./view.ts"
 

@@ -29,12 +29,12 @@ import {
 } from "../../terms/expression-tree.ts"
 import type { Rows } from "../place/layout.ts"
 import type { ViewSelection } from "./selection.ts"
-import { type ViewSource, notNull } from "./source.ts"
+import { type ViewSource, notNull, refuseStaticCondition } from "../stored/source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../../select/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { isPredicate, isSqlExpression } from "./sql-features.ts"
 import { type PredicateInput, type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./predicates.ts"
-import { isElement } from "../bind/element-columns.ts"
+import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
@@ -227,17 +227,6 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
     source.computation(id) !== null || !isMultiCell((source.base.columnById[id] as ColumnSchema).type)
   const required = new Set([...filtered, ...contextIdsOf(filtered.filter(isSingleCell))])
   return [...comparisons, ...[...required].filter((id) => !implied.has(id) && !isElement(id)).map(notNull)]
-}
-
-/**
- * Rejects a condition on a static column, because one write to it would add or remove the view rows of all base rows in
- * the partition.
- */
-export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
-  if (kind !== "static") return
-  throw new InvalidRequestError(
-    `Static column '${name}' cannot have a condition in a materialized view: a view is made of single rows`,
-  )
 }
 
 /** Checks that a column can have a comparison. */

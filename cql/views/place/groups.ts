@@ -22,7 +22,7 @@ import {
 } from "../../terms/expression-tree.ts"
 import { isSameExpression } from "../bind/join-keys.ts"
 import { type Key, isGiven } from "../bind/key.ts"
-import { rowKeyOf } from "../emit/source.ts"
+import { rowKeyOf } from "../stored/source.ts"
 import type { Aggregate } from "../plan/aggregate.ts"
 import { type Term, nodesOf } from "../plan/operator.ts"
 import type { Scan } from "../plan/scan.ts"

@@ -1,12 +1,12 @@
-// The warnings of emit/warnings.ts for a SELECT that is split into stages, in terms of the query that the user wrote.
+// The warnings for a SELECT that is split into stages, in terms of the query that the user wrote.
 import type { Schema } from "../../../data/schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
-import { equalities, innerConditions, isAmong, isSameExpression } from "../bind/join-keys.ts"
-import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "../emit/warnings.ts"
+import { equalities, isAmong, isSameExpression } from "../bind/join-keys.ts"
+import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "./warning-texts.ts"
 import { Aggregate } from "../plan/aggregate.ts"
-import { Join, qualifiedCql } from "../plan/join.ts"
+import { Join, qualifiedCql, innerConditions } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
 import { Window } from "../plan/window.ts"

@@ -11,7 +11,7 @@ import { computationOf, evaluatorOf } from "../../select/computation.ts"
 import { columnNode, columnsIn, parseExpression } from "../../terms/expression-tree.ts"
 import { takeName } from "../plan/selection.ts"
 import { type Branch, type UnionColumn, hasUserType } from "./union-branches.ts"
-import { rowKeyOf } from "../emit/source.ts"
+import { rowKeyOf } from "../stored/source.ts"
 
 export interface KeyedColumns {
   readonly columns: readonly UnionColumn[]

@@ -130,3 +130,8 @@ export function fullNameOf(alias: string, column: string): string {
 export function qualifiedCql(expression: Selectable): string {
   return expressionCql(replaceColumns(expression, parseExpression))
 }
+
+/** Returns the conditions that every joined row meets. */
+export function innerConditions(join: Join, where: readonly Selectable[]): Selectable[] {
+  return [...join.on.flatMap((conjuncts, side) => (join.isOuter(side) ? [] : conjuncts)), ...where]
+}

@@ -14,7 +14,7 @@ import type {
   ViewGroups,
 } from "../../../data/schema.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
-import { hiddenName } from "../emit/columns.ts"
+import { hiddenName } from "../../catalog/columns.ts"
 
 /**
  * One side of a join. `rows` is the view or table that holds its rows by the join columns, and `base` is their source

@@ -11,8 +11,7 @@ import type {
   ViewRanking,
   ViewUnion,
 } from "../../../data/schema.ts"
-import { baseColumnOf } from "../../../data/view-shape.ts"
-import { isElement } from "../bind/element-columns.ts"
+import { baseColumnOf, isElement } from "../../../data/view-shape.ts"
 import { joinSides, sideIndex } from "../../../data/join-sides.ts"
 import { storedParts } from "./dependencies.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"

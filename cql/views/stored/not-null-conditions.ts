@@ -15,10 +15,10 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from "../../../data/schema.ts"
-import { hiddenName } from "../emit/columns.ts"
+import { hiddenName } from "../../catalog/columns.ts"
 import { storedRelations } from "../../language/parse-relations.ts"
 import { tableWithId } from "./dependencies.ts"
-import { notNull } from "../emit/source.ts"
+import { notNull } from "./source.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 

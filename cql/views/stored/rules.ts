@@ -6,7 +6,7 @@
 // transformation changes it.
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import { refuseStaticCondition } from "../emit/where.ts"
+import { refuseStaticCondition } from "./source.ts"
 import { joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
 import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"

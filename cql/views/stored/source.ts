@@ -5,6 +5,7 @@
 // neither waits for the other.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import type {
+  ColumnDescriptor,
   ColumnId,
   ColumnSchema,
   ComputedColumn,
@@ -16,7 +17,7 @@ import type {
   WrittenView,
 } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn } from "../../../data/view-shape.ts"
+import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElement } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { freeze } from "../../values/types.ts"
@@ -32,7 +33,6 @@ import {
 import { conjunctsOf } from "../../language/conditions.ts"
 import { withElementColumns } from "../../../data/view-elements.ts"
 import { takeName } from "../plan/selection.ts"
-import { isElement } from "../bind/element-columns.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
@@ -244,4 +244,15 @@ function definedAs(view: ViewDescriptor, base: TableSchema, id: ColumnId): Selec
 
 function baseNode(base: TableSchema, id: ColumnId): Selectable {
   return columnNode((base.columnById[id] as ColumnSchema).name)
+}
+
+/**
+ * Rejects a condition on a static column, because one write to it would add or remove the view rows of all base rows in
+ * the partition.
+ */
+export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
+  if (kind !== "static") return
+  throw new InvalidRequestError(
+    `Static column '${name}' cannot have a condition in a materialized view: a view is made of single rows`,
+  )
 }
