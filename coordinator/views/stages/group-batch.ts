@@ -74,13 +74,13 @@ async function settleGroups(
   for (let left = groups.length + EXTRA_PAGES; left > 0 && extents.length > 0; left--) {
     const extent = extents.pop() as Extent
     const local = await pages.compare(extent)
-    const end = local.differences.length === 0 ? local.end : await pages.update(extent, local, replicas)
-    for (const id of differingGroups(local, depth)) if (!differing.has(id)) marks.differed(id)
+    const updated = await pages.update(extent, local, replicas)
+    for (const id of differingGroups(updated, depth)) if (!differing.has(id)) marks.differed(id)
     // Only the last group can continue on the next page.
-    const last = local.differences.at(-1)?.position
+    const last = updated.differences.at(-1)?.position
     if (last !== undefined) differing.add(groupId(last.key, last.prefix, depth))
     inputRows += local.inputRows
-    pushAll(extents, pages.rest(extent, end))
+    pushAll(extents, pages.rest(extent, updated.end))
     await turnEnd(deps.clock)
   }
   if (extents.length > 0) for (const { token, number } of groups) marks.markBuckets(bucketOf(token.high), number)

@@ -30,6 +30,11 @@ const MUTATION_BYTES = 64 << 10
 const MAX_YIELD_MS = 2000
 const YIELD_POLL_MS = 10
 
+/** The differences that an update did not leave to another, and the end of the part that it covered. */
+export interface Update extends Comparison {
+  readonly hasYielded: boolean
+}
+
 export class StagePages {
   readonly result: TableSchema
   isStopped = false
@@ -88,12 +93,12 @@ export class StagePages {
   }
 
   /**
-   * Updates the rows in which `compare` found differences. Resolves with the end of the part that both covered.
+   * Updates the rows in which `compare` found differences, if any.
    *
    * All replicas find the same differences. Instead of repeating a large update that has claimed them first, this one
    * waits for it and compares again, for as long as that leaves fewer rows.
    */
-  async update(whole: Extent, first: Comparison, replicas: StageReplicas): Promise<PageEnd | null> {
+  async update(whole: Extent, first: Comparison, replicas: StageReplicas): Promise<Update> {
     const { result } = this
     const { clock, sizes } = this.#deps
     let local = first
@@ -102,7 +107,7 @@ export class StagePages {
       const mayYield = rows.size >= sizes.stageYieldRows && rows.size < before
       const yields = (timestamp = Infinity): boolean => mayYield && this.#claims.of(result.id).hasOpen(rows, timestamp)
       const end = yields() ? "yielded" : await this.#tryUpdate(whole, local, replicas, yields)
-      if (end !== "yielded") return end
+      if (end !== "yielded") return { ...local, end, hasYielded: local !== first }
       for (const untilMs = clock.monotonicMs() + MAX_YIELD_MS; yields() && clock.monotonicMs() < untilMs;)
         await clock.sleep(YIELD_POLL_MS)
       const again = await this.compare(this.#upTo(whole, local.end))
@@ -110,7 +115,7 @@ export class StagePages {
       local = { ...local, differences, end: earlierEnd(result, local.end, again.end) }
       before = rows.size
     }
-    return local.end
+    return { ...local, hasYielded: local !== first }
   }
 
   /** Returns what remains of the extent after a page, last part first. */

@@ -17,6 +17,8 @@ const PAUSE_MS_PER_UPDATE = 0.02
 const MAX_PAUSE_MS = 1000
 /** After waiting for an earlier replica in vain, a scan does not wait again for this long. */
 const SOLO_MS = 2000
+/** After yielding, a scan lets the other replica get ahead, so that it does not compare every page twice. */
+const HEAD_START_MS = 1000
 
 export interface ScanOptions {
   /** The number of the marks that the scan serves. */
@@ -82,15 +84,14 @@ export class StageScan {
     const extent = extents.at(-1) as Extent
     const local = await this.#compare(extent)
     const replicas = new StageReplicas(deps, pages.result.id)
-    const rest = pages.rest(
-      extent,
-      local.differences.length === 0 ? local.end : await pages.update(extent, local, replicas),
-    )
-    if (this.#options.build === null) for (const id of differingGroups(local, depth)) marks.differed(id)
+    const updated = await pages.update(extent, local, replicas)
+    const rest = pages.rest(extent, updated.end)
+    if (this.#options.build === null) for (const id of differingGroups(updated, depth)) marks.differed(id)
     extents.pop()
     pushAll(extents, rest)
     if (replicas.backlog > FREE_BACKLOG)
       await deps.clock.sleep(Math.min(PAUSE_MS_PER_UPDATE * (replicas.backlog - FREE_BACKLOG), MAX_PAUSE_MS))
+    if (updated.hasYielded && rest.length > 0) await deps.clock.sleep(HEAD_START_MS)
     return local.rows
   }
 
