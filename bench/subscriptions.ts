@@ -4,9 +4,11 @@
 // rows of one partition, and the others read different partitions.
 //
 //   npm run bench -- subscriptions [--subscriptions 1000] [--seconds 60] [--changes 200] [--heartbeat 5s]
-//     [--writes-per-second 20] [--only table,row,view,aggregate] [--address A] [--profile DIRECTORY]
+//     [--writes-per-second 20] [--only table,row,view,aggregate] [--coordinators 3] [--address A] [--profile DIRECTORY]
 //
-// Like a driver, each subscriber fetches every page from the next node. The background view scrub is paused, because
+// Each subscriber fetches every page from the next node, like a driver with a round-robin policy. With --coordinators 1
+// all use one node, as a driver does that prefers the first replica of a partition.
+// The background view scrub is paused, because
 // it would check the new rows during the measurement, with or without subscribers.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
@@ -23,6 +25,7 @@ const OPTIONS = {
   seconds: { type: "string", default: "60" },
   changes: { type: "string", default: "200" },
   "writes-per-second": { type: "string", default: "20" },
+  coordinators: { type: "string", default: "3" },
   only: { type: "string" },
   heartbeat: { type: "string" },
   address: { type: "string", default: "127.0.84.1" },
@@ -49,8 +52,10 @@ const QUERIES = {
 } as const
 const AT_QUORUM = { consistency: CONSISTENCY.quorum, pageSize: 5000 }
 const TIMEOUTS = { connectTimeoutMs: 5000, requestTimeoutMs: 70_000 }
-/** Long enough for the nodes to forget the previous query's subscriptions, and to know all of this one's. */
+/** Long enough for the nodes to forget the previous query's subscriptions, and to compile this one's code. */
 const WARM_UP_MS = 30_000
+/** Long enough for the cluster to become idle after the last write. */
+const SETTLE_MS = 10_000
 const MAX_LATENCY_MS = 10_000
 
 export async function benchSubscriptions(args: readonly string[]): Promise<void> {
@@ -76,27 +81,28 @@ export async function benchSubscriptions(args: readonly string[]): Promise<void>
     for (const [name, [query, insert]] of Object.entries(QUERIES)) {
       if (values.only?.split(",").includes(name) === false) continue
       const write = await writerOf(connections[0]!, insert)
-      const writeSteadily = async (): Promise<void> => {
+      const writeSteadily = async (durationMs: number): Promise<void> => {
         const intervalMs = 1000 / Number(values["writes-per-second"])
-        for (let index = 0, startMs = performance.now(); index * intervalMs < periodMs; index++) {
+        for (let index = 0, startMs = performance.now(); index * intervalMs < durationMs; index++) {
           await write(index % count)
           await sleep(Math.max(0, startMs + (index + 1) * intervalMs - performance.now()))
         }
       }
       for (let key = 0; key < count; key++) await write(key)
-      await sleep(WARM_UP_MS)
-      const alone = await percentOfCore(writeSteadily)
+      await writeSteadily(WARM_UP_MS)
+      const alone = await percentOfCore(() => writeSteadily(periodMs))
       const options = values.heartbeat === undefined ? "" : ` WITH heartbeat = ${values.heartbeat}`
       const [prepared] = await Promise.all(connections.map((each) => each.prepare(`SUBSCRIBE TO (${query})${options}`)))
       const subscribers: Subscriber[] = []
       for (let key = 0; key < count; key++) {
-        subscribers.push(new Subscriber(connections, prepared!, key))
+        subscribers.push(new Subscriber(connections.slice(0, Number(values.coordinators)), prepared!, key))
         // Real clients do not start in step, which would let their pages share system calls.
         await sleep(1)
       }
-      await sleep(WARM_UP_MS)
+      await writeSteadily(WARM_UP_MS)
+      const written = await percentOfCore(() => writeSteadily(periodMs))
+      await sleep(SETTLE_MS)
       const idle = await percentOfCore(() => sleep(periodMs))
-      const written = await percentOfCore(writeSteadily)
       const latencies: number[] = []
       for (let change = 0; change < Number(values.changes); change++)
         latencies.push(await subscribers[change % count]!.timeChange(write))
