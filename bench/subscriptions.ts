@@ -7,9 +7,8 @@
 //     [--writes-per-second 20] [--only table,row,view,aggregate] [--coordinators 3] [--address A] [--profile DIRECTORY]
 //
 // Each subscriber fetches every page from the next node, like a driver with a round-robin policy. With --coordinators 1
-// all use one node, as a driver does that prefers the first replica of a partition.
-// The background view scrub is paused, because
-// it would check the new rows during the measurement, with or without subscribers.
+// all use one node, as a driver does that prefers the first replica of a partition. The background view scrub is
+// paused, because it would check the new rows during the measurement, with or without subscribers.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Connection } from "../cli/client/connection.ts"
