@@ -248,10 +248,11 @@ export class Groups {
   }
 
   #reset(): void {
-    this.#states.forEach((state, index) => {
+    for (let index = 0; index < this.#states.length; index++) {
+      const state = this.#states[index] as AggregateState
       state.reset()
       this.#results[index] = state
-    })
+    }
     this.#open = false
     this.#first.clear()
     this.#hasFirst = false

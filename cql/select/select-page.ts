@@ -27,7 +27,14 @@ const FILTER_ROWS = 1000
 const INDEX_ROWS = 32
 
 const NO_PREFIX = Buffer.alloc(0)
-const NONE: readonly never[] = []
+const EMPTY_ROW = {
+  isStatic: false,
+  clustering: NO_PREFIX,
+  marker: null,
+  deletion: null,
+  complexDeletions: [],
+  cells: [],
+}
 
 /** The location of a result row in the output, with the clustering prefix to sort it by. */
 interface SortedRow {
@@ -171,11 +178,11 @@ export class Page {
   /** Like `row`. Filters and selectors read the group's key from a row that has nothing else. */
   wholeGroup(group: WholeGroup): boolean {
     const out = (this.#groupRow ??= new ByteWriter(64))
-    out.reset()
-    encodeRow(
-      { isStatic: false, clustering: group.prefix, marker: null, deletion: null, complexDeletions: NONE, cells: NONE },
-      out,
-    )
+    // If the groups are whole partitions, one row serves them all.
+    if (group.prefix.length > 0 || out.length === 0) {
+      out.reset()
+      encodeRow({ ...EMPTY_ROW, clustering: group.prefix }, out)
+    }
     return this.row(group.firstRow ?? out.buffer, 0, group)
   }
 
