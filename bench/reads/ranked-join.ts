@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert"
 import { executeAndSettle, fillOrders } from "../popular-product.ts"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
-const UPDATES = 5
+const UPDATES = 30
 const RANKINGS = {
   "without the join": "SELECT product, sum(amount) AS total FROM bench.orders GROUP BY product",
   "over the join": `SELECT p.id, p.category, sum(o.amount) AS total
@@ -18,14 +18,16 @@ export const workload: ReadsWorkload = {
     const orders = await fillOrders(bench)
     let amount = 1
     const update = async (): Promise<void> => {
-      await executeAndSettle(bench, `UPDATE bench.orders SET amount = ${++amount} WHERE id = 'u000000000'`, "best")
+      await bench.execute(`UPDATE bench.orders SET amount = ${++amount} WHERE id = 'u000000000'`)
+      // Waiting for idle nodes as well would cost more CPU time than the update.
+      await bench.execute("WAIT FOR VIEW bench.best USING TIMEOUT 9m")
       const totals = (await bench.execute("SELECT total FROM bench.best")).map(({ total }) => total)
       deepStrictEqual(totals, [orders - 1 + amount])
     }
     for (const [name, query] of Object.entries(RANKINGS)) {
       const create = `CREATE MATERIALIZED VIEW bench.best AS ${query} ORDER BY total DESC LIMIT 3`
       await bench.once(`${name}: build`, () => executeAndSettle(bench, create, "best"))
-      await update()
+      for (let left = UPDATES; left > 0; left--) await update()
       await bench.times(`${name}: update one order`, UPDATES, update)
       await bench.execute("DROP MATERIALIZED VIEW bench.best")
     }
