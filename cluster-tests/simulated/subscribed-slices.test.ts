@@ -12,6 +12,8 @@ import { forSeeds } from "./seeds.ts"
 import { SubscriberCopy } from "./subscriber-copy.ts"
 import { ViewSession } from "./view-session.ts"
 
+const FILE = "cluster-tests/simulated/subscribed-slices.test.ts"
+
 const row = (c: number, d: number): string => `SELECT c, d, s, v FROM k.w WHERE p = 0 AND c = ${c} AND d = ${d}`
 const put = (c: number | string, d: number, v: number): string =>
   `INSERT INTO k.w (p, c, d, v) VALUES (0, ${c}, ${d}, ${v})`
@@ -109,7 +111,7 @@ test("a replica of a release that ignores the slices reports the whole partition
   expect(await runsAfter(put(1, 0, 1))).toBeGreaterThanOrEqual(5)
 })
 
-forSeeds("random slices follow random writes", "cluster-tests/simulated/subscribed-slices.test.ts", 3, async (seed) => {
+forSeeds("random slices follow random writes", FILE, 3, async (seed) => {
   const random = new SimulatedRandom(`slices ${seed}`)
   const pick = <T>(...items: T[]): T => items[random.below(items.length)] as T
   const n = (): number => random.below(4)
@@ -140,6 +142,42 @@ forSeeds("random slices follow random writes", "cluster-tests/simulated/subscrib
         `BEGIN BATCH ${write()}; ${write()}; ${write()}; APPLY BATCH`,
         `DELETE FROM k.w WHERE p = 0 AND ${slice()}`,
         `UPDATE k.w SET s = ${step} WHERE p = 0`,
+      ),
+    )
+  }
+})
+
+// A slice of such a view depends on rows outside it, or in other tables, and its reads differ from run to run.
+forSeeds("slices of aggregates, rankings, joins and unions follow random writes", FILE, 2, async (seed) => {
+  const random = new SimulatedRandom(`view slices ${seed}`)
+  const pick = <T>(...items: T[]): T => items[random.below(items.length)] as T
+  const n = (): number => random.below(4)
+  const { session, follow, runsAfter } = await start(2, { seed, sizes: drawSizes(seed, pick("production", "mixed")) })
+  await session.run("CREATE TABLE k.l (id int PRIMARY KEY, p decimal, c decimal, v int)")
+  await session.run("CREATE TABLE k.r (p decimal, x int, y int, PRIMARY KEY (p, x))")
+  for (const definition of [
+    "totals AS SELECT p, c, sum(v) AS total, count(DISTINCT v) AS kinds FROM k.l GROUP BY p, c",
+    "best AS SELECT p, c, id, v FROM k.l QUALIFY row_number() OVER (PARTITION BY p ORDER BY c DESC) <= 2",
+    "pairs AS SELECT l.p, l.id, r.x, l.v, r.y FROM k.l LEFT JOIN k.r ON l.p = r.p",
+    "feed AS SELECT p, c, id, 1 AS side FROM k.l UNION ALL SELECT p, (decimal) 1, x, 2 FROM k.r PRIMARY KEY (p, c, id, side)",
+  ])
+    await session.run(`CREATE MATERIALIZED VIEW k.${definition}`)
+  const insert = (): string =>
+    `INSERT INTO k.l (id, p, c, v) VALUES (${n()}, 1${pick("", ".0")}, ${n()}${pick("", ".0")}, ${n()})`
+  for (let step = 0; step < 30; step++) {
+    const bound = `${pick("=", "<", "<=", ">", ">=")} ${n()}`
+    const part = pick(
+      `${pick("totals", "best", "feed")} WHERE p = 1 AND c`,
+      `pairs WHERE p = 1 AND ${pick("id", `id = ${n()} AND x`)}`,
+    )
+    follow(`SELECT * FROM k.${part} ${bound} ${pick("", "LIMIT 1")}`, 1 + random.below(3))
+    await runsAfter(
+      pick(
+        insert(),
+        insert(),
+        `DELETE FROM k.l WHERE id = ${n()}`,
+        `INSERT INTO k.r (p, x, y) VALUES (1, ${n()}, ${step})`,
+        `DELETE FROM k.r WHERE p = 1 AND x = ${n()}`,
       ),
     )
   }
