@@ -1,19 +1,20 @@
 // Decodes the native protocol's RESULT and ERROR responses. Values stay serialized.
-import { TRANSIENT_CODES } from "../../cql/errors.ts"
-import { type ResponseFrame, readString } from "../../cql/protocol/client-side.ts"
-import { FRAME_FLAG } from "../../cql/protocol/frame.ts"
+import { RequestError, TRANSIENT_CODES } from "../../cql/errors.ts"
+import {
+  type WireColumn,
+  type WirePrepared,
+  type WireType,
+  readPreparedResult,
+  readRowsResult,
+} from "../../cql/protocol/client-results.ts"
+import { type OpenedResponse, type ResponseFrame, readPreamble, readString } from "../../cql/protocol/client-side.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { RESULT_KIND } from "../../cql/protocol/result-kind.ts"
-import { METADATA_FLAG } from "../../cql/protocol/result-rows.ts"
-import { hasPartitionKeyIndexes, hasResultMetadataId } from "../../cql/protocol/version.ts"
-import { ByteReader } from "../../data/bytes.ts"
+import { selfDescribedType } from "../../cql/values/custom-types.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { readType } from "./read-type.ts"
+import { nativeType } from "../../data/types/type-name.ts"
 
-export interface Column {
-  readonly keyspace: string
-  readonly table: string
-  readonly name: string
+export interface Column extends Omit<WireColumn, "type"> {
   readonly type: CqlType
 }
 
@@ -33,13 +34,9 @@ export interface Result {
   readonly traceId: Buffer | null
 }
 
-export interface Prepared {
+export interface Prepared extends Omit<WirePrepared, "variables" | "columns"> {
   readonly text: string
-  readonly id: Buffer
-  readonly resultMetadataId: Buffer
   readonly variables: readonly Column[]
-  /** The indexes in `variables` of the partition key's columns. Empty in protocol v3. */
-  readonly keyIndexes: readonly number[]
   readonly columns: readonly Column[]
 }
 
@@ -72,25 +69,10 @@ export class ServerError extends Error {
   }
 }
 
-export interface OpenedResponse {
-  /** Positioned at the message itself. */
-  readonly reader: ByteReader
-  readonly warnings: readonly string[]
-  readonly traceId: Buffer | null
-}
-
 /** Reads what precedes the message in a frame. Throws ServerError if the message is an ERROR. */
-export function openResponse({ body, flags, opcode }: ResponseFrame): OpenedResponse {
-  const reader = new ByteReader(body)
-  const traceId = (flags & FRAME_FLAG.tracing) === 0 ? null : reader.bytes(16, "trace id")
-  const length = (flags & FRAME_FLAG.warning) === 0 ? 0 : reader.uint16("warning count")
-  const warnings = Array.from({ length }, () => readString(reader))
-  if ((flags & FRAME_FLAG.customPayload) !== 0)
-    for (let count = reader.uint16("payload size"); count > 0; count--) {
-      readString(reader)
-      readValue(reader)
-    }
-  if (opcode === OPCODE.error)
+export function openResponse(frame: ResponseFrame): OpenedResponse {
+  const { reader, warnings, traceId } = readPreamble(frame)
+  if (frame.opcode === OPCODE.error)
     throw new ServerError(
       reader.int32("code"),
       readString(reader),
@@ -113,10 +95,8 @@ export function readResult(frame: ResponseFrame): Result {
     case RESULT_KIND.schemaChange:
       return { ...empty, kind: "schema" }
     case RESULT_KIND.rows: {
-      const { columns, pagingState } = readMetadata(reader)
-      const rows: Row[] = []
-      for (let count = reader.int32("row count"); count > 0; count--) rows.push(columns.map(() => readValue(reader)))
-      return { ...empty, kind: "rows", columns, rows, pagingState }
+      const { columns, rows, pagingState } = readRowsResult(reader)
+      return { ...empty, kind: "rows", columns: columns.map(columnOf), rows, pagingState }
     }
     default:
       return reader.fail(`a result kind, found ${kind}`)
@@ -126,36 +106,39 @@ export function readResult(frame: ResponseFrame): Result {
 export function readPrepared(frame: ResponseFrame, text: string): Prepared {
   const { reader } = openResponse(frame)
   if (reader.int32("result kind") !== RESULT_KIND.prepared) reader.fail("a PREPARED result")
-  const id = readId(reader)
-  const resultMetadataId = hasResultMetadataId(frame.version) ? readId(reader) : Buffer.alloc(0)
-  const [flags, count] = [reader.int32("flags"), reader.int32("variable count")]
-  const length = hasPartitionKeyIndexes(frame.version) ? reader.int32("key count") : 0
-  const keyIndexes = Array.from({ length }, () => reader.uint16("key index"))
-  const variables = readColumns(reader, flags, count)
-  return { text, id, resultMetadataId, variables, keyIndexes, columns: readMetadata(reader).columns }
+  const prepared = readPreparedResult(reader, frame.version)
+  return { ...prepared, text, variables: prepared.variables.map(columnOf), columns: prepared.columns.map(columnOf) }
 }
 
-function readMetadata(reader: ByteReader): { columns: Column[]; pagingState: Buffer | null } {
-  const [flags, count] = [reader.int32("flags"), reader.int32("column count")]
-  const pagingState = (flags & METADATA_FLAG.hasMorePages) === 0 ? null : readValue(reader)
-  if ((flags & METADATA_FLAG.metadataChanged) !== 0) readId(reader)
-  return { columns: (flags & METADATA_FLAG.noMetadata) === 0 ? readColumns(reader, flags, count) : [], pagingState }
+function columnOf(column: WireColumn): Column {
+  return { ...column, type: typeOf(column.type) }
 }
 
-function readColumns(reader: ByteReader, flags: number, count: number): Column[] {
-  const readTable = (): [string, string] => [readString(reader), readString(reader)]
-  const common = (flags & METADATA_FLAG.globalTablesSpec) === 0 ? null : readTable()
-  return Array.from({ length: count }, () => {
-    const [keyspace, table] = common ?? readTable()
-    return { keyspace, table, name: readString(reader), type: readType(reader) }
-  })
+/** The protocol does not say whether a type is frozen, so `frozen` is false in every result. */
+function typeOf(type: WireType): CqlType {
+  switch (type.kind) {
+    case "native":
+      return nativeType(type.name)
+    case "custom":
+      return classType(type.name)
+    case "list":
+    case "set":
+      return { kind: type.kind, element: typeOf(type.element), frozen: false }
+    case "map":
+      return { kind: "map", key: typeOf(type.key), value: typeOf(type.value), frozen: false }
+    case "tuple":
+      return { kind: "tuple", elements: type.elements.map(typeOf) }
+    case "udt":
+      return { ...type, fields: type.fields.map((field) => ({ ...field, type: typeOf(field.type) })), frozen: false }
+  }
 }
 
-function readId(reader: ByteReader): Buffer {
-  return reader.bytes(reader.uint16("id size"), "id")
-}
-
-function readValue(reader: ByteReader): Buffer | null {
-  const size = reader.int32("value size")
-  return size < 0 ? null : reader.bytes(size, "value")
+/** Vectors, and durations before v5, arrive as class names. The values of an unknown class are blobs. */
+function classType(className: string): CqlType {
+  try {
+    return selfDescribedType(className)
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error
+    return { kind: "native", name: "blob", custom: { className } }
+  }
 }

@@ -194,17 +194,41 @@ export interface ResponseFrame {
   body: Buffer
 }
 
+export interface OpenedResponse {
+  /** Positioned at the message itself. */
+  readonly reader: ByteReader
+  readonly warnings: readonly string[]
+  readonly traceId: Buffer | null
+}
+
+/** Reads what precedes the message in a frame. */
+export function readPreamble({ body, flags }: ResponseFrame): OpenedResponse {
+  const reader = new ByteReader(body)
+  const traceId = (flags & FRAME_FLAG.tracing) === 0 ? null : reader.bytes(16, "trace id")
+  const length = (flags & FRAME_FLAG.warning) === 0 ? 0 : reader.uint16("warning count")
+  const warnings = Array.from({ length }, () => readString(reader))
+  if ((flags & FRAME_FLAG.customPayload) !== 0)
+    for (let count = reader.uint16("payload size"); count > 0; count--) {
+      readString(reader)
+      readValue(reader)
+    }
+  return { reader, warnings, traceId }
+}
+
 /** Decodes the code and message of an ERROR response. `rest` reads the fields that follow them. */
 export function errorOf(answer: ResponseFrame): { code: number; message: string; rest: ByteReader } {
-  const reader = new ByteReader(answer.body)
-  if ((answer.flags & FRAME_FLAG.warning) !== 0)
-    for (let count = reader.uint16("count"); count > 0; count--) readString(reader)
+  const { reader } = readPreamble(answer)
   const code = reader.int32("code")
   return { code, message: readString(reader), rest: reader }
 }
 
 export function readString(reader: ByteReader): string {
   return reader.bytes(reader.uint16("size"), "string").toString()
+}
+
+export function readValue(reader: ByteReader): Buffer | null {
+  const size = reader.int32("value size")
+  return size < 0 ? null : reader.bytes(size, "value")
 }
 
 /**

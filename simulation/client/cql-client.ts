@@ -2,7 +2,7 @@
 // simulated nodes and for real Cassandra, so that any difference comes from the server. It handles one request at a
 // time.
 import { OPCODE } from "../../cql/protocol/opcode.ts"
-import { SegmentDecoder } from "../../cql/protocol/segment.ts"
+import { SegmentDecoder, encodeSegments } from "../../cql/protocol/segment.ts"
 import {
   type ResponseFrame,
   type BatchStatement,
@@ -14,13 +14,11 @@ import {
   parseFrames,
   prepareFrame,
   queryFrame,
-  segmentBytes,
   startupFrame,
 } from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 const FRAME = { version: 5, stream: 1 }
-const MAX_SEGMENT = 128 * 1024 - 1
 
 export interface Login {
   readonly name: string
@@ -122,15 +120,7 @@ export class CqlClient {
     if (this.#waiting !== null) throw new Error("one request at a time")
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject }
-      this.#send(this.#isSegmented ? segmentsOf(frame) : frame)
+      this.#send(this.#isSegmented ? encodeSegments(frame, 0, frame.length, false) : frame)
     })
   }
-}
-
-function segmentsOf(frame: Buffer): Buffer {
-  if (frame.length <= MAX_SEGMENT) return segmentBytes(frame)
-  const parts: Buffer[] = []
-  for (let at = 0; at < frame.length; at += MAX_SEGMENT)
-    parts.push(segmentBytes(frame.subarray(at, at + MAX_SEGMENT), { selfContained: false }))
-  return Buffer.concat(parts)
 }

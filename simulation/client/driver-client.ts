@@ -3,12 +3,12 @@
 import { inspect } from "node:util"
 import driver from "cassandra-driver"
 import type { Consistency } from "../../cql/errors.ts"
+import type { WireType } from "../../cql/protocol/client-results.ts"
 import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import { consistencyOf } from "../../node/faults/reply-rule.ts"
 import type { Client, StatementFailure } from "../public-types.ts"
 import { type ResponseText, responseText } from "./response-text.ts"
 import type { CqlClient } from "./cql-client.ts"
-import type { WireType } from "./wire-type.ts"
 
 interface DriverType {
   readonly code: number
@@ -109,7 +109,7 @@ function driverType(type: WireType): DriverType {
       return {
         code,
         info: {
-          name: type.name,
+          name: `${type.keyspace}.${type.name}`,
           fields: type.fields.map(({ name, type: field }) => ({ name, type: driverType(field) })),
         },
       }

@@ -8,14 +8,19 @@
 //   keyspace ks                           the result of USE
 //   error invalid: ...                    an error, with the additional fields of its error code
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
-import { FRAME_FLAG } from "../../cql/protocol/frame.ts"
+import {
+  type WireColumn,
+  type WirePrepared,
+  type WireRows,
+  readPreparedResult,
+  readRowsResult,
+} from "../../cql/protocol/client-results.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { RESULT_KIND } from "../../cql/protocol/result-kind.ts"
-import { METADATA_FLAG } from "../../cql/protocol/result-rows.ts"
-import { type ResponseFrame, readString } from "../../cql/protocol/client-side.ts"
-import { ByteReader } from "../../data/bytes.ts"
+import { type ResponseFrame, readPreamble, readString } from "../../cql/protocol/client-side.ts"
+import type { ByteReader } from "../../data/bytes.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { type WireType, readWireType, wireTypeText, wireValueText } from "./wire-type.ts"
+import { wireTypeText, wireValueText } from "./wire-type.ts"
 
 export interface ResponseText {
   readonly lines: readonly string[]
@@ -25,7 +30,7 @@ export interface ResponseText {
   /** The rows, as serialized values. */
   readonly rows: readonly (readonly (Buffer | null)[])[]
   /** The columns of a ROWS result, or the bind variables of a prepared statement. */
-  readonly columns?: readonly Column[]
+  readonly columns?: readonly WireColumn[]
   readonly prepared: PreparedResponse | null
 }
 
@@ -34,38 +39,29 @@ export interface PreparedResponse {
   readonly resultMetadataId: Buffer
 }
 
-interface Column {
-  readonly name: string
-  readonly type: WireType
-}
-
 const NAME_OF_CODE = new Map<number, string>(Object.entries(ERROR_CODE).map(([name, code]) => [code, name]))
 const NAME_OF_CONSISTENCY = new Map<number, string>(Object.entries(CONSISTENCY).map(([name, value]) => [value, name]))
 
 export function responseText(answer: ResponseFrame): ResponseText {
-  const reader = new ByteReader(answer.body)
-  const warnings =
-    (answer.flags & FRAME_FLAG.warning) === 0
-      ? []
-      : Array.from({ length: reader.uint16("count") }, () => `warning: ${readString(reader)}`)
-  const text = answer.opcode === OPCODE.error ? errorText(reader) : resultText(reader)
-  return { ...text, lines: [...warnings, ...text.lines] }
+  const { reader, warnings } = readPreamble(answer)
+  const text = answer.opcode === OPCODE.error ? errorText(reader) : resultText(reader, answer.version)
+  return { ...text, lines: [...warnings.map((warning) => `warning: ${warning}`), ...text.lines] }
 }
 
 function plain(kind: ResponseText["kind"], line: string): ResponseText {
   return { kind, lines: [line], pagingState: null, rows: [], prepared: null }
 }
 
-function resultText(reader: ByteReader): ResponseText {
+function resultText(reader: ByteReader, version: number): ResponseText {
   switch (reader.int32("kind")) {
     case RESULT_KIND.void:
       return plain("void", "ok")
     case RESULT_KIND.rows:
-      return rowsText(reader)
+      return rowsText(readRowsResult(reader))
     case RESULT_KIND.setKeyspace:
       return plain("keyspace", `keyspace ${readString(reader)}`)
     case RESULT_KIND.prepared:
-      return preparedText(reader)
+      return preparedText(readPreparedResult(reader, version))
     case RESULT_KIND.schemaChange:
       return schemaText(reader)
     default:
@@ -73,9 +69,7 @@ function resultText(reader: ByteReader): ResponseText {
   }
 }
 
-function rowsText(reader: ByteReader): ResponseText {
-  const { columns, pagingState } = readMetadata(reader)
-  const rows = Array.from({ length: reader.int32("count") }, () => columns.map(() => readBytes(reader)))
+function rowsText({ columns, rows, pagingState }: WireRows): ResponseText {
   const lines = rows.map((row) =>
     columns
       .map(({ type }, index) => wireValueText(type, row[index] ?? null))
@@ -85,42 +79,14 @@ function rowsText(reader: ByteReader): ResponseText {
   return { kind: "rows", lines: [columnsText(columns), ...lines], pagingState, rows, columns, prepared: null }
 }
 
-function columnsText(columns: readonly Column[]): string {
+function columnsText(columns: readonly WireColumn[]): string {
   return columns.map(({ name, type }) => `${name} ${wireTypeText(type)}`).join(" | ")
-}
-
-function readMetadata(reader: ByteReader): { columns: Column[]; pagingState: Buffer | null } {
-  const flags = reader.int32("flags")
-  const count = reader.int32("count")
-  const pagingState = (flags & METADATA_FLAG.hasMorePages) === 0 ? null : readBytes(reader)
-  if ((flags & METADATA_FLAG.metadataChanged) !== 0) reader.skip(reader.uint16("id"), "id")
-  return { columns: (flags & METADATA_FLAG.noMetadata) === 0 ? readColumns(reader, flags, count) : [], pagingState }
-}
-
-function readColumns(reader: ByteReader, flags: number, count: number): Column[] {
-  const isGlobal = (flags & METADATA_FLAG.globalTablesSpec) !== 0
-  const skipTable = (): void => {
-    readString(reader)
-    readString(reader)
-  }
-  if (isGlobal) skipTable()
-  return Array.from({ length: count }, () => {
-    if (!isGlobal) skipTable()
-    return { name: readString(reader), type: readWireType(reader) }
-  })
 }
 
 /**
  * Formats a PREPARED result: the bind variables, the indexes of the partition key among them, and the result columns.
  */
-function preparedText(reader: ByteReader): ResponseText {
-  const id = reader.bytes(reader.uint16("size"), "id")
-  const resultMetadataId = reader.bytes(reader.uint16("size"), "id")
-  const flags = reader.int32("flags")
-  const count = reader.int32("count")
-  const keys = Array.from({ length: reader.int32("count") }, () => reader.uint16("index"))
-  const variables = count === 0 ? [] : readColumns(reader, flags, count)
-  const { columns } = readMetadata(reader)
+function preparedText({ id, resultMetadataId, variables, keyIndexes: keys, columns }: WirePrepared): ResponseText {
   const lines = [
     `binds ${variables.length === 0 ? "nothing" : columnsText(variables)}${keys.length === 0 ? "" : `, key ${keys.join(" ")}`}`,
   ]
@@ -172,9 +138,4 @@ function errorFields(code: number, reader: ByteReader): string[] {
     default:
       return []
   }
-}
-
-function readBytes(reader: ByteReader): Buffer | null {
-  const size = reader.int32("size")
-  return size < 0 ? null : reader.bytes(size, "value")
 }
