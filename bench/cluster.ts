@@ -12,12 +12,11 @@
 // their CPU time in "settled us". Otherwise deferring work would look like saving it.
 import { parseArgs } from "node:util"
 import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
-import { CqlConnection } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { type Workload, choose } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
 
 const QUORUM = 4
 const TEXTS = Array.from({ length: 5 }, () => "b34").join(",")
@@ -105,7 +104,10 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
           `r${index + 1}`,
         ]),
       )
-    await createSchema(nodes[0]!, Number(values.copies))
+    await createBenchKeyspace(nodes[0]!, [
+      `CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${Number(values.copies)}}`,
+      ...SCHEMA,
+    ])
     const chosen = choose(workloads(Number(values.keys)), values.only?.split(","))
     for (let round = 0; round < Number(values.rounds); round++) {
       for (const workload of chosen) {
@@ -195,15 +197,6 @@ export async function pauseScrubs(address: string): Promise<void> {
 
 export function allCpuUs(nodes: readonly ServerProcess[]): number {
   return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
-}
-
-async function createSchema(node: ServerProcess, copies: number): Promise<void> {
-  const connection = await CqlConnection.connect(node.address, node.port)
-  await connection.query(
-    `CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${copies}}`,
-  )
-  for (const statement of SCHEMA) await connection.query(statement)
-  connection.close()
 }
 
 /** Adds `count` to the last octet of an IPv4 address. */

@@ -4,8 +4,10 @@
 //   npm run bench -- deletion [--rows 200000] [--address A] [--port P --pid PID] [--profile DIRECTORY]
 //
 // With --port it measures a server that is already running, such as Cassandra, and drops its keyspace `bench`.
+import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { CqlConnection } from "./cql-connection.ts"
+import type { Connection } from "../cli/client/connection.ts"
+import { connectTo } from "./cql-connection.ts"
 import { cpuTime } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { createBenchKeyspace, runningServer, startNode } from "./server-process.ts"
@@ -38,7 +40,7 @@ export async function benchDeletion(args: readonly string[]): Promise<void> {
       : runningServer(`${values.address}:${values.port}:${values.pid}`)
   try {
     await createBenchKeyspace(server, SCHEMA)
-    const writer = await CqlConnection.connect(server.address, server.port)
+    const writer = await connectTo(server.address, server.port)
     for (let from = 0; from < rows; from += ROWS_PER_BATCH) {
       const inserts = Array.from(
         { length: ROWS_PER_BATCH },
@@ -48,7 +50,7 @@ export async function benchDeletion(args: readonly string[]): Promise<void> {
       await writer.query(`BEGIN UNLOGGED BATCH ${inserts.join("; ")}; APPLY BATCH`)
     }
     await sleep(QUIET_MS)
-    const others = new BackgroundReader(await CqlConnection.connect(server.address, server.port))
+    const others = new BackgroundReader(await connectTo(server.address, server.port))
     await sleep(QUIET_MS)
     const longestBefore = others.takeMaxLatencyMs()
     const cpuBefore = mainUs(server.pid)
@@ -78,19 +80,19 @@ function mainUs(pid: number): number {
 }
 
 /** Whether the view is empty. Checks only the view partition of the last base row, whose update is sent last. */
-async function isEmpty(connection: CqlConnection): Promise<boolean> {
-  const rows = await connection.query(`SELECT p FROM bench.by_x WHERE x = ${VIEW_PARTITIONS - 1} LIMIT 1`)
-  return rows.readInt32BE(rows.length - 4) === 0
+async function isEmpty(connection: Connection): Promise<boolean> {
+  const { rows } = await connection.query(`SELECT p FROM bench.by_x WHERE x = ${VIEW_PARTITIONS - 1} LIMIT 1`)
+  return rows.length === 0
 }
 
 /** A client that reads one row of an unrelated table in a loop and records the worst latency. */
 class BackgroundReader {
-  readonly #connection: CqlConnection
+  readonly #connection: Connection
   #longestMs = 0
   #isStopped = false
   readonly #ended: Promise<void>
 
-  constructor(connection: CqlConnection) {
+  constructor(connection: Connection) {
     this.#connection = connection
     this.#ended = this.#run()
   }
@@ -112,8 +114,4 @@ class BackgroundReader {
       await sleep(1)
     }
   }
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -2,10 +2,10 @@
 // CPU time should be too.
 import assert from "node:assert/strict"
 import { IndexSweeper } from "../coordinator/indexes/index-sweeper.ts"
+import { encodeInt32 } from "../data/types/integers.ts"
 import { throwBug } from "../runtime/simulated/loud-bugs.ts"
 import type { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import type { ClientResult, SimulatedClient } from "../simulation/cluster/simulated-client.ts"
-import { int32 } from "./cql-connection.ts"
 
 /** One simulated node with the empty keyspace `ks`. */
 export interface GrowthNode {
@@ -222,7 +222,7 @@ async function appends(node: GrowthNode, size: number, hasView: boolean): Promis
 async function prepared(node: GrowthNode, text: string): Promise<(...values: number[]) => Promise<unknown>> {
   const { cluster, client } = node
   const { id } = (await cluster.wait(client.prepare(text))).prepared!
-  return (...values) => cluster.wait(client.execute(id, { values: values.map(int32) }))
+  return (...values) => cluster.wait(client.execute(id, { values: values.map(encodeInt32) }))
 }
 
 async function repeat(count: number, work: (index: number) => Promise<unknown>): Promise<void> {

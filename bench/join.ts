@@ -9,9 +9,9 @@
 //   --rate       QUORUM reads plus writes per second, measured before the join and during its first twenty seconds
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { CqlConnection } from "./cql-connection.ts"
+import { allCpuUs } from "./cluster.ts"
+import { connectTo } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
-import { cpuTime } from "./process-cpu.ts"
 import { type ServerProcess, startNode } from "./server-process.ts"
 
 const NODES = 3
@@ -98,12 +98,12 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
       ])
     // The first run only warms up the JIT compiler.
     const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
-    const cpuBefore = cpuOf(nodes)
+    const cpuBefore = allCpuUs(nodes)
     let during: Promise<LoadResult[]> = Promise.resolve([])
     const seconds = await timeJoin(start, first, () => {
       if (rate > 0) during = load(LOAD_SECONDS)
     })
-    const [source, receiver] = [cpuOf(nodes.slice(0, NODES)) - cpuBefore, cpuOf(nodes.slice(NODES))]
+    const [source, receiver] = [allCpuUs(nodes.slice(0, NODES)) - cpuBefore, allCpuUs(nodes.slice(NODES))]
     const ownedFraction = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
     const megabytes = (ownedFraction * count * bytes) / 1e6
     console.log(
@@ -124,7 +124,7 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
 }
 
 async function createSchema({ address, port }: ServerProcess, hasView: boolean): Promise<void> {
-  const connection = await CqlConnection.connect(address, port)
+  const connection = await connectTo(address, port)
   await connection.query(
     "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   )
@@ -143,16 +143,12 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
 async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
   for (
     let left = MAX_SETTLING_SECONDS, before = -Infinity;
-    left > 0 && cpuOf(nodes) - before > QUIET_US_PER_SECOND;
+    left > 0 && allCpuUs(nodes) - before > QUIET_US_PER_SECOND;
     left--
   ) {
-    before = cpuOf(nodes)
+    before = allCpuUs(nodes)
     await sleep(1000)
   }
-}
-
-function cpuOf(nodes: readonly ServerProcess[]): number {
-  return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
 }
 
 async function membersOf({ address }: ServerProcess): Promise<readonly Member[]> {

@@ -16,7 +16,10 @@
 // oversleeping is included in the latency.
 import { type Socket, type TcpNetConnectOpts, createConnection } from "node:net"
 import { type ConnectionOptions, connect as connectTls } from "node:tls"
-import { CqlConnection, HEADER_BYTES, OPCODE, authResponseFrame, errorText, startupFrame } from "./cql-connection.ts"
+import { authResponseFrame, startupFrame } from "../cql/protocol/client-side.ts"
+import { FRAME_HEADER_SIZE } from "../cql/protocol/frame.ts"
+import { OPCODE } from "../cql/protocol/opcode.ts"
+import { connectTo, credentials } from "./cql-connection.ts"
 import { LatencyHistogram } from "./latencies.ts"
 import type { Load, LoadResult } from "./load.ts"
 import { type CpuTime, cpuTime } from "./process-cpu.ts"
@@ -25,6 +28,8 @@ import { RequestTemplate } from "./request-template.ts"
 const READ_BYTES = 256 * 1024
 const MAX_ERRORS_PRINTED = 3
 const TICK_MS = 1
+const { username, password } = credentials()
+const LOGIN = Buffer.from(`\0${username}\0${password}`)
 
 const load = JSON.parse(process.argv[2]!) as Load
 const addresses = [load.address, ...(load.others ?? []).map(({ address }) => address)]
@@ -34,8 +39,8 @@ for (const { query, values } of [load, ...(load.inTurnWith ?? [])]) {
   // A prepared statement has the same id on every node.
   let statement = Buffer.alloc(0)
   for (const address of addresses) {
-    const setup = await CqlConnection.connect(address, load.port)
-    statement = Buffer.from(await setup.prepare(query))
+    const setup = await connectTo(address, load.port)
+    statement = Buffer.from((await setup.prepare(query)).id)
     setup.close()
   }
   templates.push(new RequestTemplate(statement, values, load.consistency ?? 1))
@@ -59,7 +64,7 @@ class FastConnection {
   #outLength = 0
   #isReady = false
   /** Parser state for a frame that spans several reads: the header bytes so far, and the body bytes still to come. */
-  readonly #header = Buffer.alloc(HEADER_BYTES)
+  readonly #header = Buffer.alloc(FRAME_HEADER_SIZE)
   #headerLength = 0
   #bodyLeft = 0
   #isErrorBody = false
@@ -86,7 +91,7 @@ class FastConnection {
     })
     this.#socket.once("error", fail)
     this.#socket.once("close", () => fail(new Error("the server closed the connection")))
-    this.#socket.write(startupFrame())
+    this.#socket.write(startupFrame(undefined, { stream: 0 }))
   }
 
   get hasFree(): boolean {
@@ -130,20 +135,20 @@ class FastConnection {
       }
       let header = bytes
       let from = at
-      if (this.#headerLength > 0 || bytes.length - at < HEADER_BYTES) {
-        const wanted = Math.min(HEADER_BYTES - this.#headerLength, bytes.length - at)
+      if (this.#headerLength > 0 || bytes.length - at < FRAME_HEADER_SIZE) {
+        const wanted = Math.min(FRAME_HEADER_SIZE - this.#headerLength, bytes.length - at)
         bytes.copy(this.#header, this.#headerLength, at, at + wanted)
         this.#headerLength += wanted
         at += wanted
-        if (this.#headerLength < HEADER_BYTES) return
+        if (this.#headerLength < FRAME_HEADER_SIZE) return
         this.#headerLength = 0
         header = this.#header
         from = 0
-      } else at += HEADER_BYTES
+      } else at += FRAME_HEADER_SIZE
       this.#bodyLeft =
         (header[from + 5]! << 24) | (header[from + 6]! << 16) | (header[from + 7]! << 8) | header[from + 8]!
       if (this.#isReady) this.#answered((header[from + 2]! << 8) | header[from + 3]!, header[from + 4]!)
-      else if (header[from + 4] === OPCODE.authenticate) this.#socket.write(authResponseFrame())
+      else if (header[from + 4] === OPCODE.authenticate) this.#socket.write(authResponseFrame(LOGIN, { stream: 0 }))
       else {
         this.#isReady = true
         onReady()
@@ -174,7 +179,7 @@ class FastConnection {
 
 function printError(body: Buffer): void {
   try {
-    console.error(errorText(body))
+    console.error(`error 0x${body.readInt32BE(0).toString(16)}: ${body.toString("utf8", 6, 6 + body.readUInt16BE(4))}`)
   } catch {
     console.error("an error response was split across reads and could not be decoded")
   }

@@ -8,13 +8,16 @@
 //   iN  a random int below N
 //   bL  a text of L characters, cycling through VARIANTS different ones
 import { randomInt } from "node:crypto"
-import { HEADER_BYTES, OPCODE, frame, int32 } from "./cql-connection.ts"
+import { frameBytes } from "../cql/protocol/client-side.ts"
+import { FRAME_HEADER_SIZE } from "../cql/protocol/frame.ts"
+import { OPCODE } from "../cql/protocol/opcode.ts"
+import { QUERY_FLAG } from "../cql/protocol/query-options.ts"
+import { encodeInt32 } from "../data/types/integers.ts"
 
 /** The number of prebuilt frames. They hold different texts, so that compression does not see one row repeated. */
 const VARIANTS = 64
 const KEY_DIGITS = 9
 const ALPHABET = "abcdefghijklmnopqrstuvwxyz0123456789-_"
-const FLAG = { values: 0x01, skipMetadata: 0x02, timestamp: 0x20 } as const
 
 interface Patch {
   readonly kind: "k" | "s" | "i"
@@ -65,9 +68,15 @@ export class RequestTemplate {
     const parts: Buffer[] = [
       Buffer.from([0, id.length]),
       id,
-      Buffer.from([0, consistency, FLAG.values | FLAG.skipMetadata | FLAG.timestamp, 0, values.length]),
+      Buffer.from([
+        0,
+        consistency,
+        QUERY_FLAG.values | QUERY_FLAG.skipMetadata | QUERY_FLAG.defaultTimestamp,
+        0,
+        values.length,
+      ]),
     ]
-    let at = HEADER_BYTES + parts.reduce((sum, part) => sum + part.length, 0)
+    let at = FRAME_HEADER_SIZE + parts.reduce((sum, part) => sum + part.length, 0)
     for (const value of values) {
       const kind = value[0] as string
       const amount = Number(value.slice(1))
@@ -79,10 +88,10 @@ export class RequestTemplate {
             ? Buffer.alloc(4)
             : Buffer.from("u".padEnd(1 + KEY_DIGITS, "0"))
       if (isFirst && kind !== "b") this.#patches.push({ kind: kind as Patch["kind"], at: at + 4, below: amount })
-      parts.push(int32(bytes.length), bytes)
+      parts.push(encodeInt32(bytes.length), bytes)
       at += 4 + bytes.length
     }
-    return frame(OPCODE.execute, Buffer.concat([...parts, Buffer.alloc(8)]))
+    return frameBytes(OPCODE.execute, Buffer.concat([...parts, Buffer.alloc(8)]))
   }
 
   #text(size: number): Buffer {

@@ -11,7 +11,7 @@ import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { sstablePath } from "../storage/directory/data-directory.ts"
 import { decode, encode, withTable } from "../storage/directory/manifest.ts"
-import { CqlConnection } from "./cql-connection.ts"
+import { connectTo } from "./cql-connection.ts"
 import { runLoad } from "./load.ts"
 import { SCHEMA, rowsInOrder } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
@@ -68,10 +68,10 @@ export async function benchRestart(args: readonly string[]): Promise<void> {
 }
 
 async function readRow({ address, port }: ServerProcess): Promise<void> {
-  const connection = await CqlConnection.connect(address, port)
-  const answer = await connection.query(`SELECT pk FROM bench.rows WHERE pk = '${KEY}'`)
+  const connection = await connectTo(address, port)
+  const { rows } = await connection.query(`SELECT pk FROM bench.rows WHERE pk = '${KEY}'`)
   connection.close()
-  if (!answer.includes(KEY)) throw new Error("a row is missing after the restart")
+  if (rows.length === 0) throw new Error("a row is missing after the restart")
 }
 
 /** Adds `bytes` worth of hard links to the largest SSTable, lists them in the manifest, and returns their count. */

@@ -1,6 +1,6 @@
 // The parts of the scale benchmark (scale.ts) that use the native protocol: one node with a very large number of
 // tables, and one node with a very large partition.
-import { CqlConnection } from "./cql-connection.ts"
+import { connectTo } from "./cql-connection.ts"
 import { type Statement, runLoad } from "./load.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
@@ -25,7 +25,7 @@ export async function largeSchema(count: number): Promise<void> {
 }
 
 async function createTables({ address, port, pid }: ServerProcess, count: number): Promise<void> {
-  const connection = await CqlConnection.connect(address, port)
+  const connection = await connectTo(address, port)
   await connection.query(KEYSPACE)
   const measurements = []
   for (let made = 0; made < count;) {

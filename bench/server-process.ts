@@ -5,7 +5,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 import { promisify } from "node:util"
-import { CqlConnection } from "./cql-connection.ts"
+import { connectTo } from "./cql-connection.ts"
 import type { Load } from "./load.ts"
 
 const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
@@ -98,7 +98,7 @@ function serverAt(
 }
 
 export async function createBenchKeyspace(server: ServerProcess, schema: readonly string[]): Promise<void> {
-  const connection = await CqlConnection.connect(server.address, server.port)
+  const connection = await connectTo(server.address, server.port)
   for (const statement of schema) await connection.query(statement)
   connection.close()
 }

@@ -11,7 +11,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
-import { CqlConnection } from "./cql-connection.ts"
+import { connectTo } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
 import { startWithSample } from "./start-sample.ts"
 
@@ -71,8 +71,8 @@ async function startOnce(idleMinutes: number): Promise<StartMeasurement> {
       child.stdout.once("data", () => resolve())
       child.once("exit", (code) => reject(new Error(`the cluster ended with code ${code}`)))
     })
-    // Use the minimal client, so that a driver's own startup is not measured.
-    const connection = await CqlConnection.connect(FIRST_ADDRESS, 9042)
+    // Use the shell's client, so that a driver's own startup is not measured.
+    const connection = await connectTo(FIRST_ADDRESS, 9042)
     await connection.query("SELECT release_version FROM system.local")
     connection.close()
     const firstAnswerSeconds = (performance.now() - startedMs) / 1000

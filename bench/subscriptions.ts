@@ -14,8 +14,8 @@ import { parseArgs } from "node:util"
 import { Connection } from "../cli/client/connection.ts"
 import type { Prepared } from "../cli/client/response.ts"
 import { CONSISTENCY } from "../cql/errors.ts"
+import { encodeInt32 } from "../data/types/integers.ts"
 import { addressAfter, allCpuUs, pauseScrubs } from "./cluster.ts"
-import { int32 } from "./cql-connection.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
 
@@ -132,7 +132,10 @@ async function writerOf(connection: Connection, insert: string): Promise<(key: n
   let lastPoints = 0
   return async (key) => {
     const points = ++lastPoints
-    await connection.execute(prepared, { ...AT_QUORUM, values: [...Array(keyMarkers).fill(key), points].map(int32) })
+    await connection.execute(prepared, {
+      ...AT_QUORUM,
+      values: [...Array(keyMarkers).fill(key), points].map(encodeInt32),
+    })
     return points
   }
 }
@@ -174,7 +177,7 @@ class Subscriber {
     let position = {}
     for (let page = this.#key; !this.#isStopped; page++) {
       const connection = this.#connections[page % this.#connections.length]!
-      const result = await connection.execute(prepared, { ...AT_QUORUM, values: [int32(this.#key)], ...position })
+      const result = await connection.execute(prepared, { ...AT_QUORUM, values: [encodeInt32(this.#key)], ...position })
       position = { pagingState: result.pagingState }
       for (const [op, points] of result.rows) if (String(op) === "upsert") this.#points = points!.readInt32BE()
       this.#onPage()

@@ -4,7 +4,9 @@
 //
 // The clients are plain connections, because a driver that loses its server this often throws errors of its own.
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { CqlConnection } from "../../bench/cql-connection.ts"
+import { connectTo } from "../../bench/cql-connection.ts"
+import type { Connection } from "../../cli/client/connection.ts"
+import type { Result } from "../../cli/client/response.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 
 const ROUNDS = Number(process.env["KILL_ROUNDS"] ?? 3)
@@ -14,9 +16,9 @@ const WRITERS = 32
 const FILLING = "x".repeat(200)
 let cluster: TestCluster
 
-function connect(): Promise<CqlConnection> {
+function connect(): Promise<Connection> {
   const { address, nativePort } = cluster.local.node(1)
-  return CqlConnection.connect(address, nativePort)
+  return connectTo(address, nativePort)
 }
 
 beforeAll(async () => {
@@ -110,15 +112,6 @@ function sorted(rows: readonly (readonly [number, number])[]): string[] {
   return rows.map(([id, a]) => `${id} ${a}`).toSorted()
 }
 
-/** Decodes the rows of a RESULT body that has two int columns. */
-function pairs(body: Buffer): [number, number][] {
-  // Skip the metadata: kind, flags, column count, keyspace, table, then a name and a type for each column.
-  let at = 12
-  for (let left = 2; left > 0; left--) at += 2 + body.readUInt16BE(at)
-  for (let left = 2; left > 0; left--) at += 2 + body.readUInt16BE(at) + 2
-  const count = body.readInt32BE(at)
-  return Array.from({ length: count }, (_, row) => [
-    body.readInt32BE(at + 8 + row * 16),
-    body.readInt32BE(at + 16 + row * 16),
-  ])
+function pairs({ rows }: Result): [number, number][] {
+  return rows.map(([id, a]) => [id!.readInt32BE(), a!.readInt32BE()])
 }

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest"
-import { CqlConnection } from "../../bench/cql-connection.ts"
+import { connectTo } from "../../bench/cql-connection.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
@@ -12,7 +12,7 @@ test("belvedere view verify prints the rows that differ, and exits with 1 if the
     await launched.exit
     directory.remove()
   })
-  const connection = await CqlConnection.connect(FIRST_ADDRESS, 9042)
+  const connection = await connectTo(FIRST_ADDRESS, 9042)
   for (const statement of [
     "CREATE KEYSPACE verified WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     "CREATE TABLE verified.t (p int PRIMARY KEY, a text)",

@@ -6,7 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
-import { CqlConnection } from "../../bench/cql-connection.ts"
+import { connectTo } from "../../bench/cql-connection.ts"
+import type { Connection } from "../../cli/client/connection.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
@@ -47,8 +48,8 @@ test.runIf(UPDATES > 0)(
     const random = new SimulatedRandom(`view updates ${process.env["SEED"] ?? 1}`)
     const cluster = await startCluster({ nodes: 3, nodeArguments: ["--memtable-space", "8"] })
     onTestFinished(() => cluster.stop())
-    const connect = (node: number): Promise<CqlConnection> =>
-      CqlConnection.connect(cluster.local.node(node).address, cluster.local.node(node).nativePort)
+    const connect = (node: number): Promise<Connection> =>
+      connectTo(cluster.local.node(node).address, cluster.local.node(node).nativePort)
     const schema = await connect(1)
     await schema.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
     await schema.query("CREATE TABLE ks.t (id int PRIMARY KEY, a int, b int, c int)")

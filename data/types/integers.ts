@@ -44,12 +44,14 @@ export const SMALLINT: TypeOperations = {
   vectorElementSize: null,
 }
 
+export function encodeInt32(value: number): Buffer {
+  const bytes = Buffer.alloc(4)
+  bytes.writeInt32BE(value)
+  return bytes
+}
+
 export const INT: TypeOperations = {
-  encode(value) {
-    const bytes = Buffer.alloc(4)
-    bytes.writeInt32BE(wholeNumber(value, 32))
-    return bytes
-  },
+  encode: (value) => encodeInt32(wholeNumber(value, 32)),
   decode: (bytes) => (bytes.length === 0 ? null : bytes.readInt32BE(0)),
   validate: (_bytes, from, to) => (to - from === 4 || to === from ? null : `Expected 4 or 0 byte int (${to - from})`),
   compare(a, aFrom, aTo, b, bFrom, bTo) {
