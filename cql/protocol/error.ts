@@ -1,6 +1,7 @@
 // Encodes ERROR: <code><message>, followed by fields that depend on the code (section 9 of the protocol specification).
 // As in Cassandra, an error that the client's protocol version lacks is sent as the closest one that it has.
 import type { ByteWriter } from "../../data/bytes.ts"
+import { parseInetAddress } from "../../data/types/inet.ts"
 import {
   AlreadyExistsError,
   FunctionFailureError,
@@ -15,7 +16,7 @@ import {
   WriteFailureError,
   WriteTimeoutError,
 } from "../errors.ts"
-import { parseInetAddress, writeInetAddress } from "./inet.ts"
+import { writeInetAddress } from "./inet.ts"
 import { writeMessage, writeShortBytes, writeString, writeStringList } from "./primitives.ts"
 import { hasContentions, hasFailureErrors, hasFailureReasons } from "./version.ts"
 

@@ -4,11 +4,15 @@ import { type TypeOperations, compareBytes } from "./operations.ts"
 
 /**
  * Parses an IPv4 or IPv6 address, and returns null if the text is invalid. An IPv6 address may end in dotted IPv4
- * notation. An IPv4-mapped address (::ffff:a.b.c.d) is returned as the 4-byte IPv4 address.
+ * notation.
  */
+export function parseInetAddress(text: string): Buffer | null {
+  return text.includes(":") ? parseInet6(text) : parseInet4(text)
+}
+
+/** Like `parseInetAddress`, but an IPv4-mapped address (::ffff:a.b.c.d) is returned as the 4-byte IPv4 address. */
 export function parseInet(text: string): Buffer | null {
-  if (!text.includes(":")) return parseInet4(text)
-  const bytes = parseInet6(text)
+  const bytes = parseInetAddress(text)
   return bytes !== null && MAPPED_PREFIX.equals(bytes.subarray(0, 12)) ? bytes.subarray(12) : bytes
 }
 
