@@ -22,6 +22,7 @@ import { CELL_KIND, type Cell, type Deletion, type Marker, type RangeTombstone, 
 import type { ColumnSchema, TableDescriptor, TableSchema } from "../data/schema.ts"
 import { MIN_TOKEN } from "../data/token.ts"
 import { kindOfError } from "../runtime/bugs.ts"
+import { readWhole } from "../runtime/disk.ts"
 import { Buffer } from "../runtime/pure.ts"
 import { RealDisk } from "../runtime/real/real-disk.ts"
 import { BlockCache } from "../storage/sstable/block-cache.ts"
@@ -92,13 +93,8 @@ export function* dumpSSTable(path: string, options: DumpOptions): Generator<stri
 function findTable(disk: RealDisk, path: string): TableDescriptor {
   const folder = dirname(path)
   const snapshot = `${folder}/snapshot.json`
-  if (disk.exists(snapshot)) {
-    const file = disk.readFile(snapshot)
-    const bytes = Buffer.alloc(file.size)
-    file.readNow(bytes, 0)
-    file.close()
-    return (JSON.parse(bytes.toString()) as { table: TableDescriptor }).table
-  }
+  if (disk.exists(snapshot))
+    return (JSON.parse(readWhole(disk, snapshot).toString()) as { table: TableDescriptor }).table
   const id = Number(basename(folder))
   const system = systemKeyspaces()
     .flatMap(({ tables }) => [...tables.values()])

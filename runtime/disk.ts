@@ -3,6 +3,7 @@
 //
 // There are two kinds of crash. A `kill` of the process preserves everything that `write` has accepted. A `powerLoss`
 // preserves only what a completed `sync` (for file content) or `syncDirectory` (for file names) has covered.
+import { Buffer } from "./pure.ts"
 
 /** A failed disk operation. `code` is the errno name, such as ENOENT, EEXIST, ENOSPC or EIO. */
 export class DiskError extends Error {
@@ -92,4 +93,14 @@ export interface Disk {
    * that process id (except on Windows). A lock left by a dead process is taken over.
    */
   lock(path: string): DiskLock
+}
+
+export function readWhole(disk: Disk, path: string): Buffer {
+  const file = disk.readFile(path)
+  try {
+    const bytes = Buffer.allocUnsafe(file.size)
+    return bytes.subarray(0, file.readNow(bytes, 0))
+  } finally {
+    file.close()
+  }
 }

@@ -20,9 +20,9 @@ import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
 import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { type Disk, DiskError } from "../../runtime/disk.ts"
+import { type Disk, DiskError, readWhole } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import { type Completion, ORIGIN } from "../requests/coordinator.ts"
@@ -103,7 +103,7 @@ export class HintDelivery {
   /** Delivers one file. Returns false if the peer is unreachable or delivery was stopped. Throws DiskError. */
   async #deliverFile(peer: PeerHints, file: HintFile): Promise<boolean> {
     const { disk, log, isStopped } = this.#options
-    const content = readAll(disk, file.path)
+    const content = readWhole(disk, file.path)
     try {
       while (file.deliveredTo < content.length) {
         const end = await this.#deliverBatch(peer, file, content)
@@ -196,22 +196,5 @@ export class HintDelivery {
       peer.append(mutation, createdEpoch, writtenAtSeconds)
     peer.writeOut(this.#options.clock.nowMicros())
     await peer.synced()
-  }
-}
-
-/** Reads a whole file. Throws DiskError. */
-function readAll(disk: Disk, path: string): Buffer {
-  const file = disk.readFile(path)
-  try {
-    const content = Buffer.allocUnsafe(file.size)
-    let at = 0
-    while (at < content.length) {
-      const count = file.readNow(content.subarray(at), at)
-      if (count === 0) break
-      at += count
-    }
-    return content.subarray(0, at)
-  } finally {
-    file.close()
   }
 }

@@ -17,7 +17,7 @@
 //
 // Version 1 is the only version. Drawback: damage to the last record looks like a torn write.
 import { CorruptionError } from "../../data/bytes.ts"
-import type { AppendFile, Disk, DiskDone } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, type DiskDone, readWhole } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { LogStart } from "./raft-log.ts"
 import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
@@ -211,17 +211,6 @@ function recordAt(bytes: Buffer, at: number): Buffer | null {
   if (length === 0 || length > bytes.length - from) return null
   const content = bytes.subarray(from, from + length)
   return crc32(content) === bytes.readUInt32BE(at + 4) ? content : null
-}
-
-function readWhole(disk: Disk, path: string): Buffer {
-  const file = disk.readFile(path)
-  try {
-    const bytes = Buffer.alloc(file.size)
-    file.readNow(bytes, 0)
-    return bytes
-  } finally {
-    file.close()
-  }
 }
 
 function done(start: (callback: DiskDone) => void): Promise<void> {

@@ -14,7 +14,7 @@
 // Drawback: every change rewrites the whole content, which is acceptable at the size of a schema.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import { type Disk, type DiskDone, DiskError } from "../../runtime/disk.ts"
+import { type Disk, type DiskDone, DiskError, readWhole } from "../../runtime/disk.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
@@ -48,16 +48,11 @@ export function decodeStateFile(file: Buffer): unknown {
 /** Returns the parsed content, or null if the file does not exist. */
 export function readStateFile(disk: Disk, path: string): unknown {
   if (!disk.exists(path)) return null
-  const file = disk.readFile(path)
   try {
-    const bytes = Buffer.alloc(file.size)
-    file.readNow(bytes, 0)
-    return decodeStateFile(bytes)
+    return decodeStateFile(readWhole(disk, path))
   } catch (error) {
     if (error instanceof CorruptionError) throw new Error(`${path}: ${error.message}`, { cause: error })
     throw error
-  } finally {
-    file.close()
   }
 }
 

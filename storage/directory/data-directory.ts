@@ -8,7 +8,7 @@
 //
 // Opening fails if the directory belongs to another node or cluster, or has a newer format than this release reads.
 import { Buffer } from "../../runtime/pure.ts"
-import { type Disk, DiskError, type DiskLock } from "../../runtime/disk.ts"
+import { type Disk, DiskError, type DiskLock, readWhole } from "../../runtime/disk.ts"
 import { syncDirectory, syncFile } from "./sync-files.ts"
 import type { TableId } from "../../data/schema.ts"
 import { DataDirectoryError } from "./errors.ts"
@@ -137,16 +137,6 @@ export function readIdentity(disk: Disk, path: string): Identity {
     if (!(error instanceof SyntaxError)) throw error
   }
   throw new DataDirectoryError("damaged", `${path} is not a valid identity file for a data directory`)
-}
-
-export function readWhole(disk: Disk, path: string): Buffer {
-  const file = disk.readFile(path)
-  try {
-    const bytes = Buffer.allocUnsafe(file.size)
-    return bytes.subarray(0, file.readNow(bytes, 0))
-  } finally {
-    file.close()
-  }
 }
 
 /**

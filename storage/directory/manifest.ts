@@ -24,10 +24,10 @@
 // Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each, and
 // 90 more for each arrival group.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, readWhole } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
-import { readWhole, writeWhole } from "./data-directory.ts"
+import { writeWhole } from "./data-directory.ts"
 import { CorruptFileError, DataDirectoryError } from "./errors.ts"
 
 const MAGIC = 0x424c566d
