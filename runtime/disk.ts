@@ -3,6 +3,7 @@
 //
 // There are two kinds of crash. A `kill` of the process preserves everything that `write` has accepted. A `powerLoss`
 // preserves only what a completed `sync` (for file content) or `syncDirectory` (for file names) has covered.
+import { completed } from "./completed.ts"
 import { Buffer } from "./pure.ts"
 
 /** A failed disk operation. `code` is the errno name, such as ENOENT, EEXIST, ENOSPC or EIO. */
@@ -103,4 +104,14 @@ export function readWhole(disk: Disk, path: string): Buffer {
   } finally {
     file.close()
   }
+}
+
+/** Rejects with DiskError. */
+export function syncFile(file: Pick<AppendFile, "sync">): Promise<void> {
+  return completed((done) => file.sync(done))
+}
+
+/** Rejects with DiskError. */
+export function syncDirectory(disk: Disk, path: string): Promise<void> {
+  return completed((done) => disk.syncDirectory(path, done))
 }

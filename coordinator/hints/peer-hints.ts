@@ -1,6 +1,6 @@
 // The hints stored for one peer: a sequence of files, the last of which is open for appending.
 import type { Epoch } from "../../data/schema.ts"
-import type { AppendFile, Disk } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -138,7 +138,7 @@ export class PeerHints {
     if (open === null) return
     this.#open = null
     // Do not wait for the sync: hints are best effort, and callers that need durability use `synced`.
-    const syncing = syncOf(open.file).finally(() => open.file.close())
+    const syncing = syncFile(open.file).finally(() => open.file.close())
     syncing.catch(() => undefined)
     this.#sealing = this.#sealing.then(() => syncing)
     this.#sealing.catch(() => undefined)
@@ -166,10 +166,8 @@ export class PeerHints {
     const sealing = this.#sealing
     this.#sealing = Promise.resolve()
     // Start the open file's sync before any await, during which the file could be sealed.
-    await Promise.all([sealing, this.#open === null ? null : syncOf(this.#open.file)])
-    await new Promise<void>((resolve, reject) => {
-      this.#disk.syncDirectory(this.#directory, (error) => (error === null ? resolve() : reject(error)))
-    })
+    await Promise.all([sealing, this.#open === null ? null : syncFile(this.#open.file)])
+    await syncDirectory(this.#disk, this.#directory)
   }
 
   /** Deletes a sealed file. Throws DiskError; the file is then delivered again after a restart, which is harmless. */
@@ -227,12 +225,6 @@ export class PeerHints {
     }
     return this.#open
   }
-}
-
-function syncOf(file: AppendFile): Promise<void> {
-  return new Promise((resolve, reject) => {
-    file.sync((error) => (error === null ? resolve() : reject(error)))
-  })
 }
 
 export function hintFileName(node: NodeId, sequence: number): string {

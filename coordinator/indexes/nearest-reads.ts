@@ -16,6 +16,7 @@ import { isLiveCell } from "../../data/reconcile.ts"
 import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
 import type { NearestCandidate, Nearest } from "../../data/vector-similarity.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
+import { completed } from "../../runtime/completed.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { validateForRead } from "../cluster/consistency.ts"
 import { comparePartitions } from "../reads/merged-partition.ts"
@@ -106,9 +107,7 @@ export class NearestReads {
   }
 
   #readRow(command: ReadCommand, consistency: Consistency, into: RowSink): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#reads.read(command, consistency, into, { done: (error) => (error === null ? resolve() : reject(error)) })
-    })
+    return completed((done) => this.#reads.read(command, consistency, into, { done }))
   }
 
   #newBudget(): TurnBudget {

@@ -13,10 +13,10 @@ import type { QueryOptions } from "../../cql/request.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { distinctReads } from "../../cql/writes/existing-rows.ts"
 import type { Epoch } from "../../data/schema.ts"
+import { completed } from "../../runtime/completed.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
-import type { Completion } from "../requests/coordinator.ts"
 import { withReadClauses } from "../../data/read-command.ts"
 
 /** Throws InvalidRequestError for consistency level ANY, which does not support reads. */
@@ -49,12 +49,11 @@ export async function runPriorReads(
     const prior = planReads()
     const reads = distinctReads(prior.flatMap((rows) => rows.reads))
     for (const { command, sink } of reads) {
-      await new Promise<void>((resolve, reject) => {
-        const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)) }
+      await completed((done) =>
         coordinator.tracing.run(trace, () =>
-          coordinator.read(withReadClauses(command, options), options.consistency, sink, completion),
-        )
-      })
+          coordinator.read(withReadClauses(command, options), options.consistency, sink, { done }),
+        ),
+      )
     }
     const snapshot = metadata.current()
     if (reads.every(({ command }) => snapshot.truncationEpoch(command.table.id) <= epoch))

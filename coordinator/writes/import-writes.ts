@@ -7,6 +7,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
+import { completed } from "../../runtime/completed.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
@@ -58,11 +59,8 @@ export class ImportWrites {
     if (outdated !== null && table.options.cdc === true)
       throw new InvalidRequestError(outdatedMessage(outdated, "Importing into a table with cdc"))
     const level = strongestLevel(this.#view, keyspace, placement)
-    await new Promise<void>((resolve, reject) => {
-      const completion: Completion = {
-        isImport: outdated === null,
-        done: (error) => (error === null ? resolve() : reject(error)),
-      }
+    await completed((done) => {
+      const completion: Completion = { isImport: outdated === null, done }
       this.#writes.write(keyspace, mutation, 1, level, "SIMPLE", completion, this.#createdEpoch)
     })
     // A write that a TRUNCATE has invalidated counts as successful.

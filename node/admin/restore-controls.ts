@@ -22,6 +22,7 @@ import {
   type TableDescriptor,
 } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
+import { completed } from "../../runtime/completed.ts"
 import type { BackupManifest } from "./backup-manifest.ts"
 import { OperationError } from "./member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
@@ -207,10 +208,7 @@ async function proposeAndWait({ metadata, ports: { clock } }: NodeParts, what: C
 }
 
 function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
-  return retriedWrite(clock, "Run the restore again when all nodes are up", () => {
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const done = (error: RequestError | null): void => (error === null ? resolve() : reject(error))
-    coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done })
-    return promise
-  })
+  return retriedWrite(clock, "Run the restore again when all nodes are up", () =>
+    completed((done) => coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done })),
+  )
 }

@@ -14,9 +14,8 @@ import type { ChangeSink } from "../../coordinator/requests/coordinator-deps.ts"
 import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { type AppendFile, type Disk, DiskError } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, DiskError, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
-import { syncDirectory } from "../../storage/directory/sync-files.ts"
 import type { Log } from "../support/log.ts"
 import type { StorageSettings } from "../settings/storage-settings.ts"
 import { CHANGES_FOLDER, RECORD, encodeRecord, segmentPath, segmentsAmong } from "./change-segment.ts"
@@ -146,9 +145,7 @@ export class ChangeLog implements ChangeSink {
     segment.sync = segment.sync.then(async () => {
       if (settings.commitlogSync === "periodic") await clock.sleep(PERIODIC_SYNC_MS)
       segment.isSyncDue = false
-      await new Promise<void>((resolve, reject) =>
-        segment.file.sync((error) => (error === null ? resolve() : reject(error))),
-      )
+      await syncFile(segment.file)
       if (!segment.isNameDurable) for (const folder of [this.#folder, dataDirectory]) await syncDirectory(disk, folder)
       segment.isNameDurable = true
     })

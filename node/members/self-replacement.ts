@@ -6,17 +6,11 @@
 // 3. Once it has joined, the note is removed, so that the command takes effect only once.
 //
 // After a crash at any point, the next start resumes. No data is deleted.
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
-import {
-  isStateFile,
-  makeDurableDirectory,
-  readStateFile,
-  syncDirectory,
-  writeStateFile,
-} from "../support/state-file.ts"
+import { isStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "../support/state-file.ts"
 import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"
 

@@ -17,7 +17,7 @@
 //
 // Version 1 is the only version. Drawback: damage to the last record looks like a torn write.
 import { CorruptionError } from "../../data/bytes.ts"
-import { type AppendFile, type Disk, type DiskDone, readWhole } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, readWhole, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { LogStart } from "./raft-log.ts"
 import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
@@ -97,7 +97,7 @@ export class LogFile<Data> {
   async #append(file: AppendFile, record: LogRecord<Data>): Promise<void> {
     try {
       file.write(encodeRecord(record))
-      await done((callback) => file.sync(callback))
+      await syncFile(file)
     } catch (error) {
       // The file may end in a partial record, so nothing more can be appended to it.
       this.close()
@@ -112,9 +112,9 @@ export class LogFile<Data> {
     const file = this.#disk.appendFile(temporary)
     try {
       file.write(Buffer.concat([header(), encodeRecord({ hardState, start, entries, commit })]))
-      await done((callback) => file.sync(callback))
+      await syncFile(file)
       this.#disk.rename(temporary, `${this.#directory}/${NAME}`)
-      await done((callback) => this.#disk.syncDirectory(this.#directory, callback))
+      await syncDirectory(this.#disk, this.#directory)
     } catch (error) {
       file.close()
       throw error
@@ -211,8 +211,4 @@ function recordAt(bytes: Buffer, at: number): Buffer | null {
   if (length === 0 || length > bytes.length - from) return null
   const content = bytes.subarray(from, from + length)
   return crc32(content) === bytes.readUInt32BE(at + 4) ? content : null
-}
-
-function done(start: (callback: DiskDone) => void): Promise<void> {
-  return new Promise((resolve, reject) => start((error) => (error === null ? resolve() : reject(error))))
 }

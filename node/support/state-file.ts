@@ -14,7 +14,7 @@
 // Drawback: every change rewrites the whole content, which is acceptable at the size of a schema.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import { type Disk, type DiskDone, DiskError, readWhole } from "../../runtime/disk.ts"
+import { type Disk, DiskError, readWhole, syncDirectory, syncFile } from "../../runtime/disk.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
@@ -79,16 +79,12 @@ export async function writeStateFile(disk: Disk, directory: string, name: string
   const file = disk.appendFile(temporary)
   try {
     file.write(encodeStateFile(value))
-    await synced((done) => file.sync(done))
+    await syncFile(file)
   } finally {
     file.close()
   }
   disk.rename(temporary, `${directory}/${name}`)
   await syncDirectory(disk, directory)
-}
-
-export function syncDirectory(disk: Disk, directory: string): Promise<void> {
-  return synced((done) => disk.syncDirectory(directory, done))
 }
 
 /** Returns a reader and writer for one state file, for components that have no access to the Disk. */
@@ -112,8 +108,4 @@ export async function makeDurableDirectory(disk: Disk, path: string): Promise<vo
   }
   const top = path.startsWith("/") ? "/" : "."
   await syncDirectory(disk, top)
-}
-
-function synced(start: (done: DiskDone) => void): Promise<void> {
-  return new Promise((resolve, reject) => start((error) => (error === null ? resolve() : reject(error))))
 }

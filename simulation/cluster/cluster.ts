@@ -7,7 +7,7 @@
 //
 // Simulated time advances only while one of these promises is awaited. A failure message includes the seed and how to
 // replay the run.
-import type { Consistency, RequestError } from "../../cql/errors.ts"
+import type { Consistency } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -18,6 +18,7 @@ import type { Token } from "../../data/topology.ts"
 import { type Change, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
+import { completed } from "../../runtime/completed.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Simulation, type SimulationOptions, createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -192,10 +193,7 @@ export class SimulatedCluster {
 
   /** Like `write`, but does not advance simulated time. */
   startWrite(node: number, mutation: Buffer, consistency: Consistency): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const done = (error: RequestError | null): void => (error === null ? resolve() : reject(error))
-      this.node(node).coordinator.write("ks", mutation, 1, consistency, "SIMPLE", { done })
-    })
+    return completed((done) => this.node(node).coordinator.write("ks", mutation, 1, consistency, "SIMPLE", { done }))
   }
 
   read(node: number, command: ReadCommand, consistency: Consistency, sink: RowSink): Promise<void> {
@@ -203,10 +201,7 @@ export class SimulatedCluster {
   }
 
   startRead(node: number, command: ReadCommand, consistency: Consistency, sink: RowSink): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const done = (error: RequestError | null): void => (error === null ? resolve() : reject(error))
-      this.node(node).coordinator.read(command, consistency, sink, { done })
-    })
+    return completed((done) => this.node(node).coordinator.read(command, consistency, sink, { done }))
   }
 
   /** Returns a new client that sends its statements to this node. */

@@ -8,8 +8,7 @@
 //
 // Opening fails if the directory belongs to another node or cluster, or has a newer format than this release reads.
 import { Buffer } from "../../runtime/pure.ts"
-import { type Disk, DiskError, type DiskLock, readWhole } from "../../runtime/disk.ts"
-import { syncDirectory, syncFile } from "./sync-files.ts"
+import { type Disk, DiskError, type DiskLock, readWhole, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import type { TableId } from "../../data/schema.ts"
 import { DataDirectoryError } from "./errors.ts"
 

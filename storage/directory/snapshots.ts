@@ -13,11 +13,10 @@
 // table's snapshot.json has the exact name, and one table cannot have snapshots under both.
 //
 // Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
-import { type Disk, DiskError, readWhole } from "../../runtime/disk.ts"
+import { type Disk, DiskError, readWhole, syncDirectory } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import { fileNameFault } from "./file-name.ts"
-import { syncDirectory } from "./sync-files.ts"
 import { removeQuietly, sstablePath, writeWhole } from "./data-directory.ts"
 
 /** Incremented when an older release could misread a snapshot. */

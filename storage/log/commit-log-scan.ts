@@ -12,7 +12,7 @@
 // The log ends at the first such gap. If that is before the highest position that any chunk records as synced, the log
 // is corrupt. Otherwise the gap is a torn write from a crash.
 import { Buffer } from "../../runtime/pure.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import {
@@ -30,7 +30,6 @@ import {
 import { isBefore } from "./commit-log-sync.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { CorruptFileError } from "../directory/errors.ts"
-import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 
 export interface ScannedSegment {
   readonly id: number

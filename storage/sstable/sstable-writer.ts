@@ -3,7 +3,7 @@
 // For each partition in token order, call `beginPartition`, and then `item` for its static row, range tombstones and
 // rows, in that order. Finally call `finish` or `abandon`.
 import { Buffer, assert } from "../../runtime/pure.ts"
-import type { AppendFile, Disk } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 import type { Deletion } from "../../data/row.ts"
@@ -13,7 +13,6 @@ import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import { FilterWriter } from "./filter-writer.ts"
 import { LargePartitions } from "./large-partitions.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
-import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 import {
   DELETION_BYTES,
   FOOTER_BYTES,

@@ -6,11 +6,11 @@
 // 3. Replace the old files with the new ones in memory. This must not fail.
 // 4. Remove obsolete files and commit log segments. Failures are reported and retried (removals.ts, Flushes.recycle).
 import type { LogPosition } from "../../data/local-store.ts"
+import { syncDirectory } from "../../runtime/disk.ts"
 import { isBefore } from "../log/commit-log-sync.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { TableId } from "../../data/schema.ts"
 import { sstablePath } from "../directory/data-directory.ts"
-import { syncDirectory } from "../directory/sync-files.ts"
 import { type ManifestSSTable, type ManifestTable, withTable } from "../directory/manifest.ts"
 import { SSTable } from "../sstable/sstable.ts"
 import { Removals } from "./removals.ts"
