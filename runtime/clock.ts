@@ -39,3 +39,11 @@ export interface Clock {
 export function turnEnd(clock: Pick<Clock, "atTurnEnd">): Promise<void> {
   return new Promise((resolve) => clock.atTurnEnd(resolve))
 }
+
+/** Settles as `work` does, or resolves with `late` after the timeout. The work is not cancelled. */
+export function resultWithin<T, L>(clock: Clock, timeoutMs: number, work: Promise<T>, late: L): Promise<T | L> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(timeoutMs, () => resolve(late))
+    void work.then(resolve, reject).then(() => clock.cancel(timer))
+  })
+}

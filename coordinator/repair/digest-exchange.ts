@@ -27,6 +27,7 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
+import { resultWithin } from "../../runtime/clock.ts"
 import { LANE, type NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
@@ -201,7 +202,9 @@ export class DigestExchange {
     const counted = { kind: "digests", digests: [], writes, isRequesterAhead } as const
     try {
       if (proof !== undefined) {
-        const answer = await this.#within(SHORT_TIMEOUT_MS, takeStep(this.#options, table, range, proof))
+        // A full disk may never complete a sync.
+        const step = takeStep(this.#options, table, range, proof)
+        const answer = await resultWithin(this.#options.clock, SHORT_TIMEOUT_MS, step, undefined)
         return answer === undefined ? { kind: "silent" } : { ...counted, proof: answer }
       }
       if (leaves === 0) return counted
@@ -218,15 +221,6 @@ export class DigestExchange {
       reportIfBug(error, reportBug, `digests of ${table.keyspace}.${table.name}`)
       return { kind: "failed" }
     }
-  }
-
-  /** Settles as `work` does, or resolves with undefined after the timeout. A full disk may never complete a sync. */
-  #within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
-    const { clock } = this.#options
-    return new Promise((resolve, reject) => {
-      const timer = clock.after(timeoutMs, () => resolve(undefined))
-      void work.then(resolve, reject).then(() => clock.cancel(timer))
-    })
   }
 
   /** Scans the range, in a worker thread if it is large enough. Returns null if the scan times out. */

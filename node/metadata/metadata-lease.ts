@@ -17,7 +17,7 @@
 // | in doubt   | the lease has expired                                      | wait                                  |
 // | leaderless | catching up failed, and no peer has reported a newer epoch | run, since data needs no leader       |
 import type { Epoch } from "../../data/schema.ts"
-import type { Clock } from "../../runtime/clock.ts"
+import { type Clock, resultWithin } from "../../runtime/clock.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
 
 const LEASE_MS = 3000
@@ -160,13 +160,7 @@ export class MetadataLease {
   /** Resolves with the result of the round, or with false at the deadline. */
   #failAt(deadlineMs: number, round: Promise<boolean>): Promise<boolean> {
     const { clock } = this.#deps
-    return new Promise((resolve, reject) => {
-      const timer = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => resolve(false))
-      round.then((isReached) => {
-        clock.cancel(timer)
-        resolve(isReached)
-      }, reject)
-    })
+    return resultWithin(clock, Math.max(0, deadlineMs - clock.monotonicMs()), round, false)
   }
 
   #startCatchUp(): Promise<boolean> {

@@ -11,7 +11,7 @@
 import { type Change, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import type { Epoch } from "../../data/schema.ts"
-import type { Clock } from "../../runtime/clock.ts"
+import { type Clock, resultWithin } from "../../runtime/clock.ts"
 import { OUTCOME, type Proposal } from "./metadata-entry.ts"
 
 /** A proposal fails early if no majority of the voters has been heard from for this long. */
@@ -97,7 +97,8 @@ export class Proposals {
     const sinceMs = clock.monotonicMs()
     let question = isLeaderReady(change)
     for (;;) {
-      const answer = await this.#resultOrTimeout(question)
+      // Stop waiting now and then, to test for a missing majority.
+      const answer = await resultWithin(clock, POLL_MS, question, null)
       if (answer === true) return
       const waitedMs = clock.monotonicMs() - sinceMs
       const { silent, all } = silentVoters(MINORITY_MS)
@@ -115,21 +116,6 @@ export class Proposals {
       await clock.sleep(ASK_AGAIN_MS)
       question = isLeaderReady(change)
     }
-  }
-
-  /**
-   * Resolves with the result of the leader check, or with null after POLL_MS, so that the caller can test for a missing
-   * majority in the meantime.
-   */
-  #resultOrTimeout(question: Promise<boolean>): Promise<boolean | null> {
-    const { clock } = this.#options
-    return new Promise((resolve) => {
-      const timer = clock.after(POLL_MS, () => resolve(null))
-      void question.then((answer) => {
-        clock.cancel(timer)
-        resolve(answer)
-      })
-    })
   }
 
   #submit(number: number): void {
