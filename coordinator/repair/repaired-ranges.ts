@@ -3,6 +3,7 @@
 //
 // INVARIANT: there are at most SPARE_PARTS parts more than two for each range of the ring. Beyond that, the two adjacent parts that are closest in time are merged
 // and take the earlier time, so a range never looks more recently repaired than it is.
+import { partitionPoint } from "../../data/arrays.ts"
 import { int64Text, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -80,7 +81,8 @@ export class RepairedRanges {
     const { start, end } = partOf(range, 0)
     let reached = start
     let oldest = Infinity
-    for (let index = this.#firstEndingAfter(start); index < this.#parts.length; index++) {
+    const first = partitionPoint(this.#parts, (part) => part.end <= start)
+    for (let index = first; index < this.#parts.length; index++) {
       const part = this.#parts[index] as Part
       if (part.start > reached) return 0
       oldest = Math.min(oldest, part.at)
@@ -88,16 +90,6 @@ export class RepairedRanges {
       if (reached >= end) return oldest
     }
     return 0
-  }
-
-  #firstEndingAfter(token: bigint): number {
-    let [from, to] = [0, this.#parts.length]
-    while (from < to) {
-      const middle = (from + to) >>> 1
-      if ((this.#parts[middle] as Part).end <= token) from = middle + 1
-      else to = middle
-    }
-    return from
   }
 }
 

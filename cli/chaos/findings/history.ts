@@ -2,6 +2,7 @@
 import { createReadStream, existsSync } from "node:fs"
 import { basename, join } from "node:path"
 import { createInterface } from "node:readline"
+import { partitionPoint } from "../../../data/arrays.ts"
 import {
   REQUEST_FILE,
   REQUEST_FILE_VERSION,
@@ -97,13 +98,7 @@ export function isResetBetween(history: History, table: string, first: Request, 
 
 /** Returns the index of the first access that arrived at or after the time. */
 export function firstFrom(accesses: readonly { readonly request: Request }[], micros: number): number {
-  let low = 0
-  for (let high = accesses.length; low < high;) {
-    const middle = (low + high) >>> 1
-    if ((accesses[middle]?.request.startMicros ?? 0) < micros) low = middle + 1
-    else high = middle
-  }
-  return low
+  return partitionPoint(accesses, ({ request }) => request.startMicros < micros)
 }
 
 type Line = Partial<RequestRecord> & { readonly version?: number; readonly fullAtMs?: number }

@@ -2,6 +2,7 @@
 // leave about a thousand dirty ranges with a few rows each, which are too small to be worth a round trip. So one read
 // covers ranges that are close together, and the rows between them are discarded. After each page the scan skips to the
 // next range, so a gap wastes at most one page however large the table is.
+import { partitionPoint } from "../../../data/arrays.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
@@ -74,13 +75,7 @@ export class SparseScan {
 
   /** Returns the index of the first range that ends at or after the token. */
   #indexOf(token: Token): number {
-    let [low, high] = [0, this.#ranges.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (compareTokens((this.#ranges[middle] as TokenRange).end, token) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
+    return partitionPoint(this.#ranges, ({ end }) => compareTokens(end, token) < 0)
   }
 }
 
