@@ -10,6 +10,7 @@ import { parseArgs } from "node:util"
 import { createProtocolServer } from "../cql/protocol/server.ts"
 import type { ColumnSpecification, PreparedDescription, ResultMetadata } from "../cql/metadata.ts"
 import type { Reply, RequestHandler } from "../cql/request.ts"
+import { packTuple } from "../data/types/tuples.ts"
 import { Buffer, md5 } from "../runtime/pure.ts"
 import { RealByteListener } from "../runtime/real/real-byte-listener.ts"
 import { RealClock } from "../runtime/real/real-clock.ts"
@@ -25,13 +26,7 @@ const METADATA: ResultMetadata = { columns: ["pk", "c0", "c1", "c2"].map(column)
 
 function cannedRow(): Buffer {
   const values = ["u000000000", "x".repeat(34), "y".repeat(34), "z".repeat(34)]
-  return Buffer.concat(
-    values.flatMap((value) => {
-      const size = Buffer.alloc(4)
-      size.writeInt32BE(value.length)
-      return [size, Buffer.from(value)]
-    }),
-  )
+  return packTuple(values.map((value) => Buffer.from(value)))
 }
 
 class CannedHandler implements RequestHandler {

@@ -13,6 +13,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { FULL_RANGE, tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
+import { encodeInt32 } from "../../data/types/integers.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
 
@@ -42,11 +43,9 @@ export function batchMutation(table: TableSchema, batch: LoggedBatch): Buffer {
     expiresAt: 0,
     value,
   })
-  const version = Buffer.alloc(4)
-  version.writeInt32BE(batch.epoch)
   const cells = [
     ...batch.mutations.map((mutation, index) => cell("mutations", elementPath(batch.id, index), mutation)),
-    cell("version", null, version),
+    cell("version", null, encodeInt32(batch.epoch)),
   ]
   const writer = new MutationWriter(256)
   writer.begin(batch.id, 0, batch.id.length)

@@ -19,7 +19,9 @@ import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
 import { MutationWriter } from "../../data/mutation.ts"
+import { packCollection } from "../../data/types/collections.ts"
 import { parseInet } from "../../data/types/inet.ts"
+import { encodeInt32, encodeInt64 } from "../../data/types/integers.ts"
 import { truncated, utf8Prefix } from "../../runtime/bounded-text.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -176,10 +178,10 @@ export class Tracing {
       clientAddress,
       text("QUERY"),
       ...this.#addressOf(this.#deps.self),
-      int(durationMicros),
+      encodeInt32(durationMicros),
       map(parameters),
       text(request),
-      bigint(Math.floor(startedAtMicros / 1000)),
+      encodeInt64(Math.floor(startedAtMicros / 1000)),
     ]
     this.#insert(INSERT_SESSION, [row], () => undefined)
   }
@@ -187,7 +189,7 @@ export class Tracing {
   #insertEvents(id: Buffer, events: readonly NodeEvent[], then: () => void): void {
     const rows = events.map(({ from, event }) => {
       const [address, port] = this.#addressOf(from)
-      return [id, event.id, text(event.activity), address, int(event.elapsedMicros), port, text(THREAD)]
+      return [id, event.id, text(event.activity), address, encodeInt32(event.elapsedMicros), port, text(THREAD)]
     })
     if (rows.length === 0) then()
     else this.#insert(INSERT_EVENT, rows, then)
@@ -196,7 +198,7 @@ export class Tracing {
   /** The node's address and port, encoded as column values. */
   #addressOf(number: NodeId): [Buffer, Buffer] {
     const node = this.#deps.current().nodes.get(number)
-    return [inet(node?.listenAddress ?? "127.0.0.1"), int(node?.listenPort ?? 7000)]
+    return [inet(node?.listenAddress ?? "127.0.0.1"), encodeInt32(node?.listenPort ?? 7000)]
   }
 
   /**
@@ -399,23 +401,10 @@ function boundValues(values: readonly Buffer[]): BoundValues {
 function text(value: string): Buffer {
   return Buffer.from(value, "utf8")
 }
-function int(value: number): Buffer {
-  const bytes = Buffer.alloc(4)
-  bytes.writeInt32BE(value)
-  return bytes
-}
-function bigint(value: number): Buffer {
-  const bytes = Buffer.alloc(8)
-  bytes.writeBigInt64BE(BigInt(value))
-  return bytes
-}
 function inet(address: string): Buffer {
   return parseInet(address) ?? Buffer.from([0, 0, 0, 0])
 }
 function map(entries: ReadonlyMap<string, string>): Buffer {
-  const parts: Buffer[] = [int(entries.size)]
-  for (const [key, value] of [...entries].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    for (const part of [text(key), text(value)]) parts.push(int(part.length), part)
-  }
-  return Buffer.concat(parts)
+  const sorted = [...entries].sort(([a], [b]) => (a < b ? -1 : 1))
+  return packCollection(entries.size, sorted.flat().map(text))
 }

@@ -1,6 +1,7 @@
 // The collection functions: map_keys, map_values, collection_count, and collection_min, _max, _sum and _avg, which
 // aggregate the elements of one collection.
-import { Buffer } from "../../runtime/pure.ts"
+import { encodeInt32 } from "../../data/types/integers.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, unpackNullable } from "../../data/types/collections.ts"
 import type { AggregateFunction, FunctionArgument, FunctionSite, Overload, ScalarFunction } from "./function.ts"
@@ -88,11 +89,9 @@ export function collectionFunctions(findAggregate: FindAggregate): [string, read
     ),
     collectionFunction("collection_count", "collection", (type) => {
       if (type.kind !== "map" && elementOf(type) === null) return null
-      return scalarOf("collection_count", type, native("int"), (parts) => {
-        const count = Buffer.alloc(4)
-        count.writeInt32BE(type.kind === "map" ? parts.length / 2 : parts.length)
-        return count
-      })
+      return scalarOf("collection_count", type, native("int"), (parts) =>
+        encodeInt32(type.kind === "map" ? parts.length / 2 : parts.length),
+      )
     }),
     overElements("collection_min", "min", "set or list"),
     overElements("collection_max", "max", "set or list"),

@@ -3,7 +3,7 @@
 // the hot path of plain reads and writes.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
+import { decodeVarint, encodeInt32, encodeVarint } from "../../data/types/integers.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
@@ -86,9 +86,7 @@ export function decodeDecimal(bytes: Uint8Array): Decimal {
 /** Throws InvalidRequestError if the scale does not fit in 32 bits, which can happen after a multiplication. */
 export function encodeDecimal(value: Decimal): Buffer {
   if (value.scale !== (value.scale | 0)) throw new InvalidRequestError(`A decimal's scale cannot be ${value.scale}`)
-  const scale = Buffer.alloc(4)
-  scale.writeInt32BE(value.scale)
-  return Buffer.concat([scale, encodeVarint(value.unscaled)])
+  return Buffer.concat([encodeInt32(value.scale), encodeVarint(value.unscaled)])
 }
 
 /** REQUIRES: a float or double. */

@@ -1,6 +1,6 @@
 // float and double (IEEE 754, ordered as Java does: -0 before 0, NaN last), decimal ({ i32 scale, varint unscaled }).
 import { Buffer, assert } from "../../runtime/pure.ts"
-import { decodeVarint, encodeVarint } from "./integers.ts"
+import { decodeVarint, encodeInt32, encodeVarint } from "./integers.ts"
 import { type CqlValue, type DecimalValue, type TypeOperations, compareEmpty } from "./operations.ts"
 
 function view(bytes: Uint8Array): DataView {
@@ -86,9 +86,7 @@ function compareDecimals(x: DecimalValue, y: DecimalValue): number {
 export const DECIMAL: TypeOperations = {
   encode(value) {
     assert(isDecimal(value), "a decimal is { unscaled, scale }")
-    const scale = Buffer.alloc(4)
-    scale.writeInt32BE(value.scale)
-    return Buffer.concat([scale, encodeVarint(value.unscaled)])
+    return Buffer.concat([encodeInt32(value.scale), encodeVarint(value.unscaled)])
   },
   decode: (bytes) => (bytes.length === 0 ? null : decodeDecimal(bytes)),
   validate: (_bytes, from, to) =>

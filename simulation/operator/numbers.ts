@@ -2,7 +2,7 @@
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Placement } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { encodeInt32 } from "../../data/types/integers.ts"
 import type { Value } from "./model.ts"
 
 /** Decodes a serialized boolean, int or counter as an unsigned number. */
@@ -12,8 +12,6 @@ export function numberOf(bytes: Uint8Array | null): Value {
 
 /** The replicas of the partition with this int as its key. */
 export function placementOf(snapshot: Snapshot, key: number): Placement {
-  const bytes = Buffer.alloc(4)
-  bytes.writeInt32BE(key)
-  const { high, low } = tokenOf(bytes)
+  const { high, low } = tokenOf(encodeInt32(key))
   return snapshot.placement("ks", high, low)
 }

@@ -1,6 +1,7 @@
 // The table, view and statements of the sample workload. A comment marks the table as the workload's own, so that a
 // user's keyspace of the same name is never written to.
 import { randomInt } from "node:crypto"
+import { encodeInt32 } from "../../../data/types/integers.ts"
 import type { Connection } from "../../client/connection.ts"
 import type { Prepared } from "../../client/response.ts"
 import { SAMPLE_KEYSPACE } from "./traffic-types.ts"
@@ -45,14 +46,8 @@ export async function prepareSampleRequests(connection: Connection): Promise<Nex
     const [percent, item] = [randomInt(100), randomInt(ITEMS)]
     // An item moves between only two shelves, which bounds the number of tombstones in the view.
     const shelf = (item + randomInt(2)) % SHELVES
-    if (percent < 35) return { prepared: write, values: [item, shelf, randomInt(100)].map(serializeInt) }
-    if (percent < 85) return { prepared: readItem, values: [serializeInt(item)] }
-    return { prepared: readShelf, values: [serializeInt(shelf)] }
+    if (percent < 35) return { prepared: write, values: [item, shelf, randomInt(100)].map(encodeInt32) }
+    if (percent < 85) return { prepared: readItem, values: [encodeInt32(item)] }
+    return { prepared: readShelf, values: [encodeInt32(shelf)] }
   }
-}
-
-function serializeInt(value: number): Buffer {
-  const bytes = Buffer.alloc(4)
-  bytes.writeInt32BE(value)
-  return bytes
 }
