@@ -12,6 +12,7 @@
 // their CPU time in "settled us". Otherwise deferring work would look like saving it.
 import { parseArgs } from "node:util"
 import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
+import { addressAfter } from "../node/local/local-cluster.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { type Workload, choose } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
@@ -197,12 +198,6 @@ export async function pauseScrubs(address: string): Promise<void> {
 
 export function allCpuUs(nodes: readonly ServerProcess[]): number {
   return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
-}
-
-/** Adds `count` to the last octet of an IPv4 address. */
-export function addressAfter(first: string, count: number): string {
-  const parts = first.split(".")
-  return [...parts.slice(0, 3), Number(parts[3]) + count].join(".")
 }
 
 /** The fields of a `Load` that spread its connections over all of `nodes`. */

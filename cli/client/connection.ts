@@ -17,7 +17,7 @@ import {
 import { FRAME_FLAG } from "../../cql/protocol/frame.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { NEWEST_VERSION, OLDEST_VERSION, hasSegments } from "../../cql/protocol/version.ts"
-import { FrameSocket } from "./frame-socket.ts"
+import { ClientTimeoutError, ConnectionError, FrameSocket } from "./frame-socket.ts"
 import { type Prepared, type Result, ServerError, openResponse, readPrepared, readResult } from "./response.ts"
 
 export interface ConnectionOptions {
@@ -134,6 +134,12 @@ export class Connection {
   async #request(frame: Buffer, { timeoutMs }: RequestOptions): Promise<Result> {
     return readResult(await this.#socket.request(frame, timeoutMs ?? this.options.requestTimeoutMs))
   }
+}
+
+/** Whether a request that rejected with this error may succeed later. */
+export function isTransient(error: unknown): boolean {
+  if (error instanceof ServerError) return error.isTransient
+  return error instanceof ConnectionError || error instanceof ClientTimeoutError
 }
 
 /** Returns before the socket has connected. A failure to connect rejects the first request. */

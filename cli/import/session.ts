@@ -2,6 +2,7 @@
 // target gets a Writer. Both reconnect when their connection is lost.
 import { setTimeout as sleep } from "node:timers/promises"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { timeUuidMs } from "../../cql/functions/time-functions.ts"
 import { jsonText } from "../../cql/values/value-text.ts"
 import {
   BATCH_TYPE,
@@ -9,8 +10,9 @@ import {
   Connection,
   type ConnectionOptions,
   type RequestOptions,
+  isTransient,
 } from "../client/connection.ts"
-import { ClientTimeoutError, ConnectionError } from "../client/frame-socket.ts"
+import { ConnectionError } from "../client/frame-socket.ts"
 import { type Prepared, type Result, ServerError } from "../client/response.ts"
 
 export type Side = "source" | "target"
@@ -27,16 +29,9 @@ const UNAVAILABLE_ADVICE = {
   source: "--from-consistency ONE needs fewer replicas",
   target: "counters and lists need every replica, and other rows need a quorum",
 } as const
-/** The 100 ns steps from the start of the Gregorian calendar, where a timeuuid counts from, to 1970. */
-const UUID_EPOCH_STEPS = 0x01b2_1dd2_1381_4000n
 
 /** A request kept failing with errors that are usually temporary. */
 export class RetriesExhaustedError extends Error {}
-
-function isTransient(error: unknown): boolean {
-  if (error instanceof ServerError) return error.isTransient
-  return error instanceof ConnectionError || error instanceof ClientTimeoutError
-}
 
 /** Returns null for a statement that the server rejects. Use it as the `catch` handler of a probe. */
 export function nullIfRejected(error: unknown): null {
@@ -176,9 +171,4 @@ export class Writer extends Reader {
 function checkIsRead(text: string): void {
   if (!/^(SELECT|DESCRIBE|LIST) /.test(text))
     throw new Error(`Refusing to send a statement that is not a read: ${text}`)
-}
-
-function timeUuidMs(uuid: Buffer): number {
-  const high = (BigInt(uuid.readUInt16BE(6) & 0x0fff) << 16n) | BigInt(uuid.readUInt16BE(4))
-  return Number((((high << 32n) | BigInt(uuid.readUInt32BE(0))) - UUID_EPOCH_STEPS) / 10_000n)
 }

@@ -38,7 +38,6 @@ export interface HintsOptions {
   readonly maxBytesPerPeer?: number
   readonly maxWindowMs?: number
   readonly rateLimiter?: RateLimiter
-  readonly intervalMs?: number
   /** Whether `store` waits for a sync. True when commitlog_sync is batch or group. */
   readonly syncsBeforeAck?: boolean
 }
@@ -172,15 +171,7 @@ export class Hints implements HintSink {
 
   /** Starts periodic delivery. */
   start(deliver: DeliverHint): void {
-    const {
-      disk,
-      clock,
-      metadata,
-      log,
-      diskFailed,
-      rateLimiter = NO_RATE_LIMIT,
-      intervalMs = INTERVAL_MS,
-    } = this.#options
+    const { disk, clock, metadata, log, diskFailed, rateLimiter = NO_RATE_LIMIT } = this.#options
     this.#delivery = new HintDelivery({
       disk,
       clock,
@@ -193,7 +184,7 @@ export class Hints implements HintSink {
       writeOut: () => this.writeOut(),
       isStopped: () => this.#isHalted,
     })
-    this.#timer = clock.every(intervalMs, () => this.#tick())
+    this.#timer = clock.every(INTERVAL_MS, () => this.#tick())
     this.#tick()
   }
 

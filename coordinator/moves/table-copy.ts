@@ -20,6 +20,7 @@ import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -144,7 +145,7 @@ export class TableCopy {
     this.#deps = deps
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
-    this.#remainingRanges = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
+    this.#remainingRanges = ranges.filter(({ range, upTo }) => !equalTokens(range.end, upTo))
     this.stats = {
       keyspace: table.keyspace,
       table: table.name,
@@ -324,12 +325,8 @@ export class TableCopy {
   }
 }
 
-function isSame(a: Token, b: Token): boolean {
-  return a.high === b.high && a.low === b.low
-}
-
 /** The preceding token, but never one before `start`. */
 function before(token: Token, start: Token): Token {
-  if (isSame(token, start)) return start
+  if (equalTokens(token, start)) return start
   return token.low === 0 ? { high: token.high - 1, low: 0xffffffff } : { high: token.high, low: token.low - 1 }
 }

@@ -81,21 +81,18 @@ export const VERB = {
  * The traceable requests and their names in traces, which are Cassandra's where it has one. The handler of such a
  * request must end its `trace`.
  */
-const REQUEST_NAMES: readonly (string | undefined)[] = Object.assign(
-  new Array<string | undefined>(256).fill(undefined),
-  {
-    [VERB.write]: "MUTATION_REQ",
-    [VERB.read]: "READ_REQ",
-    [VERB.hint]: "HINT_REQ",
-    [VERB.readRepair]: "READ_REPAIR_REQ",
-    [VERB.batchLog]: "BATCH_STORE_REQ",
-    [VERB.paxosCommit]: "PAXOS_COMMIT_REQ",
-    [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ",
-    [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
-    [VERB.counterWrite]: "COUNTER_MUTATION_REQ",
-    [VERB.view]: "VIEW_REQ",
-  },
-)
+export const REQUEST_NAMES: Readonly<Record<number, string>> = {
+  [VERB.write]: "MUTATION_REQ",
+  [VERB.read]: "READ_REQ",
+  [VERB.hint]: "HINT_REQ",
+  [VERB.readRepair]: "READ_REPAIR_REQ",
+  [VERB.batchLog]: "BATCH_STORE_REQ",
+  [VERB.paxosCommit]: "PAXOS_COMMIT_REQ",
+  [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ",
+  [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
+  [VERB.counterWrite]: "COUNTER_MUTATION_REQ",
+  [VERB.view]: "VIEW_REQ",
+}
 
 export interface Message {
   readonly from: NodeId

@@ -1,6 +1,6 @@
 // Parses CREATE, ALTER, DROP, GRANT, REVOKE and LIST for roles, users and permissions, as well as ADD and DROP
 // IDENTITY.
-import type { Permission } from "../../data/roles.ts"
+import { PERMISSIONS, type Permission } from "../../data/roles.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
   AlterRoleStatement,
@@ -176,19 +176,6 @@ function parseNames(stream: TokenStream, word: string): "all" | string[] {
   return names
 }
 
-const PERMISSIONS: ReadonlySet<string> = new Set<Permission>([
-  "CREATE",
-  "ALTER",
-  "DROP",
-  "SELECT",
-  "MODIFY",
-  "AUTHORIZE",
-  "DESCRIBE",
-  "EXECUTE",
-  "UNMASK",
-  "SELECT_MASKED",
-])
-
 /**
  * Parses the rest of a statement after GRANT or REVOKE: either permissions ON a resource or a role name, followed by TO
  * or FROM and the grantee.
@@ -221,7 +208,10 @@ function checkApplicable(permissions: readonly Permission[] | null, resource: Re
 }
 
 function startsPermissions(stream: TokenStream): boolean {
-  return stream.isWord("all") || (stream.kind() === TOKEN.word && PERMISSIONS.has(stream.text().toUpperCase()))
+  return (
+    stream.isWord("all") ||
+    (stream.kind() === TOKEN.word && PERMISSIONS.includes(stream.text().toUpperCase() as Permission))
+  )
 }
 
 /** Parses a list of permissions. Returns null for ALL. */

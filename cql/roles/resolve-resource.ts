@@ -3,6 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import { type RolesDescriptor, findRole } from "../../data/roles.ts"
 import type { Schema } from "../../data/schema.ts"
+import { keyspaceOf } from "../catalog/edit.ts"
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import type { Resource } from "../language/ast-roles.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
@@ -46,7 +47,7 @@ function resourceName(named: Resource, context: ResourceContext): string {
     case "allTables":
       return allTablesResource(named.keyspace)
     case "table":
-      return tableResource(named.keyspace ?? sessionKeyspace(session), named.name)
+      return tableResource(keyspaceOf(named, session), named.name)
     case "allFunctions":
       return named.keyspace === null ? "functions" : allFunctionsResource(named.keyspace)
     case "function": {
@@ -75,27 +76,19 @@ function argumentType(node: TypeNode, keyspace: string, schema: Schema): CqlType
   return resolveType(node, { keyspace, types: schema.keyspaces.get(keyspace)?.types ?? new Map() })
 }
 
-function sessionKeyspace(keyspace: string | null): string {
-  if (keyspace === null)
-    throw new InvalidRequestError(
-      "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename",
-    )
-  return keyspace
-}
-
 function exists(named: Resource, resource: string, { roles, schema, keyspace: session }: ResourceContext): boolean {
   switch (named.kind) {
     case "keyspace":
     case "allTables":
       return schema.keyspaces.has(named.keyspace)
     case "table": {
-      const table = schema.table(named.keyspace ?? sessionKeyspace(session), named.name)
+      const table = schema.table(keyspaceOf(named, session), named.name)
       return table !== null && table.descriptor.stage === undefined
     }
     case "allFunctions":
       return named.keyspace === null || schema.keyspaces.has(named.keyspace)
     case "function": {
-      const keyspace = schema.keyspaces.get(named.keyspace ?? sessionKeyspace(session))
+      const keyspace = schema.keyspaces.get(keyspaceOf(named, session))
       return [...(keyspace?.functions ?? []), ...(keyspace?.aggregates ?? [])].some(
         ({ name, argumentTypes }) => functionResource(keyspace?.name ?? "", name, argumentTypes) === resource,
       )

@@ -93,15 +93,6 @@ export function columnsTestedBy(relation: Relation): readonly string[] {
   return relation.kind === "customIndex" ? [] : "columns" in relation ? relation.columns : [relation.column]
 }
 
-/** Replaces `alias.c`, which the parser reads as a field selection, with the column `c`. */
-export function withoutQualifier(node: Selectable, alias: string): Selectable {
-  return replaceNodes(node, (each) =>
-    each.kind === "field" && each.operand.kind === "column" && each.operand.name === alias
-      ? columnNode(each.field)
-      : null,
-  )
-}
-
 /** Whether the node calls coalesce() or nullif(), which are compiled like SQL operators. */
 export function isSqlCall(node: Selectable): boolean {
   if (node.kind !== "function") return false

@@ -7,6 +7,8 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, compareBytes, compareEmpty, int32At } from "./operations.ts"
 
 const TEXT_FORM = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i
+/** The time from the start of the Gregorian calendar, where timeuuids begin, to 1970. */
+const GREGORIAN_TO_UNIX_MICROS = 12_219_292_800_000_000n
 
 /** Parses a UUID. Returns null if the text is not one. */
 export function parseUuid(text: string): Buffer | null {
@@ -16,6 +18,12 @@ export function parseUuid(text: string): Buffer | null {
 export function formatUuid(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes.buffer, bytes.byteOffset, 16).toString("hex")
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
+}
+
+/** The time of a timeuuid, in microseconds since 1970. */
+export function timeuuidMicros(id: Buffer): number {
+  const steps = (BigInt(timeHigh(id, 0) & 0x0fffffff) << 32n) | BigInt(id.readUInt32BE(0))
+  return Number(steps / 10n - GREGORIAN_TO_UNIX_MICROS)
 }
 
 function encodeUuid(value: CqlValue): Buffer {

@@ -5,23 +5,10 @@
 // columns are zero and the `processed` columns equal the `received` columns. Byte counts exclude framing. The time for
 // which a connection was throttled is not measured, so `throttled_nanos` is null.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
-import { VERB } from "../../coordinator/requests/messages.ts"
+import { REQUEST_NAMES } from "../../coordinator/requests/messages.ts"
 import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import type { NodeActivity } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
-
-const REQUEST_NAMES: Readonly<Record<number, string>> = {
-  [VERB.write]: "MUTATION_REQ",
-  [VERB.read]: "READ_REQ",
-  [VERB.hint]: "HINT_REQ",
-  [VERB.readRepair]: "READ_REPAIR_REQ",
-  [VERB.batchLog]: "BATCH_STORE_REQ",
-  [VERB.paxosCommit]: "PAXOS_COMMIT_REQ",
-  [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ",
-  [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
-  [VERB.counterWrite]: "COUNTER_MUTATION_REQ",
-  [VERB.view]: "VIEW_REQ",
-}
 
 /** Returns a row for each type of request that can be queued. */
 export function droppedMessagesRows({ waiting }: NodeActivity): SystemRow[] {

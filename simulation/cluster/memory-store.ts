@@ -4,7 +4,6 @@
 // Nothing is ever flushed or lost. A node that restarts keeps the same object and calls `reopen`, which reports all
 // obligations (pending view updates) again, as commit log replay would. The store has no files, never purges tombstones
 // and never waits for a disk.
-import { ByteReader } from "../../data/bytes.ts"
 import { indexEntries } from "../../data/index-terms.ts"
 import type {
   ApplySource,
@@ -19,24 +18,16 @@ import type {
   StoreEvents,
   TableStats,
 } from "../../data/local-store.ts"
-import { mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "../../data/mutation.ts"
+import { type DecodedUpdate, decodeUpdates } from "../../data/mutation-parts.ts"
+import { mutationKey, mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { disjointRangeTombstones, strongerDeletion, coveringDeletion } from "../../data/range-tombstones.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
+import type { Row } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { compareTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { Buffer, type MaybePromise, assert } from "../../runtime/pure.ts"
 import { MemoryPartition } from "./memory-partition.ts"
-
-/** The decoded update to one table within a mutation. */
-interface Update {
-  readonly table: TableId
-  readonly deletion: Deletion | null
-  readonly rows: Row[]
-  readonly tombstones: RangeTombstone[]
-}
 
 interface Table {
   schema: TableSchema
@@ -91,7 +82,7 @@ export class MemoryStore implements LocalStore {
 
   #applyUpdate(
     table: Table,
-    update: Update,
+    update: DecodedUpdate,
     token: Token,
     key: Buffer,
     derive: Derive | null,
@@ -247,24 +238,10 @@ function sorted(partitions: Iterable<MemoryPartition>): MemoryPartition[] {
   return [...partitions].sort((a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.key, b.key))
 }
 
-function decodeUpdates(mutation: Buffer): Update[] {
-  const updates: Update[] = []
-  visitMutation(new ByteReader(mutation), {
-    update: (table, deletion) => void updates.push({ table, deletion, rows: [], tombstones: [] }),
-    item(bytes, from, to) {
-      const update = updates.at(-1) as Update
-      const reader = new ByteReader(bytes, from, to)
-      if ((itemFlags(bytes, from) & FLAG.range) !== 0) update.tombstones.push(decodeRangeTombstone(reader))
-      else update.rows.push(decodeRow(reader))
-    },
-  })
-  return updates
-}
-
 /**
  * Returns the clustering keys of the rows that the update writes, and of the existing rows that its deletions cover.
  */
-function touchedRows(partition: MemoryPartition, update: Update, schema: TableSchema): Uint8Array[] {
+function touchedRows(partition: MemoryPartition, update: DecodedUpdate, schema: TableSchema): Uint8Array[] {
   const touched = update.rows.filter(({ isStatic }) => !isStatic).map(({ clustering }) => clustering)
   const slices = update.deletion !== null ? EVERY_ROW : update.tombstones
   for (const clustering of partition.clusterings(slices, schema)) {
@@ -276,7 +253,7 @@ function touchedRows(partition: MemoryPartition, update: Update, schema: TableSc
   return touched
 }
 
-function incomingRow(update: Update, clustering: Uint8Array, schema: TableSchema): Row {
+function incomingRow(update: DecodedUpdate, clustering: Uint8Array, schema: TableSchema): Row {
   const tombstones = disjointRangeTombstones(update.tombstones, update.deletion, schema.compareClustering)
   const covering = strongerDeletion(
     update.deletion,

@@ -1,7 +1,7 @@
 // Reads a trace from system_traces, and puts the events of all nodes on one time axis.
 import { setTimeout as sleep } from "node:timers/promises"
-import { timeUuidMs } from "../../../cql/functions/time-functions.ts"
 import { formatInet } from "../../../data/types/inet.ts"
+import { timeuuidMicros } from "../../../data/types/uuids.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
 import type { Connection } from "../../client/connection.ts"
@@ -78,14 +78,7 @@ function eventOf(
   return {
     node: node?.name ?? address,
     activity: activity?.toString() ?? "",
-    atMicros: microsOf(id as Buffer) - skewMs * 1000,
+    atMicros: timeuuidMicros(id as Buffer) - skewMs * 1000,
     elapsedMicros: elapsed?.readInt32BE(0) ?? 0,
   }
-}
-
-/** The time of a timeuuid, in microseconds since 1970. */
-function microsOf(id: Buffer): number {
-  const high = (id.readUInt16BE(6) & 0x0fff) * 2 ** 16 + id.readUInt16BE(4)
-  const stepsInMs = ((high % 10_000) * 2 ** 32 + id.readUInt32BE(0)) % 10_000
-  return timeUuidMs(id) * 1000 + Math.floor(stepsInMs / 10)
 }

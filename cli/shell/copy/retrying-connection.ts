@@ -1,8 +1,7 @@
 // Repeats requests that failed for a temporary reason, and replaces the connection if it is lost.
 import { setTimeout as sleep } from "node:timers/promises"
 import { ERROR_CODE } from "../../../cql/errors.ts"
-import { Connection } from "../../client/connection.ts"
-import { ClientTimeoutError, ConnectionError } from "../../client/frame-socket.ts"
+import { Connection, isTransient } from "../../client/connection.ts"
 import { ServerError } from "../../client/response.ts"
 
 const FIRST_BACKOFF_MS = 200
@@ -33,7 +32,7 @@ export class RetryingConnection {
         wasSent = true
         return await send(connection, attempt)
       } catch (error) {
-        if (!isTemporary(error)) throw error
+        if (!isTransient(error)) throw error
         if (!isIdempotent && wasSent && !wasRefused(error)) throw new UnknownOutcomeError((error as Error).message)
         if (attempt >= this.#maxAttempts || this.#signal.aborted) throw error
         await sleep(Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (attempt - 1)))
@@ -52,11 +51,6 @@ export class RetryingConnection {
       .finally(() => (this.#opening = null))
     return this.#opening
   }
-}
-
-export function isTemporary(error: unknown): boolean {
-  if (error instanceof ServerError) return error.isTransient
-  return error instanceof ConnectionError || error instanceof ClientTimeoutError
 }
 
 function wasRefused(error: unknown): boolean {

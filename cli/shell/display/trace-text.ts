@@ -1,6 +1,6 @@
 // Prints a tracing session as cqlsh does: a table with the request, its events and its completion, in local time.
 // With recent Python drivers, cqlsh appends "+00:00" to the local time of an event, which is false and is left out here.
-import { formatUuid } from "../../../data/types/uuids.ts"
+import { formatUuid, timeuuidMicros } from "../../../data/types/uuids.ts"
 import type { Row } from "../../client/response.ts"
 import { COLOR, paint } from "./colors.ts"
 import type { DisplayOptions } from "./display-options.ts"
@@ -14,8 +14,6 @@ export const SELECT_TRACE_SESSION =
 export const SELECT_TRACE_EVENTS = "SELECT activity, event_id, source, source_elapsed, thread FROM system_traces.events"
 
 const HEADER = ["activity", "timestamp", "source", "source_elapsed", "client"]
-/** The time from the start of the Gregorian calendar, where timeuuids begin, to 1970. */
-const TIMEUUID_EPOCH_US = 12_219_292_800_000_000n
 
 /** Returns whole lines, with a blank line before and after. A session without a duration has no last row. */
 export function traceText(
@@ -38,7 +36,7 @@ export function traceText(
   const rows = [row(request?.toString() ?? null, startUs, address(coordinator), 0)]
   for (const [activity, eventId, source, elapsed, thread] of events) {
     const description = `${activity ?? "None"} [${thread ?? "None"}]`
-    rows.push(row(description, timeuuidUs(eventId as Buffer), address(source), elapsed?.readInt32BE(0) || null))
+    rows.push(row(description, timeuuidMicros(eventId as Buffer), address(source), elapsed?.readInt32BE(0) || null))
   }
   const durationUs = duration?.readInt32BE(0) ?? 0
   if (durationUs !== 0) rows.push(row("Request complete", startUs + durationUs, address(coordinator), durationUs))
@@ -46,11 +44,6 @@ export function traceText(
   const title = paint("Tracing session: ", COLOR.magenta, display) + formatUuid(id)
   const header = HEADER.map((name) => headerCell(name, display))
   return `\n${title}\n\n${gridText(header, rows, { withBlankLine })}\n`
-}
-
-function timeuuidUs(id: Buffer): number {
-  const high = (BigInt(id.readUInt16BE(6) & 0x0fff) << 16n) | BigInt(id.readUInt16BE(4))
-  return Number(((high << 32n) | BigInt(id.readUInt32BE(0))) / 10n - TIMEUUID_EPOCH_US)
 }
 
 function localTimeText(us: number): string {
