@@ -125,10 +125,20 @@ export class UnavailableError extends RequestError {
   }
 }
 
-export class WriteTimeoutError extends RequestError {
+/** Fewer replicas responded with success than the consistency level requires. */
+abstract class ReplicaResponseError extends RequestError {
   readonly consistency: Consistency
   readonly received: number
   readonly required: number
+  constructor(code: ErrorCode, message: string, consistency: Consistency, received: number, required: number) {
+    super(code, message)
+    this.consistency = consistency
+    this.received = received
+    this.required = required
+  }
+}
+
+export class WriteTimeoutError extends ReplicaResponseError {
   readonly writeType: WriteType
   /** The number of times a conditional update lost to a competing one. Sent only for write type CAS, in protocol v5. */
   readonly contentions: number
@@ -140,10 +150,8 @@ export class WriteTimeoutError extends RequestError {
     contentions = 0,
     message: string | null = null,
   ) {
-    super(ERROR_CODE.writeTimeout, message ?? "Operation timed out - received only " + received + " responses.")
-    this.consistency = consistency
-    this.received = received
-    this.required = required
+    const text = message ?? "Operation timed out - received only " + received + " responses."
+    super(ERROR_CODE.writeTimeout, text, consistency, received, required)
     this.writeType = writeType
     this.contentions = contentions
   }
@@ -162,25 +170,14 @@ export function casTimeout(
 /**
  * A Paxos proposal was accepted by some replicas, but is not known to have reached a quorum. It may still be applied.
  */
-export class CasWriteUnknownError extends RequestError {
-  readonly consistency: Consistency
-  readonly received: number
-  readonly required: number
+export class CasWriteUnknownError extends ReplicaResponseError {
   constructor(consistency: Consistency, received: number, required: number) {
-    super(
-      ERROR_CODE.casWriteUnknown,
-      `CAS operation result is unknown - proposal accepted by ${received} but not a quorum.`,
-    )
-    this.consistency = consistency
-    this.received = received
-    this.required = required
+    const message = `CAS operation result is unknown - proposal accepted by ${received} but not a quorum.`
+    super(ERROR_CODE.casWriteUnknown, message, consistency, received, required)
   }
 }
 
-export class ReadTimeoutError extends RequestError {
-  readonly consistency: Consistency
-  readonly received: number
-  readonly required: number
+export class ReadTimeoutError extends ReplicaResponseError {
   readonly dataPresent: boolean
   constructor(
     consistency: Consistency,
@@ -189,10 +186,8 @@ export class ReadTimeoutError extends RequestError {
     dataPresent: boolean,
     message: string | null = null,
   ) {
-    super(ERROR_CODE.readTimeout, message ?? "Operation timed out - received only " + received + " responses.")
-    this.consistency = consistency
-    this.received = received
-    this.required = required
+    const text = message ?? "Operation timed out - received only " + received + " responses."
+    super(ERROR_CODE.readTimeout, text, consistency, received, required)
     this.dataPresent = dataPresent
   }
 }
@@ -203,10 +198,7 @@ export interface ReplicaFailure {
   readonly code: number
 }
 
-export class WriteFailureError extends RequestError {
-  readonly consistency: Consistency
-  readonly received: number
-  readonly required: number
+export class WriteFailureError extends ReplicaResponseError {
   readonly failures: readonly ReplicaFailure[]
   readonly writeType: WriteType
   constructor(
@@ -216,19 +208,14 @@ export class WriteFailureError extends RequestError {
     failures: readonly ReplicaFailure[],
     writeType: WriteType,
   ) {
-    super(ERROR_CODE.writeFailure, `Operation failed - received ${received} responses and ${failures.length} failures`)
-    this.consistency = consistency
-    this.received = received
-    this.required = required
+    const message = `Operation failed - received ${received} responses and ${failures.length} failures`
+    super(ERROR_CODE.writeFailure, message, consistency, received, required)
     this.failures = failures
     this.writeType = writeType
   }
 }
 
-export class ReadFailureError extends RequestError {
-  readonly consistency: Consistency
-  readonly received: number
-  readonly required: number
+export class ReadFailureError extends ReplicaResponseError {
   readonly failures: readonly ReplicaFailure[]
   readonly dataPresent: boolean
   constructor(
@@ -238,10 +225,8 @@ export class ReadFailureError extends RequestError {
     failures: readonly ReplicaFailure[],
     dataPresent: boolean,
   ) {
-    super(ERROR_CODE.readFailure, `Operation failed - received ${received} responses and ${failures.length} failures`)
-    this.consistency = consistency
-    this.received = received
-    this.required = required
+    const message = `Operation failed - received ${received} responses and ${failures.length} failures`
+    super(ERROR_CODE.readFailure, message, consistency, received, required)
     this.failures = failures
     this.dataPresent = dataPresent
   }
