@@ -103,3 +103,20 @@ test("a view with SQL waits for its own feature level, and then shuts out the le
   expect(formatOf(cluster.state.schema, false)).toBe(4)
   expect(readStateFile(parts.ports.disk, `${parts.config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 4 })
 })
+
+test.each([
+  ["a union with stages", "SELECT a, count(*) AS n FROM k.t GROUP BY a UNION ALL SELECT b, 0 FROM k.t"],
+  ["a total that selects no aggregate", "SELECT 1 AS one FROM k.t HAVING count(*) > 0"],
+])("%s waits until every node can read and describe it", async (_, query) => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const { cluster } = session
+  const create = `CREATE MATERIALIZED VIEW k.s AS ${query}`
+  const outdated = vi
+    .spyOn(cluster.node(1).metadata, "outdatedMember")
+    .mockImplementation((level) => (level > FEATURE_LEVEL.sqlViews ? cluster.state.nodes[0]! : null))
+  await session.run("CREATE MATERIALIZED VIEW k.n AS SELECT count(*) AS n FROM k.t HAVING n > 0")
+  await expect(session.run(create)).rejects.toThrow("k.s requires every node to be upgraded: 10.0.0.1")
+  outdated.mockRestore()
+  await session.run(create)
+  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toContain("k.s")
+})

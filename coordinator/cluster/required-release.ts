@@ -1,6 +1,8 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
 // uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
 // therefore not join the cluster, open its data directories or restore its backups.
+import { hasAggregate } from "../../cql/select/select-having.ts"
+import { parseExpression } from "../../cql/terms/expression-tree.ts"
 import type { SchemaDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { shownName } from "../../data/stages.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
@@ -34,6 +36,10 @@ export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string |
 function levelOf(view: ViewDescriptor | null): number {
   // Earlier releases would describe a union that has stages by the names of its hidden views.
   if (view?.union !== undefined && view.queryText !== undefined) return FEATURE_LEVEL.purgeProof
+  // They would also fail to read a total whose only aggregates are in HAVING.
+  const { isWhole, having, selectors = [] } = view?.groups ?? {}
+  if (isWhole === true && having !== undefined && !selectors.map((text) => parseExpression(text)).some(hasAggregate))
+    return FEATURE_LEVEL.purgeProof
   if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
   return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
 }
