@@ -9,7 +9,7 @@ import { hasAggregate } from "../../select/select-having.ts"
 import { expressionCql, parseExpression } from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
-import type { Operator, Output, Term } from "../plan/operator.ts"
+import { type Operator, type Output, type Term, nodesOf } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
 import { usesRank } from "../plan/window.ts"
 import type { Scope } from "./scope.ts"
@@ -43,6 +43,8 @@ export function bindGroups(query: ViewQuery, list: SelectList): (input: Operator
   return (input) => {
     const isKept = ({ name, node }: Output): boolean => !usesRank(node) || groupBy.includes(name)
     const having = (query.having ?? []).map((each) => bindHaving(each, scope))
+    if (groupBy.length === 0 && !nodesOf([...list.outputs(), ...having]).some(hasAggregate))
+      throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate: write the condition in WHERE")
     return new Aggregate(input, [...list.outputs().filter(isKept), ...added.outputs], groupBy, having)
   }
 }
@@ -50,6 +52,8 @@ export function bindGroups(query: ViewQuery, list: SelectList): (input: Operator
 function bindHaving({ text }: GroupCondition, scope: Scope): Term {
   const written = parseExpression(text)
   const [node, plain] = [scope.bind(written, true), scope.unqualified(written)]
+  if (usesRank(node))
+    throw new InvalidRequestError("HAVING applies before rows are ranked: write the condition on the rank in QUALIFY")
   if (expressionCql(plain) === expressionCql(written)) return { node, spelling: text }
   // Without its qualifier, a name may mean an alias.
   const isSame = !(scope.from.plan instanceof Join) && expressionCql(scope.bind(plain, true)) === expressionCql(node)

@@ -3,7 +3,7 @@
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
-import { callNode, columnNode, replaceNodes } from "../../terms/expression-tree.ts"
+import { callNode, columnNode, columnsIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { coversKey, equalities, isAmong } from "../bind/join-keys.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { Aggregate } from "../plan/aggregate.ts"
@@ -37,7 +37,8 @@ export function aggregating(
     replaceNodes(expression, (node) => {
       const kept = isNativeAggregate(node) ? node : keep(node)
       if (kept !== null) return kept
-      if (isAmong(node, known) || (node.kind === "column" && isDetermined(node.name))) return callNode("min", [node])
+      const isCell = node.kind === "column" || node.kind === "cellAttribute"
+      if (isAmong(node, known) || (isCell && columnsIn(node).every(isDetermined))) return callNode("min", [node])
       if (node.kind !== "column") return null
       throw new InvalidRequestError(
         `${node.name} must be in the GROUP BY of materialized view '${view}', or within an aggregate function`,
