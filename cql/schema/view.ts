@@ -17,7 +17,6 @@ import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { compileView } from "../views/compile.ts"
-import { ViewDraft } from "../views/draft.ts"
 import type { Target } from "../views/emit/rows.ts"
 import { withoutMaintenance } from "../views/stored/maintenance.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
@@ -67,12 +66,11 @@ export function createView(
       )
     }
     const firstId = descriptor.nextTableId
-    const draft = new ViewDraft({ schema, keyspace, firstId, newUuid })
     const storageOf: Target["storageOf"] = (each) => {
       const { options, uuid } = viewOptions(withoutMaintenance(each, functions))
       return { options, uuid: uuid ?? newUuid() }
     }
-    compileView(draft, { statement, nowMicros, functions, storageOf })
+    const draft = compileView({ schema, keyspace, firstId, newUuid }, { statement, nowMicros, functions, storageOf })
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)

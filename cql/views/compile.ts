@@ -10,11 +10,13 @@ import { tablesIn } from "../language/parse-view-query.ts"
 import { columnNode } from "../terms/expression-tree.ts"
 import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
-import type { ViewDraft } from "./draft.ts"
+import { type DraftInput, ViewDraft } from "./draft.ts"
 import type { Target } from "./emit/rows.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
+import { Expansions } from "./limits.ts"
 import { type Stages, needsStage, place } from "./place/place.ts"
+import type { Store } from "./place/split.ts"
 import { branchesOf } from "./place/union-branches.ts"
 import { Filter } from "./plan/filter.ts"
 import type { Operator } from "./plan/operator.ts"
@@ -32,19 +34,16 @@ type Request = Omit<Target, "schema" | "keyspace" | "id">
 /** Each stage adds a table, several writes for each change, and a delay. */
 const MAX_HIDDEN_VIEWS = 12
 
-/** Adds the view to the draft, with any hidden views that it needs. Throws RequestError. */
-export function compileView(draft: ViewDraft, request: Request): void {
-  const { statement, functions } = request
-  const compilation = new Compilation(draft, request)
-  if (functions.hasViewExtensions === true) {
-    for (const { name } of tablesIn(statement)) draft.source(name)
-    return explainingRefusals(statement, draft.stored, () => compilation.addView())
+/** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
+export function compileView(input: DraftInput, request: Request): ViewDraft {
+  const cheapest = new Compilation(input, request, true)
+  try {
+    return cheapest.run()
+  } catch (error) {
+    // Optional stages count toward the limits on stages, but must not get a definition refused.
+    if (!(error instanceof InvalidRequestError) || !cheapest.hasOptionalStages) throw error
+    return new Compilation(input, request, false).run()
   }
-  if (statement.join !== undefined)
-    throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
-  if (hasGroupClauses(statement))
-    throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
-  compilation.addCassandraView()
 }
 
 function hasGroupClauses(statement: CreateViewStatement): boolean {
@@ -54,15 +53,38 @@ function hasGroupClauses(statement: CreateViewStatement): boolean {
 /** Methods throw RequestError. */
 class Compilation implements Sources, Stages {
   readonly view: string
+  readonly expansions = new Expansions()
+  readonly storeOptional: Store | null
+  hasOptionalStages = false
   readonly #draft: ViewDraft
   readonly #request: Request
   /** The names of the hidden views. */
   readonly #stored: string[] = []
 
-  constructor(draft: ViewDraft, request: Request) {
+  constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
     this.view = request.statement.view.name
-    this.#draft = draft
+    this.#draft = new ViewDraft(input)
     this.#request = request
+    const storeOptional: Store = (plan) => {
+      this.hasOptionalStages = true
+      return this.store(plan)
+    }
+    this.storeOptional = allowsOptionalStages ? storeOptional : null
+  }
+
+  run(): ViewDraft {
+    const { statement, functions } = this.#request
+    if (functions.hasViewExtensions === true) {
+      for (const { name } of tablesIn(statement)) this.#draft.source(name)
+      explainingRefusals(statement, this.#draft.stored, () => this.#addView())
+      return this.#draft
+    }
+    if (statement.join !== undefined)
+      throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
+    if (hasGroupClauses(statement))
+      throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
+    this.#addCassandraView()
+    return this.#draft
   }
 
   get schema(): Schema {
@@ -70,19 +92,19 @@ class Compilation implements Sources, Stages {
   }
 
   /** The statement is its own layout. Emitting it directly reports Cassandra's errors, in Cassandra's order. */
-  addCassandraView(): void {
+  #addCassandraView(): void {
     const { statement } = this.#request
     const { baseTable, selectors, where, primaryKey, clusteringOrder } = statement
     const layout = { source: this.named(baseTable.name), selectors, where, primaryKey, clusteringOrder }
     this.#draft.add(emitView(layout, this.#target(statement)))
   }
 
-  addView(): void {
+  #addView(): void {
     const { statement } = this.#request
     const isCql = (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement)
     const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
     if (isCql && hasOnlyColumns && this.named(statement.baseTable.name).branches.length === 0)
-      return this.addCassandraView()
+      return this.#addCassandraView()
     try {
       const binder = new Binder(this)
       const { plan } = binder.bind(statement)
@@ -105,7 +127,9 @@ class Compilation implements Sources, Stages {
 
   readable(plan: Operator, consumer: Consumer): Operator {
     if (!needsStage(plan, consumer))
-      return plan instanceof Union ? unstoredUnion(branchesOf(plan, this.store), this.#innerTarget()) : plan
+      return plan instanceof Union
+        ? unstoredUnion(branchesOf(plan, this.store, this.expansions), this.#innerTarget())
+        : plan
     if (!(plan instanceof Scan)) return this.store(plan)
     const all = plan.names.map((name) => ({ name, node: columnNode(name) }))
     return this.store(new Project(new Filter(plan, []), all, true))
@@ -141,7 +165,7 @@ class Compilation implements Sources, Stages {
   #emit(plan: Operator, key: Key, isStage: boolean): CompiledView {
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
-    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store), key, target())
+    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
     assert(isBlock(plan), "a query is a union or one SELECT")
     const { layout, hasOwnWarnings } = place(plan, key, this, isStage)
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView

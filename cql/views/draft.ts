@@ -18,7 +18,7 @@ import type { CompiledView } from "./emit/view.ts"
 import { tableWithId } from "./stored/dependencies.ts"
 import { withJoinMasks } from "./stored/masks.ts"
 
-interface DraftInput {
+export interface DraftInput {
   readonly schema: Schema
   readonly keyspace: KeyspaceDescriptor
   readonly firstId: TableId

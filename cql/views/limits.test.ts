@@ -57,3 +57,15 @@ test("the text of a stored view beyond the limits still protects its meaning", (
   expect(() => sandbox.run("ALTER TABLE t ADD n int")).toThrow("n is ambiguous")
   sandbox.run("ALTER TABLE t ADD other int")
 })
+
+const LONG = `coalesce(${list(1000, () => "v")}) AS x`
+const uses = (count, separator) => list(count, (at) => `x + ${at} = 0`, separator)
+
+test.each([
+  ["an alias in the select list", (count) => `SELECT id, ${LONG}, ${uses(count, ", ")} FROM t`],
+  ["an alias in WHERE", (count) => `SELECT id, ${LONG} FROM t WHERE ${uses(count, " AND ")}`],
+  ["a column of a subquery", (count) => `SELECT id, ${uses(count, ", ")} FROM (SELECT id, ${LONG} FROM t)`],
+])("the uses of %s count by its length", (_, query) => {
+  expect(() => create(query(100))).toThrow("cannot expand to more than 250000 characters")
+  create(query(5))
+})

@@ -1,16 +1,32 @@
-// Bounds the size of a new definition, because a node compiles it on its only thread. The limits are checked on the
+// Bounds the size of a new definition, because a node compiles it on its only thread. Most limits are checked on the
 // syntax tree, before any other work. Views that exist or are restored are not compiled again, so they never apply there.
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { conjunctsOf } from "../language/conditions.ts"
 import { queriesIn } from "../language/parse-view-query.ts"
-import { visitNodes } from "../terms/expression-tree.ts"
+import { expressionCql, visitNodes } from "../terms/expression-tree.ts"
 
 /** Compilation takes time in proportion to this count. A query of WITH counts once for each use. */
 const MAX_NODES = 10_000
 /** These lists form keys, and their items are compared with each other. */
 const MAX_KEY_TERMS = 200
+/** Each use of an alias, or of a column that a subquery computes, copies its expression. */
+const MAX_EXPANDED_LENGTH = 250_000
+
+/** Counts the expressions that one compilation substitutes for names, which the syntax tree does not show. */
+export class Expansions {
+  #length = 0
+
+  /** Returns the length of the expression's text. Throws InvalidRequestError. */
+  add(expression: Selectable): number {
+    const { length } = expressionCql(expression)
+    if ((this.#length += length) <= MAX_EXPANDED_LENGTH) return length
+    throw new InvalidRequestError(
+      `The aliases of a materialized view cannot expand to more than ${MAX_EXPANDED_LENGTH} characters: use long expressions less often, or create several views`,
+    )
+  }
+}
 
 /** Throws InvalidRequestError. */
 export function checkDefinitionSize(statement: CreateViewStatement): void {

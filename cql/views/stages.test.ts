@@ -119,3 +119,15 @@ test.each([
 ])("%s is refused", (query, message) => {
   expect(() => create(query)).toThrow(message)
 })
+
+test("a cheaper plan is given up if it needs too many stages", () => {
+  const total = (at: number): string => `(SELECT p.id, sum(n + ${at}) AS n ${SOLD} GROUP BY p.id) q${at}`
+  const joined = (count: number): string =>
+    Array.from({ length: count }, (_, at) => `JOIN ${total(at)} ON q${at}.id = c.id`).join(" ")
+  const stages = (): number => sandbox.descriptor.keyspaces[0]!.tables.filter(({ stage }) => stage !== undefined).length
+  create(`SELECT name FROM c ${joined(6)}`)
+  expect(stages()).toBe(12)
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  create(`SELECT name FROM c ${joined(7)}`)
+  expect(stages()).toBe(7)
+})

@@ -20,15 +20,14 @@ import { Union } from "../plan/union.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
 import { type Bound, Scope } from "./scope.ts"
-import { type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
+import { type Definition, type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
 import { unnested } from "./unnest.ts"
 
 /** The operator that reads a table or subquery. */
 export type Consumer = "project" | "window" | "aggregate" | "unnest" | "join"
 
 /** Methods throw InvalidRequestError. */
-export interface Sources {
-  readonly view: string
+export interface Sources extends Definition {
   readonly schema: Schema
   named(name: string): Scan
   /** Returns the plan itself if the consumer can read it, and otherwise a Scan that has at least its columns. */
@@ -54,7 +53,7 @@ export class Binder {
   bind(query: ViewQuery, role: Role = "whole"): Bound {
     if (query.unionAll !== undefined) return this.#union(query.unionAll)
     const from = query.join === undefined ? this.#from(query) : this.#join(query, query.join)
-    const { starred, ...bound } = bindSelect(query, from, role, this.#sources.view)
+    const { starred, ...bound } = bindSelect(query, from, role, this.#sources)
     if (starred.length > 0) this.stars.set(starKey(query), starred)
     return bound
   }
@@ -86,7 +85,7 @@ export class Binder {
     const all: ViewQuery = { selectors: null, baseTable, where, groupBy: [], ...(alias === undefined ? {} : { alias }) }
     const scope = new Scope(subquery, all)
     const own = where.filter((each) => unnest === undefined || scope.canBind(conditionOf(each)))
-    return bindSelect({ ...all, where: own }, subquery, "merged", this.#sources.view).plan
+    return bindSelect({ ...all, where: own }, subquery, "merged", this.#sources).plan
   }
 
   #join(query: ViewQuery, { leftAlias, leftSubquery, steps }: JoinClause): Bound {
@@ -150,7 +149,7 @@ function bindOn(
   query: ViewQuery,
 ): Selectable[] {
   if (on !== null) {
-    const scope = new Scope(from, query, side)
+    const scope = new Scope(from, query, { lastSide: side })
     return conjunctsOf(scope.bind(on)).filter((node) => expressionCql(node) !== "true")
   }
   const tables = from.plan

@@ -11,6 +11,7 @@ import { checkExpressionLength } from "../../select/computation.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
 import { asOperand, columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { undefinedColumn } from "../../terms/find-table.ts"
+import { Expansions } from "../limits.ts"
 import { Join } from "../plan/join.ts"
 import type { Operator } from "../plan/operator.ts"
 import { Scan } from "../plan/scan.ts"
@@ -32,13 +33,15 @@ export class Scope {
   /** The aliases that give an expression another name than its own. */
   readonly #renames: ReadonlySet<string>
   readonly #lastSide: number
+  readonly #expansions: Expansions
 
   /** An ON sees only the tables of the join up to `lastSide`. */
-  constructor(from: Bound, query: ViewQuery, lastSide = Infinity) {
+  constructor(from: Bound, query: ViewQuery, { lastSide = Infinity, expansions = new Expansions() } = {}) {
     this.from = from
     this.#query = query
     this.#names = new Set(from.plan.names)
     this.#lastSide = lastSide
+    this.#expansions = expansions
     const renames = (query.selectors ?? []).flatMap(({ selectable, alias }) => {
       const plain = this.unqualified(selectable)
       return alias === null || (plain.kind === "column" && plain.name === alias) ? [] : [alias]
@@ -57,7 +60,7 @@ export class Scope {
         if (node.kind !== "column") return null
         const found = (prefers ? this.aliases.get(node.name) : undefined) ?? this.#resolve(node.name)
         // Each alias can multiply the size of an expression.
-        if (found.kind !== "column") checkExpressionLength((length += expressionCql(found).length))
+        if (found.kind !== "column") checkExpressionLength((length += this.#expansions.add(found)))
         return node === marked ? found : asOperand(found)
       })
     const bound = resolved(marked, prefersAliases)

@@ -9,6 +9,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, selectorName } from "../../terms/expression-tree.ts"
+import type { Expansions } from "../limits.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, type JoinColumn } from "../plan/join.ts"
 import type { Output, Term } from "../plan/operator.ts"
@@ -26,13 +27,24 @@ import { SelectList } from "./select-list.ts"
 /** A SELECT is stored as a whole, or merged into its consumer. A later branch of a union also names no columns. */
 export type Role = "whole" | "merged" | "branch"
 
+/** What all SELECTs of one view share. */
+export interface Definition {
+  readonly view: string
+  readonly expansions: Expansions
+}
+
 /** `starred` has the ids of the columns of `*`. Throws InvalidRequestError. */
-export function bindSelect(query: ViewQuery, from: Bound, role: Role, view: string): Bound & { starred: string[] } {
+export function bindSelect(
+  query: ViewQuery,
+  from: Bound,
+  role: Role,
+  { view, expansions }: Definition,
+): Bound & { starred: string[] } {
   checkOrderAndLimit(query)
   const isGrouped = aggregates(query)
   const isSpelled = keepsSpelling(query, from, role)
   const input = isSpelled || isGrouped ? withAlias(from, query.alias) : from
-  const scope = new Scope(input, query)
+  const scope = new Scope(input, query, { expansions })
   const starred = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
   const selectors = namedSelectors(query.selectors ?? [], scope, isSpelled, role)
   const list = new SelectList(scope, starred, selectors, view)

@@ -11,6 +11,7 @@ import { columnNode } from "../../terms/expression-tree.ts"
 import { checkJoinable, joinKeys } from "../bind/join-keys.ts"
 import { type Key, NO_KEY, isGiven, withKeyNames } from "../bind/key.ts"
 import type { Consumer } from "../bind/query.ts"
+import type { Definition } from "../bind/select.ts"
 import { userFunctionNames } from "../stored/source.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
@@ -33,10 +34,11 @@ import { rowsLayout } from "./rows.ts"
 import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 
-export interface Stages {
-  readonly view: string
+export interface Stages extends Definition {
   readonly schema: Schema
   readonly store: Store
+  /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
+  readonly storeOptional: Store | null
   /** Reports `warnings` instead of those of the stages that `work` stores, which would name generated columns. */
   warning<T>(warnings: readonly string[], work: () => T): T
 }
@@ -62,7 +64,7 @@ export function needsStage(input: Operator, consumer: Consumer): boolean {
 
 /** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
 export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
-  const block = merged(plan)
+  const block = merged(plan, stages.expansions)
   const source = sourceOf(block)
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
   if (block instanceof Aggregate)
@@ -93,9 +95,10 @@ function layoutOf(block: Block, key: Key, view: string): Layout | Misfit {
  * table is aggregated before the join, if the groups keep their key. Returns null otherwise.
  */
 function withFewerRows(aggregate: Aggregate, layout: Layout, stages: Stages): Layout | null {
-  if (!(layout.source instanceof Join)) return null
+  const store = stages.storeOptional
+  if (!(layout.source instanceof Join) || store === null) return null
   const warnings = splitJoinWarnings(aggregate, stages.view, stages.schema)
-  const rewritten = stages.warning([], () => aggregatedFirst(aggregate, stages.store))
+  const rewritten = stages.warning([], () => aggregatedFirst(aggregate, store))
   const cheaper = rewritten === aggregate ? null : layoutOf(rewritten, NO_KEY, stages.view)
   if (cheaper === null || typeof cheaper === "string") return null
   if (canonicalJson(cheaper.groups?.key) !== canonicalJson(layout.groups?.key)) return null

@@ -13,6 +13,7 @@ import { asOperand, columnsIn, expressionCql, parseExpression } from "../../term
 import { directParts, freeze } from "../../values/types.ts"
 import { isConstant, passedOn } from "../bind/select.ts"
 import { userFunctionNames } from "../stored/source.ts"
+import type { Expansions } from "../limits.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
@@ -46,14 +47,14 @@ export interface UnionColumn {
 }
 
 /** Throws InvalidRequestError. */
-export function branchesOf({ inputs }: Union, store: Store): Branch[] {
+export function branchesOf({ inputs }: Union, store: Store, expansions: Expansions): Branch[] {
   if (inputs.length > MAX_BRANCHES)
     throw new InvalidRequestError(
       `UNION ALL cannot have more than ${MAX_BRANCHES} branches (got ${inputs.length}): create several views`,
     )
   return inputs.map((input) => {
     assert(isBlock(input), "nested unions are listed in one")
-    const block = asRows(input, store)
+    const block = asRows(input, store, expansions)
     const source = sourceOf(block) as Source
     const selected = new Map(block.outputs.map(({ name, node }) => [name, node]))
     const where = relationsIn(filterOf(block), [])
@@ -62,8 +63,8 @@ export function branchesOf({ inputs }: Union, store: Store): Branch[] {
 }
 
 /** A branch is one view of one table. Anything else is stored first. */
-function asRows(plan: Block, store: Store): Block {
-  const block = merged(plan)
+function asRows(plan: Block, store: Store, expansions: Expansions): Block {
+  const block = merged(plan, expansions)
   const source = sourceOf(block)
   if (block instanceof Project && source instanceof Aggregate) {
     const used = new Set([...source.groupBy, ...[...block.expressions, ...whereOf(block)].flatMap(columnsIn)])

@@ -6,7 +6,8 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { checkExpressionLength, checkedType } from "../../select/computation.ts"
-import { asOperand, columnsIn, expressionCql, replaceColumns } from "../../terms/expression-tree.ts"
+import { asOperand, columnsIn, replaceColumns } from "../../terms/expression-tree.ts"
+import type { Expansions } from "../limits.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import type { Join } from "../plan/join.ts"
@@ -46,13 +47,13 @@ export function withSource(block: Block, source: Operator): Block {
 }
 
 /** Returns a block whose source is a Source or an Aggregate. Throws InvalidRequestError. */
-export function merged(outer: Block): Block {
+export function merged(outer: Block, expansions: Expansions): Block {
   const source = sourceOf(outer)
   if (!(source instanceof Project || source instanceof Window)) return outer
   assert(!(outer instanceof Aggregate), "the subquery of an Aggregate is stored")
-  const inner = merged(source as Block) as Project | Window
+  const inner = merged(source as Block, expansions) as Project | Window
   checkUnusedColumns(outer, inner)
-  const expand = substitution(inner)
+  const expand = substitution(inner, expansions)
   const conditions = replacedTerms(filterOf(outer).conditions, expand)
   if (inner instanceof Window) {
     assert(outer instanceof Project, "a ranking is stored before it is ranked again")
@@ -64,7 +65,7 @@ export function merged(outer: Block): Block {
   return block instanceof Window ? withBareTerms(block) : block
 }
 
-function substitution({ outputs }: Block): Replace {
+function substitution({ outputs }: Block, expansions: Expansions): Replace {
   const nodes = new Map(outputs.map(({ name, node }) => [name, node]))
   return (expression) => {
     // Each level of subqueries can multiply the size of an expression.
@@ -72,7 +73,7 @@ function substitution({ outputs }: Block): Replace {
     const expanded = replaceColumns(expression, (name) => {
       const node = nodes.get(name)
       assert(node !== undefined, "a bound expression names only columns of its input")
-      if (node.kind !== "column") checkExpressionLength((length += expressionCql(node).length))
+      if (node.kind !== "column") checkExpressionLength((length += expansions.add(node)))
       return expression.kind === "column" ? node : asOperand(node)
     })
     if (length > 0) checkTreeDepth(expanded)
