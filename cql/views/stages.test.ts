@@ -131,3 +131,10 @@ test("a cheaper plan is given up if it needs too many stages", () => {
   create(`SELECT name FROM c ${joined(7)}`)
   expect(stages()).toBe(7)
 })
+
+test("unnesting a stage warns that large collections are left out, because no write to a table is rejected", () => {
+  sandbox.run("ALTER TABLE p ADD tags set<text>")
+  expect(create("SELECT id, tag FROM (SELECT id, tags FROM p), UNNEST(tags) AS tag").warnings).toEqual([
+    expect.stringContaining("1000 elements and 64 KiB: it is frozen in a stage, and larger values are left out"),
+  ])
+})

@@ -63,11 +63,14 @@ export function joinWarnings(definition: JoinDefinition, join: Join, table: Tabl
 /** Warns about the limits that a view puts on the frozen collection that it unnests. */
 export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema): string[] {
   if (view?.written?.unnest === undefined || view.unnest === undefined || view.unnest.hop !== undefined) return []
-  const type = schema.tableById(view.baseTable)?.columnById[view.unnest.source]?.type
+  const base = schema.tableById(view.baseTable)
+  const type = base?.columnById[view.unnest.source]?.type
   if (type !== undefined && isMultiCell(type)) return []
   return [
     `Materialized view '${name}' limits ${view.written.unnest.argument} to ${MAX_FROZEN_ELEMENTS} elements and ${MAX_FROZEN_BYTES / 1024} KiB: ` +
-      "larger writes are rejected, and larger existing values are left out. Non-frozen collections have no such limit",
+      (base?.descriptor.stage === undefined
+        ? "larger writes are rejected, and larger existing values are left out. Non-frozen collections have no such limit"
+        : "it is frozen in a stage, and larger values are left out. To avoid the limit, unnest a non-frozen column in the SELECT that reads its table"),
   ]
 }
 
