@@ -11,7 +11,7 @@ import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 
 /** The commit to upgrade from. The default is the latest release. */
-const EARLIER = process.env["UPGRADE_FROM"] ?? "2aff1fc"
+const EARLIER = process.env["UPGRADE_FROM"] ?? "94ba2146"
 const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 
 /** Installs the earlier commit into `directory`, and returns the path of its launcher. */
