@@ -1,6 +1,7 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
 // uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
-// therefore not join the cluster, open its data directories or restore its backups.
+// therefore not join the cluster. Up to FEATURE_LEVEL.sqlViews, the formats of data directories and backups exclude them
+// too; above it, they do not.
 import { hasAggregate } from "../../cql/select/select-having.ts"
 import { parseExpression } from "../../cql/terms/expression-tree.ts"
 import type { SchemaDescriptor, ViewDescriptor } from "../../data/schema.ts"

@@ -1,5 +1,6 @@
 // Bounds the size of a new definition, because a node compiles it on its only thread. Most limits are checked on the
-// syntax tree, before any other work. Views that exist or are restored are not compiled again, so they never apply there.
+// syntax tree, before any other work. Views that exist or are restored are read from their descriptors, so no limit
+// refuses them.
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
