@@ -40,6 +40,7 @@ export type {
   ViewUnion,
   ViewUnnest,
   WrittenView,
+  ViewSemantics,
 } from "./view-descriptor.ts"
 
 export const FIRST_USER_TABLE: TableId = 1000

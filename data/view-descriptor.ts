@@ -28,6 +28,8 @@ export interface ViewMaintenance {
 export interface ViewDescriptor {
   readonly baseTable: TableId
   readonly includeAllColumns: boolean
+  /** Set on a view that follows PostgreSQL, and on all its hidden views and parts. Otherwise it follows CQL. */
+  readonly semantics?: "sql"
   /** If absent, every write updates the view, and is acknowledged without waiting for that update. */
   readonly maintenance?: ViewMaintenance
   /** The WHERE clause as CQL text, normalised. */
@@ -242,3 +244,6 @@ export interface ViewFilter {
   /** The serialized operand in base64. For IN, it is a serialized list of the values. */
   readonly value: string
 }
+
+/** The rules for nulls, types, rounding and functions. */
+export type ViewSemantics = "cql" | "sql"

@@ -1,12 +1,20 @@
 // Classifies calls by name, for code that examines a syntax tree before it is compiled. A view function is a native
 // function that exists only in view definitions and in queries on views (view-functions.ts).
 import type { FunctionName } from "./function.ts"
+import { NULLS_FIRST_KEY, NULLS_LAST_KEY } from "./key-functions.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction } from "./partial-states.ts"
 
 const CASSANDRA_AGGREGATES: ReadonlySet<string> = new Set(["count", "sum", "avg", "min", "max"])
-const NULL_TOLERANT: ReadonlySet<string> = new Set(["concat", "concat_ws", "greatest", "least"])
+const NULL_TOLERANT: ReadonlySet<string> = new Set([
+  "concat",
+  "concat_ws",
+  "greatest",
+  "least",
+  NULLS_LAST_KEY,
+  NULLS_FIRST_KEY,
+])
 /** Cassandra has these functions too, but not with this number of arguments. */
 const ADDED_ARGUMENT_COUNTS: ReadonlyMap<string, number> = new Map([
   ["floor", 1],

@@ -5,6 +5,7 @@
 // fails. Results become the keys of stored rows, which a node of any release must be able to compute again in order to
 // remove them. Nothing here may therefore depend on a locale, a time zone database or a Unicode version.
 import { DATE_FUNCTIONS } from "./date-functions.ts"
+import { KEY_FUNCTIONS } from "./key-functions.ts"
 import { NUMBER_FUNCTIONS } from "./number-functions.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { STRING_FUNCTIONS } from "./string-functions.ts"
@@ -14,5 +15,6 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...STRING_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
   ...DATE_FUNCTIONS,
+  ...KEY_FUNCTIONS,
   ...STATISTICAL_AGGREGATES,
 ])

@@ -158,6 +158,8 @@ export interface ViewQuery {
   readonly distinctOn?: readonly Selectable[]
   /** Set for SELECT DISTINCT. `groupBy` then lists all selectors. */
   readonly isDistinct?: true
+  /** Set on a generated query whose GROUP BY and LEFT JOINs keep rows with null keys, whatever the semantics. */
+  readonly keepsNulls?: true
   /** The first table in FROM or, if there is a subquery, its `baseTable`. */
   readonly baseTable: TableName
   readonly subquery?: ViewQuery

@@ -19,6 +19,7 @@ import type { SchemaPlan } from "../plan.ts"
 import { compileView } from "../views/compile.ts"
 import type { Target } from "../views/emit/rows.ts"
 import { withoutMaintenance } from "../views/stored/maintenance.ts"
+import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 
 /**
@@ -70,7 +71,10 @@ export function createView(
       const { options, uuid } = viewOptions(withoutMaintenance(each, functions))
       return { options, uuid: uuid ?? newUuid() }
     }
-    const draft = compileView({ schema, keyspace, firstId, newUuid }, { statement, nowMicros, functions, storageOf })
+    const isExtended = functions.hasViewExtensions === true
+    const semantics = (isExtended ? givenSemantics(statement.properties) : undefined) ?? "cql"
+    const request = { statement: isExtended ? withoutSemantics(statement) : statement, semantics }
+    const draft = compileView({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)

@@ -2,7 +2,7 @@
 // on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
 import { pushAll } from "../../data/arrays.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
-import type { Schema } from "../../data/schema.ts"
+import type { Schema, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
@@ -53,6 +53,7 @@ function hasGroupClauses(statement: CreateViewStatement): boolean {
 /** Methods throw RequestError. */
 class Compilation implements Sources, Stages {
   readonly view: string
+  readonly semantics: ViewSemantics
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
   hasOptionalStages = false
@@ -63,6 +64,7 @@ class Compilation implements Sources, Stages {
 
   constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
     this.view = request.statement.view.name
+    this.semantics = request.semantics
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {

@@ -1,6 +1,7 @@
 // Binds the clauses of one SELECT against its FROM. The result is a Project, an Aggregate, a Window, or a Window over an
 // Aggregate. The lowest of these reads a Filter, which may have no conditions.
 import { isMultiCell } from "../../../data/cql-type.ts"
+import type { ViewSemantics } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selector } from "../../language/ast-dml.ts"
@@ -30,6 +31,7 @@ export type Role = "whole" | "merged" | "branch"
 /** What all SELECTs of one view share. */
 export interface Definition {
   readonly view: string
+  readonly semantics: ViewSemantics
   readonly expansions: Expansions
 }
 

@@ -4,7 +4,7 @@
 // With `materialized_view_extensions_enabled`, the key may contain several regular base columns, regular columns may
 // have conditions, and IS NOT NULL is implied for key columns. Without it, Cassandra's rules apply.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import type { ColumnId, KeyspaceDescriptor, TableDescriptor, TableId } from "../../../data/schema.ts"
+import type { ColumnId, KeyspaceDescriptor, TableDescriptor, TableId, ViewSemantics } from "../../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
 import { checkClusteringOrder } from "../../catalog/columns.ts"
 import { checkTableName, writtenName } from "../../catalog/edit.ts"
@@ -26,6 +26,7 @@ import { type WhereScope, viewWhere } from "./where.ts"
 export interface Target extends WhereScope {
   /** Supplies the view's name and options. */
   readonly statement: CreateViewStatement
+  readonly semantics: ViewSemantics
   readonly keyspace: KeyspaceDescriptor
   readonly id: TableId
   /** Returns the storage options that the statement gives, and a UUID. Throws RequestError. */
@@ -79,7 +80,7 @@ export function rowsView(layout: Rows & Pick<Layout, "rank">, input: Scan | Unne
     nextColumnId: builder.columns.length,
     droppedColumns: [],
     options,
-    view,
+    view: target.semantics === "sql" ? { ...view, semantics: "sql" } : view,
     epoch: 0,
     truncationEpoch: 0,
   })

@@ -1,0 +1,93 @@
+// A key cannot be null, but SQL groups, joins and ranks rows by values that can. Such a value is WRAPPED: the key holds
+// `nullableKey(x)`, under the name `x$key`, and `x` is an ordinary column beside it. A view cannot compute that key when a
+// row is written (null-inputs.ts), so placement stores it in a stage first.
+import { isElement } from "../../../data/view-shape.ts"
+import { KEY_VALUE, NULLS_FIRST_KEY, NULLS_LAST_KEY } from "../../functions/key-functions.ts"
+import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
+import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
+import { callNode, columnNode, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import { Filter } from "./filter.ts"
+import { Join } from "./join.ts"
+import { rejectsNull } from "./null-inputs.ts"
+import type { Operator, Output } from "./operator.ts"
+import { Scan } from "./scan.ts"
+import { Unnest } from "./unnest.ts"
+
+const NEVER_NULL: ReadonlySet<string> = new Set([NULLS_LAST_KEY, NULLS_FIRST_KEY, "count"])
+/** These neither fail nor return null for arguments that are not null. */
+const TOTAL: ReadonlySet<string> = new Set(["lower", "upper", "length", "date_trunc", "token"])
+const NEVER_UNKNOWN: ReadonlySet<SqlNode["operator"]> = new Set(["isNull", "isTrue", "isFalse", "isDistinct"])
+/** Stands for the tested expression in a condition. No column can have this name. */
+const TESTED = ""
+
+/** Returns an expression that is never null, and is equal for two nulls. */
+export function nullableKey(node: Selectable, nullsFirst = false): Selectable {
+  return callNode(nullsFirst ? NULLS_FIRST_KEY : NULLS_LAST_KEY, [withoutParentheses(node)])
+}
+
+/** The inverse of `nullableKey`. */
+export function keyValue(key: Selectable): Selectable {
+  return callNode(KEY_VALUE, [key])
+}
+
+/** Returns the argument of `nullableKey`, or null for any other expression. */
+export function wrappedIn(node: Selectable): Selectable | null {
+  const isKey = node.kind === "function" && [NULLS_LAST_KEY, NULLS_FIRST_KEY].includes(node.name.name)
+  return isKey ? (node.arguments[0] ?? null) : null
+}
+
+export function keyNameOf(column: string): string {
+  return `${column}$key`
+}
+
+/** Whether an expression over the rows of `input` can be null. It may wrongly answer true, which costs a stage. */
+export function canBeNull(written: Selectable, input: Operator): boolean {
+  const node = withoutParentheses(written)
+  const isNullable = (each: Selectable): boolean => canBeNull(each, input)
+  if (isExcludedIfNull(node, conditionsOn(input))) return false
+  if (node.kind === "column") return columnCanBeNull(node.name, input)
+  if (node.kind === "constant" || node.kind === "countRows") return false
+  if (node.kind === "typeHint" || node.kind === "cast") return isNullable(node.operand)
+  if (node.kind === "sql") return operatorCanBeNull(node, isNullable)
+  if (node.kind !== "function") return true
+  const { name } = node.name
+  if (name === "coalesce") return node.arguments.every(isNullable)
+  return !NEVER_NULL.has(name) && (!TOTAL.has(name) || node.arguments.some(isNullable))
+}
+
+function operatorCanBeNull({ operator, operands }: SqlNode, isNullable: (node: Selectable) => boolean): boolean {
+  if (NEVER_UNKNOWN.has(operator)) return false
+  if (operator !== "case" && operator !== "caseOf") return operands.some(isNullable)
+  // Pairs of WHEN and THEN are followed by ELSE, if there is one.
+  const branches = operands.slice(operator === "case" ? 0 : 1)
+  const results = branches.filter((_, at) => at % 2 === 1 || at === branches.length - 1)
+  return branches.length % 2 === 0 || results.some(isNullable)
+}
+
+function columnCanBeNull(name: string, input: Operator): boolean {
+  if (input instanceof Filter) return canBeNull(columnNode(name), input.inputs[0])
+  if (input instanceof Join) {
+    const { side, column } = input.named(name)
+    return input.isOuter(side) || columnCanBeNull(column.name, input.inputs[side] as Scan)
+  }
+  if (input instanceof Scan || input instanceof Unnest) {
+    const column = input.table.columnByName.get(name)
+    return column === undefined || (column.position < 0 && !isElement(column.id))
+  }
+  const output = (input as { outputs?: readonly Output[] }).outputs?.find((each) => each.name === name)
+  return output === undefined || canBeNull(output.node, input.inputs[0] as Operator)
+}
+
+/** Returns the conditions that all rows of the operator meet. */
+function conditionsOn(input: Operator): Selectable[] {
+  if (input instanceof Join) return input.on.flatMap((conjuncts, side) => (input.isOuter(side) ? [] : conjuncts))
+  return input instanceof Filter ? input.expressions.flatMap(conjunctsOf) : []
+}
+
+function isExcludedIfNull(node: Selectable, conditions: readonly Selectable[]): boolean {
+  if (node.kind === "column") return conditions.some((condition) => rejectsNull(condition, node.name))
+  const text = expressionCql(node)
+  const marked = (each: Selectable): Selectable | null =>
+    each.kind === node.kind && expressionCql(each) === text ? columnNode(TESTED) : null
+  return conditions.some((condition) => rejectsNull(replaceNodes(condition, marked), TESTED))
+}
