@@ -4,7 +4,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { equalities, isAmong, isSameExpression } from "../bind/join-keys.ts"
-import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "./warning-texts.ts"
+import { KEEP_NULLS, NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "./warning-texts.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join, qualifiedCql, innerConditions } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
@@ -54,6 +54,6 @@ export function rankedGroupWarnings(groups: Aggregate, ranked: readonly Output[]
   const print = sourceOf(groups) instanceof Join ? qualifiedCql : expressionCql
   return ranked.filter(mayBeNull).map(({ node, spelling }) => {
     const text = spelling ?? print(node)
-    return `Materialized view '${view}' leaves out groups in which ${text} is null${NO_RANK}. Write HAVING ${text} IS NOT NULL to confirm`
+    return `Materialized view '${view}' leaves out groups in which ${text} is null${NO_RANK}. ${KEEP_NULLS}, or write HAVING ${text} IS NOT NULL to confirm`
   })
 }

@@ -11,11 +11,14 @@ import { columnsIn, expressionCql, nodesIn, parseExpression } from "../../terms/
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 export const NO_GROUP = ": null forms no group"
 export const NO_RANK = ": they have no rank"
+export const KEEP_NULLS = "Create it WITH semantics = 'sql' to include them"
 
+/** `detail` is empty for the key of an inner join, whose nulls SQL leaves out too. */
 export function nullWarning(view: string, column: string, detail: string): string {
+  const remedy = detail === "" ? "Store a placeholder value to include them" : KEEP_NULLS
   return (
     `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. ` +
-    `Store a placeholder value to include them, or write WHERE ${column} IS NOT NULL to confirm`
+    `${remedy}, or write WHERE ${column} IS NOT NULL to confirm`
   )
 }
 
