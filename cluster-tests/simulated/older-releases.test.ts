@@ -117,6 +117,11 @@ test.each([
   await session.run("CREATE MATERIALIZED VIEW k.n AS SELECT count(*) AS n FROM k.t HAVING n > 0")
   await expect(session.run(create)).rejects.toThrow("k.s requires every node to be upgraded: 10.0.0.1")
   outdated.mockRestore()
+  expect(formatOf(cluster.state.schema, false)).toBeLessThan(5)
   await session.run(create)
+  await cluster.sleep(1000)
   expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toContain("k.s")
+  expect(formatOf(cluster.state.schema, false)).toBe(6)
+  const { ports, config } = cluster.node(1).parts
+  expect(readStateFile(ports.disk, `${config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 6 })
 })

@@ -7,6 +7,8 @@
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
 import { openMembership } from "../../node/members/membership.ts"
@@ -206,6 +208,8 @@ test.for(SHAPE_RELEASES)(
       const { rows } = await session.run(`SELECT JSON * FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
       return rows.map(String).sort()
     }
+    // Otherwise the first upgraded node would shut out the others.
+    expect(requiredRelease(session.cluster.state.schema).level).toBeLessThanOrEqual(FEATURE_LEVEL.sqlViews)
     const names = shapesOf(release).map(([name]) => name)
     for (const name of names) {
       expect(stored[name], name).not.toEqual([])

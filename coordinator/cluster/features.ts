@@ -14,7 +14,10 @@ export const FEATURE_LEVEL = {
   readShortcuts: 3,
   /** Views whose definitions use SQL beyond CQL (`ViewDescriptor.needsSqlViews`). */
   sqlViews: 4,
-  /** Tombstones are purged only after a repair that included every replica, and absence has no limit. */
+  /**
+   * Tombstones are purged only after a repair that included every replica, and absence has no limit. Also the views
+   * that use anything outside the lists in level-4-views.ts.
+   */
   purgeProof: 5,
 } as const
 

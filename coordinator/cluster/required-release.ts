@@ -1,12 +1,10 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
 // uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
-// therefore not join the cluster. Up to FEATURE_LEVEL.sqlViews, the formats of data directories and backups exclude them
-// too; above it, they do not.
-import { hasAggregate } from "../../cql/select/select-having.ts"
-import { parseExpression } from "../../cql/terms/expression-tree.ts"
-import type { SchemaDescriptor, ViewDescriptor } from "../../data/schema.ts"
+// therefore not join the cluster, and the formats of data directories and backups exclude them too.
+import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { shownName } from "../../data/stages.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
+import { isLevel4Table } from "./level-4-views.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -15,11 +13,14 @@ export interface RequiredRelease {
   readonly view: string
 }
 
+/** A descriptor is immutable, and is shared by the schemas in which it is unchanged. */
+const levels = new WeakMap<TableDescriptor, number>()
+
 export function requiredRelease({ keyspaces }: SchemaDescriptor): RequiredRelease {
   let required: RequiredRelease = { level: FEATURE_LEVEL.none, view: "" }
   for (const { name, tables } of keyspaces) {
     for (const table of tables) {
-      const level = levelOf(table.view)
+      const level = levelOf(table)
       if (level <= required.level) continue
       required = { level, view: `${name}.${shownName(table)}` }
     }
@@ -34,13 +35,12 @@ export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string |
   return nodeLevel >= level ? null : `materialized view ${view} requires a newer release than the node runs. Upgrade it`
 }
 
-function levelOf(view: ViewDescriptor | null): number {
-  // Earlier releases would describe a union that has stages by the names of its hidden views.
-  if (view?.union !== undefined && view.queryText !== undefined) return FEATURE_LEVEL.purgeProof
-  // They would also fail to read a total whose only aggregates are in HAVING.
-  const { isWhole, having, selectors = [] } = view?.groups ?? {}
-  if (isWhole === true && having !== undefined && !selectors.map((text) => parseExpression(text)).some(hasAggregate))
-    return FEATURE_LEVEL.purgeProof
+function levelOf(table: TableDescriptor): number {
+  if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? recordedLevel(table) : FEATURE_LEVEL.purgeProof)
+  return levels.get(table) as number
+}
+
+function recordedLevel({ view }: TableDescriptor): number {
   if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
   return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
 }

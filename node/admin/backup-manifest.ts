@@ -6,8 +6,8 @@
 // Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when nodes are
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
-// would compute different rows. Format 4 does the same for a view with `needsSqlViews`, and format 5 for a schema that
-// uses features of a dialect.
+// would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
+// uses features of a dialect, and format 6 for a view that needs FEATURE_LEVEL.purgeProof.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -26,6 +26,7 @@ export const PARTIAL_BACKUP_FORMAT = 2
 export const VIEW_RULES_BACKUP_FORMAT = 3
 const SQL_VIEWS_BACKUP_FORMAT = 4
 const DIALECT_BACKUP_FORMAT = 5
+const LATEST_BACKUP_FORMAT = 6
 
 /** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
@@ -58,8 +59,9 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
 
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
-  if (dialectUses(schema).length > 0) return DIALECT_BACKUP_FORMAT
   const { level } = requiredRelease(schema)
+  if (level >= FEATURE_LEVEL.purgeProof) return LATEST_BACKUP_FORMAT
+  if (dialectUses(schema).length > 0) return DIALECT_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewRules) return VIEW_RULES_BACKUP_FORMAT
   return isPartial ? PARTIAL_BACKUP_FORMAT : BACKUP_FORMAT
@@ -92,12 +94,8 @@ export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
   if (!existsSync(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
   const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
-  if (
-    !Number.isInteger(manifest.format) ||
-    manifest.format < BACKUP_FORMAT ||
-    manifest.format > DIALECT_BACKUP_FORMAT
-  ) {
-    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${DIALECT_BACKUP_FORMAT}`)
+  if (!Number.isInteger(manifest.format) || manifest.format < BACKUP_FORMAT || manifest.format > LATEST_BACKUP_FORMAT) {
+    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${LATEST_BACKUP_FORMAT}`)
   }
   return manifest
 }

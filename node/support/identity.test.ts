@@ -28,13 +28,13 @@ test("a directory of an earlier format keeps its host id, and earlier releases c
 })
 
 test("a directory of a later format, or of another cluster, is refused and stays as it is", async () => {
-  const later = { ...(await openIdentity(disk, directory, "ours", random)), formatVersion: 6 }
+  const later = { ...(await openIdentity(disk, directory, "ours", random)), formatVersion: 7 }
   await expect(openIdentity(disk, directory, "theirs", random)).rejects.toThrow(
     "Saved cluster name ours != configured name theirs",
   )
   await writeStateFile(disk, directory, "identity", later)
   await expect(openIdentity(disk, directory, "ours", random)).rejects.toThrow(
-    "was written by a newer release (format 6; this one knows 5)",
+    "was written by a newer release (format 7; this one knows 6)",
   )
   expect(saved()).toEqual(later)
 })
