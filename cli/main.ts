@@ -13,7 +13,7 @@ import {
   settingWarnings,
   withConfig,
 } from "./options/config-file.ts"
-import { addNodeOptions } from "./options/node-options.ts"
+import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "../node/settings/config.ts"
@@ -21,6 +21,7 @@ import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
 import { formatEndpoint } from "../runtime/endpoint.ts"
+import type { ViewSemantics } from "../data/view-descriptor.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -207,6 +208,7 @@ function addStart(program: Command): void {
         DIALECT_NAMES,
       ),
     )
+    .addOption(viewSemanticsOption())
     .option("--empty", "do not load the sample data set", false)
     .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
     .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))
@@ -287,6 +289,7 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly dynamicDataMasking: boolean
   readonly dialect: DialectName
   readonly materializedViewExtensions: boolean
+  readonly viewSemantics?: ViewSemantics
   readonly guardrail?: GuardrailSettings
   readonly readTimeout: number
   readonly rangeTimeout: number
@@ -303,6 +306,8 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
 async function runNodes(given: NodeOptions, args: readonly string[]): Promise<void> {
   if (given.listIgnoredSettings === true) return listIgnoredSettings(given)
   if (given.recordRequests && !given.testing) throw new Error("--record-requests requires --testing")
+  if (given.viewSemantics === "sql" && !given.materializedViewExtensions)
+    throw new Error("--view-semantics sql cannot be combined with --no-materialized-view-extensions")
   const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
@@ -359,6 +364,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     hasColumnMasks: options.dynamicDataMasking,
     dialect: options.dialect,
     hasViewExtensions: options.materializedViewExtensions,
+    viewSemantics: options.viewSemantics,
     userDefinedFunctions: options.userDefinedFunctions
       ? { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: options.functionTimeout }
       : null,

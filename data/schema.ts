@@ -189,6 +189,8 @@ export interface SchemaDescriptor {
   readonly keyspaces: readonly KeyspaceDescriptor[]
   /** The id that the next table will get, starting at FIRST_USER_TABLE. */
   readonly nextTableId: TableId
+  /** The default semantics of new views. Absent for 'cql'. */
+  readonly viewSemantics?: "sql"
 }
 
 /** A resolved column. */
@@ -317,6 +319,8 @@ export interface Schema {
    * version.
    */
   readonly version: string
+  /** As in SchemaDescriptor. */
+  readonly viewSemantics?: "sql"
   tableById(id: TableId): TableSchema | null
   table(keyspace: string, name: string): TableSchema | null
 }

@@ -40,12 +40,20 @@ export function baseCreations(keyspace: Keyspace, dataCenters: DataCenters, fact
 export function derivedCreations(
   { name, tables, indexes, views, describedViews }: Keyspace,
   dialect: Dialect = DEFAULT_DIALECT,
+  mayDefaultToSql = false,
 ): Creation[] {
+  // A view whose statement lacks the option has CQL's semantics at the source.
+  const pinned = mayDefaultToSql ? ["semantics = 'cql'"] : []
   const described = describedViews?.map((view): Creation => {
-    const text = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
+    const given = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
+    const isExplicit = / AND semantics = '[cs]ql';$/.test(given)
+    const text = isExplicit ? given : given.replace(/;$/, `${["", ...pinned].join(" AND ")};`)
     return { kind: "view", name: `${quoteIdentifier(name)}.${view.name}`, text, notes: [] }
   })
-  return [...indexes.map((row) => createIndex(name, row, tables, dialect)), ...(described ?? views.map(createView))]
+  return [
+    ...indexes.map((row) => createIndex(name, row, tables, dialect)),
+    ...(described ?? views.map((view) => createView(view, pinned))),
+  ]
 }
 
 function inDependencyOrder(types: readonly TypeRow[]): TypeRow[] {
@@ -101,10 +109,10 @@ function createTable(table: Table): Creation {
   return { ...creation("table", table.keyspace, table.name, rest), notes }
 }
 
-function createView(view: Table): Creation {
+function createView(view: Table, options: readonly string[]): Creation {
   const selection = view.row["include_all_columns"] === true ? "*" : names(view.columns)
   const base = qualified(view.keyspace, view.row["base_table_name"] as string)
-  const { text, notes } = withClause(view)
+  const { text, notes } = withClause(view, options)
   const rest = `AS SELECT ${selection} FROM ${base} WHERE ${view.row["where_clause"] as string} ${primaryKey(view)}${text}`
   return { ...creation("view", view.keyspace, view.name, rest), notes }
 }
@@ -127,7 +135,10 @@ function primaryKey({ columns }: Table): string {
   return `PRIMARY KEY ((${partitionKey})${clustering === "" ? "" : `, ${clustering}`})`
 }
 
-function withClause({ columns, isCompact, row }: Table): Pick<Creation, "text" | "notes"> {
+function withClause(
+  { columns, isCompact, row }: Table,
+  more: readonly string[] = [],
+): Pick<Creation, "text" | "notes"> {
   const order = columns
     .filter(({ kind }) => kind === "clustering")
     .map((column) => `${quoted(column.column_name)} ${/desc/i.test(column.clustering_order) ? "DESC" : "ASC"}`)
@@ -136,6 +147,7 @@ function withClause({ columns, isCompact, row }: Table): Pick<Creation, "text" |
     ...(isCompact ? ["COMPACT STORAGE"] : []),
     ...(order.length > 0 ? [`CLUSTERING ORDER BY (${order.join(", ")})`] : []),
     ...clauses,
+    ...more,
   ]
   return { text: all.length === 0 ? "" : ` WITH ${all.join(" AND ")}`, notes }
 }

@@ -86,6 +86,13 @@ export async function isBelvedere(reader: Reader): Promise<boolean> {
   return (await reader.prepare("SELECT * FROM system_views.view_status").catch(nullIfRejected)) !== null
 }
 
+/** Whether new views get the semantics 'sql', or the role may not find that out. Older releases lack the setting. */
+export async function mayDefaultToSql(reader: Reader): Promise<boolean> {
+  const query = "SELECT value FROM system_views.settings WHERE name = 'view_semantics'"
+  const rows = await reader.objects<{ value: string }>(query).catch(nullIfRejected)
+  return rows === null || rows[0]?.value === "sql"
+}
+
 /** Returns the names of the keyspaces that users created. */
 export async function userKeyspaces(reader: Reader): Promise<string[]> {
   const rows = await reader.objects<{ keyspace_name: string }>("SELECT keyspace_name FROM system_schema.keyspaces")

@@ -9,7 +9,7 @@ import { type Transfer, copyTable } from "./copy-table.ts"
 import { displayName } from "./cql-text.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
 import { neededOption, readDialect, readDialectFeatures } from "./dialect-features.ts"
-import { type Keyspace, type Table, isBelvedere, readKeyspace, userKeyspaces } from "./read-schema.ts"
+import { type Keyspace, type Table, isBelvedere, mayDefaultToSql, readKeyspace, userKeyspaces } from "./read-schema.ts"
 import type { DataCenters } from "./replication.ts"
 import { type Reader, RetriesExhaustedError, nullIfRejected } from "./session.ts"
 import { StateFile, isSameCluster } from "./state-file.ts"
@@ -103,7 +103,8 @@ class Import {
     const dialect = await readDialect(target)
     await this.#addDialectFeatures(keyspace, dialect)
     const created: Creation[] = []
-    for (const creation of derivedCreations(keyspace, dialect)) if (await this.#create(creation)) created.push(creation)
+    const derived = derivedCreations(keyspace, dialect, await mayDefaultToSql(target))
+    for (const creation of derived) if (await this.#create(creation)) created.push(creation)
     for (const creation of created) {
       try {
         await waitForBuild(target, creation, report)

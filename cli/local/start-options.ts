@@ -1,11 +1,13 @@
 import type { DialectName } from "../../data/dialect.ts"
 import type { Layout } from "../../node/members/local-layout.ts"
+import type { ViewSemantics } from "../../data/view-descriptor.ts"
 
 /** The options of `belvedere start`. */
 export interface StartOptions extends Partial<Layout> {
   readonly nodes: number
   readonly data: string
   readonly dialect?: DialectName
+  readonly viewSemantics?: ViewSemantics
   readonly empty: boolean
   readonly json: boolean
   readonly nativePort: number

@@ -69,10 +69,11 @@ async function runCluster(options: StartOptions, stopRequest?: Promise<unknown>)
   const { layout, scripts } = prepared
   const logs = new Journal(LOG_LINES)
   const events = new Journal(EVENTS)
+  const semantics = options.viewSemantics === undefined ? [] : ["--view-semantics", options.viewSemantics]
   const cluster = await LocalCluster.create({
     ...options,
     layout,
-    nodeArguments: await argumentsWithDialect(directory, options),
+    nodeArguments: [...semantics, ...(await argumentsWithDialect(directory, options))],
     directory,
     // Print the errors of running nodes, which the user would otherwise not see. The errors of a node that fails to
     // start are printed with its last lines by reportEnd.

@@ -10,6 +10,7 @@ import { addConfigFileOptions } from "./config-file.ts"
 import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
+import { VIEW_SEMANTICS } from "../../data/view-semantics.ts"
 
 /** Adds the options in the order in which --help lists them. */
 export function addNodeOptions(command: Command): void {
@@ -104,8 +105,14 @@ function addFeatureOptions(command: Command): void {
     )
     .option("--dynamic-data-masking", "allow columns to be MASKED WITH a function", false)
     .option("--no-materialized-view-extensions", "reject the views that Cassandra rejects, with its messages")
+    .addOption(viewSemanticsOption())
     .option("--no-auto-snapshot", "do not take a snapshot before TRUNCATE or DROP")
     .option("--no-auto-repair", "disable automatic repair")
+}
+
+export function viewSemanticsOption(): Option {
+  const description = "set the cluster's default semantics for new views; by default its last one, or cql"
+  return new Option("--view-semantics <name>", description).choices(VIEW_SEMANTICS)
 }
 
 function addRequestOptions(command: Command): void {

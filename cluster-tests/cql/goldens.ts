@@ -22,7 +22,7 @@ export function testGoldens(nodes: number): void {
       if (file.cluster !== null && file.cluster.nodes !== nodes) continue
       const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
       test(`${file.name}${variant}`, { tags: flushAfterWrites && nodes > 1 ? ["bulk"] : [] }, async () => {
-        const { cluster, dialect, hasViewExtensions } = file
+        const { cluster, dialect, hasViewExtensions, viewSemantics } = file
         const backEnd = await SimulatedBackEnd.start({
           seed: 1,
           nodes,
@@ -30,6 +30,7 @@ export function testGoldens(nodes: number): void {
           flushAfterWrites,
           dialect,
           hasViewExtensions,
+          viewSemantics,
           logins: cluster?.logins === true,
           slowDisk: flushAfterWrites && nodes > 1,
           sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),

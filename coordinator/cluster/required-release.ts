@@ -9,14 +9,14 @@ import { isLevel4Table } from "./level-4-views.ts"
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
   readonly level: number
-  /** The qualified name of a view that needs this level. It is empty for FEATURE_LEVEL.none. */
+  /** The qualified name of a view that needs this level. It is empty if no view does. */
   readonly view: string
 }
 
 /** A descriptor is immutable, and is shared by the schemas in which it is unchanged. */
 const levels = new WeakMap<TableDescriptor, number>()
 
-export function requiredRelease({ keyspaces }: SchemaDescriptor): RequiredRelease {
+export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor): RequiredRelease {
   let required: RequiredRelease = { level: FEATURE_LEVEL.none, view: "" }
   for (const { name, tables } of keyspaces) {
     for (const table of tables) {
@@ -25,14 +25,17 @@ export function requiredRelease({ keyspaces }: SchemaDescriptor): RequiredReleas
       required = { level, view: `${name}.${shownName(table)}` }
     }
   }
-  return required
+  // An older coordinator would ignore the default, and remove it with its next schema change.
+  const isForDefault = viewSemantics !== undefined && required.level < FEATURE_LEVEL.purgeProof
+  return isForDefault ? { level: FEATURE_LEVEL.purgeProof, view: "" } : required
 }
 
 /** The reason why a node with this feature level cannot be a member, or null if it can. */
 export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string | null {
   if (nodeLevel >= OWN_FEATURE_LEVEL) return null
   const { level, view } = requiredRelease(schema)
-  return nodeLevel >= level ? null : `materialized view ${view} requires a newer release than the node runs. Upgrade it`
+  const what = view === "" ? "--view-semantics sql" : `materialized view ${view}`
+  return nodeLevel >= level ? null : `${what} requires a newer release than the node runs. Upgrade it`
 }
 
 function levelOf(table: TableDescriptor): number {

@@ -8,8 +8,7 @@ import { assert } from "../../runtime/pure.ts"
  * Lists the keyspaces and tables of the new schema in order. An unchanged keyspace is given by its name alone, and an
  * unchanged table by its id. Serialized as JSON; property names are part of the format.
  */
-export interface SchemaPatch {
-  readonly nextTableId: TableId
+export interface SchemaPatch extends Omit<SchemaDescriptor, "keyspaces"> {
   readonly keyspaces: readonly (string | KeyspacePatch)[]
 }
 
@@ -27,7 +26,7 @@ export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): 
     const unchanged = { ...old, tables: old.tables.map(({ id }) => id), ...annotationPatch(old, old) }
     return isSame(patch, unchanged) ? keyspace.name : patch
   })
-  return { nextTableId: after.nextTableId, keyspaces }
+  return { ...after, keyspaces }
 }
 
 function tablePatches(
@@ -52,8 +51,8 @@ function isSame(a: unknown, b: unknown): boolean {
 }
 
 /** Applies a patch. REQUIRES: `before` is the schema from which the patch was computed. */
-export function patchSchema(before: SchemaDescriptor, { nextTableId, keyspaces }: SchemaPatch): SchemaDescriptor {
-  return { nextTableId, keyspaces: keyspaces.map((patch) => patchKeyspace(before, patch)) }
+export function patchSchema(before: SchemaDescriptor, { keyspaces, ...rest }: SchemaPatch): SchemaDescriptor {
+  return { ...rest, keyspaces: keyspaces.map((patch) => patchKeyspace(before, patch)) }
 }
 
 function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch): KeyspaceDescriptor {

@@ -1,7 +1,7 @@
 // Formats CREATE MATERIALIZED VIEW from the view's plan and its stored texts. Every spelling of a top-N view becomes one
 // SELECT with QUALIFY. Without GROUP BY or PARTITION BY, the constant partition key is left out, as it was by the user.
 import { joinCql } from "../../data/join-sides.ts"
-import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import type { TableSchema, ViewDescriptor, ViewSemantics } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import type { TableLookup } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -20,14 +20,24 @@ import { Window } from "../views/plan/window.ts"
 import { fromText, selectText, selectorText } from "../views/stored/from-text.ts"
 import { optionsText } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
+import { semanticsOf } from "../../data/view-semantics.ts"
 
 /** A select list, and the clauses that follow WHERE. */
 type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
 
-export function createViewText(view: TableSchema, byId: TableLookup, withInternals: boolean): string {
+export function createViewText(
+  view: TableSchema,
+  byId: TableLookup,
+  withInternals: boolean,
+  byDefault: ViewSemantics = "cql",
+): string {
   const shown = shownTable(view)
   const lines = view.view?.queryText ?? definitionLines(view, byId, primaryKeyText(shown)).join(`\n${INDENT}`)
-  return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${lines}\n${optionsText(shown, false, withInternals)}`
+  const semantics = semanticsOf(view.view)
+  // The import command relies on this option being the last.
+  const last = semantics === "cql" && byDefault === "cql" ? "" : `\n${INDENT}AND semantics = '${semantics}'`
+  const options = optionsText(shown, false, withInternals).replace(/;$/, `${last};`)
+  return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${lines}\n${options}`
 }
 
 function definitionLines(table: TableSchema, byId: TableLookup, key: string): string[] {

@@ -19,13 +19,15 @@ import { createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
 import { isHiddenView, isHidden } from "../../data/shown-table.ts"
 import { hasParts } from "../../data/view-parts.ts"
+import type { ViewSemantics } from "../../data/view-descriptor.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
   readonly type: "keyspace" | "type" | "function" | "aggregate" | "table" | "index" | "materialized_view"
   /** The name as written in CQL, quoted if necessary. */
   readonly name: string
-  text(withInternals: boolean, dialect?: Dialect): string
+  /** `semantics` is the cluster's default for new views. */
+  text(withInternals: boolean, dialect?: Dialect, semantics?: ViewSemantics): string
 }
 
 /** Sorts by name, ignoring case, as Cassandra's DESCRIBE does. */
@@ -84,7 +86,8 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
     keyspace: keyspace.name,
     type: "materialized_view",
     name: quoteIdentifier(table.name),
-    text: (withInternals) => createViewText(table, lookupInKeyspace(keyspace), withInternals),
+    text: (withInternals, _dialect, semantics) =>
+      createViewText(table, lookupInKeyspace(keyspace), withInternals, semantics),
   }
 }
 

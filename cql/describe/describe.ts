@@ -29,6 +29,7 @@ import {
 } from "./describe-elements.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import { isHidden } from "../../data/shown-table.ts"
+import { defaultSemantics } from "../../data/view-semantics.ts"
 
 const TEXT = nativeType("text")
 const LIST_COLUMNS = ["keyspace_name", "type", "name"].map((name) => column(name, TEXT))
@@ -90,6 +91,7 @@ function describe(
   context: DescribeContext,
   dialect: Dialect,
 ): Rows {
+  const textOf = (element: SchemaElement): string => element.text(withInternals, dialect, defaultSemantics(schema))
   switch (target.kind) {
     case "cluster":
       return cluster(context)
@@ -123,20 +125,16 @@ function describe(
       const keyspaces = byName(schema.keyspaces.values()).filter(
         (keyspace) => target.full || !isBuiltInKeyspace(keyspace.name),
       )
-      return elements(keyspaces.flatMap(keyspaceElements), withInternals, dialect)
+      return elements(keyspaces.flatMap(keyspaceElements), textOf)
     }
     case "keyspace": {
       const keyspace = existing(schema, target.keyspace ?? sessionKeyspace(context))
-      return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), withInternals, dialect)
+      return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), textOf)
     }
     case "any":
-      return elements(describeAnyName(target, schema, context), withInternals, dialect)
+      return elements(describeAnyName(target, schema, context), textOf)
     default:
-      return elements(
-        describeNamed(target, existing(schema, target.keyspace ?? sessionKeyspace(context))),
-        withInternals,
-        dialect,
-      )
+      return elements(describeNamed(target, existing(schema, target.keyspace ?? sessionKeyspace(context))), textOf)
   }
 }
 
@@ -225,10 +223,10 @@ function list(found: readonly SchemaElement[]): Rows {
   return { metadata: LIST_METADATA, rows: found.map(names) }
 }
 
-function elements(found: readonly SchemaElement[], withInternals: boolean, dialect: Dialect): Rows {
+function elements(found: readonly SchemaElement[], textOf: (element: SchemaElement) => string): Rows {
   return {
     metadata: ELEMENT_METADATA,
-    rows: found.map((element) => [...names(element), Buffer.from(element.text(withInternals, dialect))]),
+    rows: found.map((element) => [...names(element), Buffer.from(textOf(element))]),
   }
 }
 

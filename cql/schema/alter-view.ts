@@ -34,6 +34,11 @@ export function alterView(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
+    if (functions.hasViewExtensions === true && statement.properties.some(({ name }) => name === "semantics")) {
+      throw new InvalidRequestError(
+        "Cannot alter semantics, which decides the view's types and rows: drop the view, and create it again",
+      )
+    }
     const options = alteredOptions(found.view.options, withoutMaintenance(statement, functions).properties)
     if (statement.properties.some(({ name }) => name === "build")) {
       throw new InvalidRequestError("Cannot alter build: REFRESH MATERIALIZED VIEW fills a view that is deferred")

@@ -12,6 +12,7 @@ import { takeName } from "../views/plan/selection.ts"
 import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
 import { createView } from "./view.ts"
+import { semanticsOf } from "../../data/view-semantics.ts"
 
 interface Context {
   readonly schema: Schema
@@ -44,7 +45,8 @@ function meaningOf(
   const tablesOf = (all: SchemaDescriptor): readonly TableDescriptor[] => findKeyspace(all, keyspace)?.tables ?? []
   const name = takeName("recreated", "x", new Set(tablesOf(descriptor).map((each) => each.name)))
   try {
-    const statement = parseStatement(`CREATE MATERIALIZED VIEW ${name} AS ${view?.queryText}`, () => true)
+    const text = `CREATE MATERIALIZED VIEW ${name} AS ${view?.queryText} WITH semantics = '${semanticsOf(view)}'`
+    const statement = parseStatement(text, () => true)
     const create = createView(statement as CreateViewStatement, keyspace, { ...functions, hasViewExtensions: true })
     const { next } = create(schema, descriptor, nowMicros, () => uuid)
     const created = tablesOf(next).filter(({ id }) => id >= descriptor.nextTableId)

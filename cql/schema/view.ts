@@ -1,7 +1,9 @@
 // CREATE MATERIALIZED VIEW: checks the statement's names and options, and has cql/views compile its query.
 //
 // Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
+import type { Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
+import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import {
   changed,
   checkModifiable,
@@ -11,7 +13,7 @@ import {
   unchanged,
   withKeyspace,
 } from "../catalog/edit.ts"
-import { AlreadyExistsError, InvalidRequestError, SyntaxError } from "../errors.ts"
+import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
@@ -71,14 +73,38 @@ export function createView(
       const { options, uuid } = viewOptions(withoutMaintenance(each, functions))
       return { options, uuid: uuid ?? newUuid() }
     }
-    const isExtended = functions.hasViewExtensions === true
-    const semantics = (isExtended ? givenSemantics(statement.properties) : undefined) ?? "cql"
-    const request = { statement: isExtended ? withoutSemantics(statement) : statement, semantics }
+    const isSqlDefault = defaultSemantics(descriptor) === "sql"
+    // DESCRIBE prints the option under that default, even on a node without the extensions.
+    const hasOption =
+      functions.hasViewExtensions === true || (isSqlDefault && givenSemantics(statement.properties) === "cql")
+    const semantics =
+      (hasOption ? givenSemantics(statement.properties) : undefined) ??
+      (isSqlDefault && !cassandraAccepts(statement, keyspaceName, functions, schema, descriptor) ? "sql" : "cql")
+    const request = { statement: hasOption ? withoutSemantics(statement) : statement, semantics }
     const draft = compileView({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
+  }
+}
+
+/** Without the extensions, exactly Cassandra's definitions are accepted. */
+function cassandraAccepts(
+  statement: CreateViewStatement,
+  keyspace: string,
+  functions: FunctionContext,
+  schema: Schema,
+  descriptor: SchemaDescriptor,
+): boolean {
+  if (statement.isSql === true) return false
+  try {
+    const create = createView(statement, keyspace, { ...functions, hasViewExtensions: false })
+    create(schema, withDefaultSemantics(descriptor, "cql"), functions.nowMicros(), () => "")
+    return true
+  } catch (error) {
+    if (error instanceof RequestError) return false
+    throw error
   }
 }
 

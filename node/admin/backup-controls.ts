@@ -12,6 +12,7 @@ import { type BackupRing, backupRing } from "./backup-ring.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
+import { withDefaultSemantics } from "../../data/view-semantics.ts"
 
 /**
  * The node resumes serving clients after this time even without a release, because the backup command may have died.
@@ -44,7 +45,9 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     checkNoMovement(node, parameters)
     const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
-    const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
+    const { schemaDescriptor, roles, nodes } = node.metadata.current()
+    // The default is a setting of the cluster, and is not restored.
+    const schema = withDefaultSemantics(schemaDescriptor, "cql")
     const stored = schema.keyspaces
       .flatMap(({ tables }) => tables)
       .filter(({ view, stage }) => view === null && stage === undefined)

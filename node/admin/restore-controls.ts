@@ -29,6 +29,7 @@ import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
 import { retriedWrite } from "./retried-write.ts"
+import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 
 /**
  * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
@@ -103,7 +104,7 @@ async function planOf(
   const builtIn = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
   const users = withViewRules(backup.schema, metadata).keyspaces.filter(isUserKeyspace)
   const schema = {
-    ...backup.schema,
+    ...withDefaultSemantics(backup.schema, defaultSemantics(now.schemaDescriptor)),
     keyspaces: [...builtIn, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
   }
   return {

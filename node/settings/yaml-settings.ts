@@ -5,6 +5,7 @@ import { DIALECT_NAMES } from "../../data/dialect.ts"
 import { ownValue } from "../../data/own-value.ts"
 import { type Convert, choice, count, duration, flag, ifPositive, mebibytes, port, text } from "./yaml-converters.ts"
 import { booleanOf, classOf, integerOf, isOn, listOf, parametersOf, textOf } from "./yaml-values.ts"
+import { VIEW_SEMANTICS } from "../../data/view-semantics.ts"
 
 const HOUR_MS = 3_600_000
 /** The limit of most sizes, in mebibytes. */
@@ -83,6 +84,7 @@ const REQUESTS: Readonly<Record<string, Convert>> = {
   user_defined_functions_fail_timeout: duration("--function-timeout", [1, 60_000]),
   dynamic_data_masking_enabled: flag({ yes: "--dynamic-data-masking" }),
   materialized_view_extensions_enabled: flag({ no: "--no-materialized-view-extensions" }),
+  view_semantics: choice("--view-semantics", VIEW_SEMANTICS),
   read_request_timeout: duration("--read-timeout", TIMEOUT_RANGE),
   range_request_timeout: duration("--range-timeout", TIMEOUT_RANGE),
   write_request_timeout: duration("--write-timeout", TIMEOUT_RANGE),

@@ -29,6 +29,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       mismatches_stale: BIGINT,
       oldest_obligation_age_ms: BIGINT,
       refresh: TEXT,
+      semantics: TEXT,
       stage_error: TEXT,
       staleness_bound_ms: BIGINT,
       state: TEXT,

@@ -10,6 +10,7 @@ import type { SnapshotTable, StoreOperations } from "../../storage/store-operati
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import { isHidden } from "../../data/shown-table.ts"
+import { defaultSemantics } from "../../data/view-semantics.ts"
 
 /**
  * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. A failed snapshot is only
@@ -69,6 +70,8 @@ export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable
   return {
     id: table.id,
     createStatement:
-      keyspace === undefined || isHidden(table.descriptor) ? null : tableElement(keyspace, table).text(true),
+      keyspace === undefined || isHidden(table.descriptor)
+        ? null
+        : tableElement(keyspace, table).text(true, undefined, defaultSemantics(schema)),
   }
 }

@@ -18,6 +18,7 @@ import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { applyViewSemantics } from "./default-view-semantics.ts"
 
 const PEERS_WAIT_MS = 2000
 /**
@@ -84,6 +85,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
       log.error(`The key for paging states was not created: ${String(error)}`),
     )
   }
+  await applyViewSemantics(parts)
   await watch.checkAdmitted()
   await openBinary(parts)
   parts.isReady = true

@@ -23,6 +23,7 @@ import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
 import { type ViewWorkParts, wireViewWork } from "./wire-views.ts"
 import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-statements.ts"
+import { defaultSemantics } from "../../data/view-semantics.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
@@ -60,6 +61,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
       settingRows({
         ...config,
         timeouts,
+        viewSemantics: defaultSemantics(metadata.current().schemaDescriptor),
         storage: { ...config.storage, compactionThroughputBytes: operations?.compactor.limitBytes ?? null },
       }),
     clients: () => protocol.clients(),

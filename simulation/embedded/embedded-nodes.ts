@@ -15,6 +15,7 @@ import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import { type NodeVerb, eventually, named } from "../testbeds/testbed.ts"
 import { BridgedListener } from "./bridged-listener.ts"
 import { RealTimeRunner } from "./real-time-runner.ts"
+import type { ViewSemantics } from "../../data/view-descriptor.ts"
 
 export interface Endpoint {
   readonly address: string
@@ -53,7 +54,12 @@ export class EmbeddedNodes {
   readonly #bed: SimulatedTestbed
   readonly #endpoints: readonly Endpoint[]
 
-  constructor(endpoints: readonly Endpoint[], hasActivity: boolean, dialect: DialectName) {
+  constructor(
+    endpoints: readonly Endpoint[],
+    hasActivity: boolean,
+    dialect: DialectName,
+    viewSemantics?: ViewSemantics,
+  ) {
     this.#endpoints = endpoints
     this.#dialect = dialect
     const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
@@ -69,6 +75,7 @@ export class EmbeddedNodes {
         return {
           clusterName: "Test Cluster",
           dialect,
+          viewSemantics,
           rack: "rack1",
           address,
           broadcastAddress: address,

@@ -10,6 +10,7 @@ import { sourceOf } from "../stages/stage-inputs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
+import { semanticsOf } from "../../../data/view-semantics.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since the Unix
@@ -71,6 +72,7 @@ export function viewStatus(
     mismatches_stale: stale,
     mismatches_hiding: hiding,
     held_entries: sum("held"),
+    semantics: semanticsOf(view.view),
     stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,

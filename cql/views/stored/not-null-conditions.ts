@@ -26,8 +26,8 @@ import { maintenanceOf } from "../../../data/view-maintenance.ts"
 export function isCassandraView(table: TableDescriptor, base: TableDescriptor): boolean {
   if (hasExpressions(table) || base.stage !== undefined) return false
   const { view, columns } = table
-  const { groups, join, partOf, maintenance, newKeyColumns, filters, whereClause } = view as ViewDescriptor
-  if ((groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false
+  const { groups, join, partOf, maintenance, semantics, newKeyColumns, filters, whereClause } = view as ViewDescriptor
+  if ((groups ?? join ?? partOf ?? maintenance ?? semantics) !== undefined || newKeyColumns.length > 1) return false
   const baseKey = new Set(base.columns.filter(isInKey).map(({ id }) => id))
   if (!filters.every(({ column }) => baseKey.has(column))) return false
   const restricted = new Set(storedRelations(whereClause).map(({ column }) => column.text))
