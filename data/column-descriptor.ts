@@ -55,6 +55,8 @@ export interface Computation {
   /** A CQL selector in which the sources are called s0, s1 and so on. */
   readonly text: string
   readonly sources: readonly ColumnId[]
+  /** That of the view that stores the computation. */
+  readonly semantics?: "sql"
 }
 
 /**

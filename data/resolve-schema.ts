@@ -76,6 +76,7 @@ export function resolveTable(
     columnById,
     dropped: droppedCells(descriptor.droppedColumns, columns),
     view: descriptor.view,
+    semantics: descriptor.view?.semantics ?? "cql",
     views: sortedViews,
     // The views that every write updates, synchronously or not. The others are updated only by a refresh.
     immediateViews: sortedViews.filter(isImmediate),
@@ -86,6 +87,11 @@ export function resolveTable(
     keyForms: keyFormsOf(partitionKey, clustering, descriptor.view?.equalForms),
     evaluatorOf,
   }
+}
+
+/** Returns the table as a definition with these semantics sees it. */
+export function underSemantics(table: TableSchema, semantics: TableSchema["semantics"]): TableSchema {
+  return table.semantics === semantics ? table : { ...table, semantics }
 }
 
 function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): IndexSchema {

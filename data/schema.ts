@@ -14,7 +14,7 @@ import type { Row } from "./row.ts"
 import type { KeyForm } from "./types/key-form.ts"
 import type { ColumnId, Epoch, TableId } from "./schema-ids.ts"
 import type { ColumnDescriptor, ColumnKind, Computation, Evaluator } from "./column-descriptor.ts"
-import type { ViewDescriptor } from "./view-descriptor.ts"
+import type { ViewDescriptor, ViewSemantics } from "./view-descriptor.ts"
 
 export type { ColumnId, Epoch, TableId } from "./schema-ids.ts"
 export type {
@@ -273,6 +273,11 @@ export interface TableSchema {
   /** The filters for cells of dropped columns, or null if no column was ever dropped. */
   readonly dropped: DroppedCells | null
   readonly view: ViewDescriptor | null
+  /**
+   * The semantics of expressions over this table: a view's own, and 'cql' for a table. While a definition is compiled, the
+   * tables that it reads have those of the new view (`underSemantics`).
+   */
+  readonly semantics: ViewSemantics
   /** The views of this table, sorted by name. */
   readonly views: readonly TableSchema[]
   /** The views that every write updates. The others are updated only by a refresh. */

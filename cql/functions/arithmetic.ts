@@ -104,7 +104,7 @@ function decimalOperand(type: NumericName, bytes: Buffer, fail: (cause: string) 
   return parseDecimal(javaNumber(number, false))
 }
 
-function floating(operator: ArithmeticOperator, a: number, b: number): number {
+export function floating(operator: ArithmeticOperator, a: number, b: number): number {
   switch (operator) {
     case "+":
       return a + b
@@ -119,7 +119,7 @@ function floating(operator: ArithmeticOperator, a: number, b: number): number {
   }
 }
 
-function integer(operator: ArithmeticOperator, a: bigint, b: bigint, onZero: () => never): bigint {
+export function integer(operator: ArithmeticOperator, a: bigint, b: bigint, onZero: () => never): bigint {
   if ((operator === "/" || operator === "%") && b === 0n) onZero()
   switch (operator) {
     case "+":

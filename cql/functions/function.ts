@@ -6,6 +6,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { FunctionContext } from "./context.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import type { Dialect } from "../../data/dialect.ts"
+import type { SemanticRules } from "./semantics.ts"
 
 export interface FunctionName {
   /** Null if the name is unqualified. */
@@ -85,7 +86,7 @@ export interface FunctionArgument {
 }
 
 /** The call site: everything besides the arguments that overload resolution may depend on. */
-export interface FunctionSite {
+export interface FunctionSite extends SemanticRules {
   /** The table of the statement. token() takes its argument types from the table's partition key. */
   readonly table: TableSchema | null
   /**

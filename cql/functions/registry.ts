@@ -31,6 +31,8 @@ import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction, stateFunction } from "./partial-states.ts"
 import { formatFunctions } from "./format-functions.ts"
 import { lengthFunctions } from "./length-functions.ts"
+import { underSql } from "./semantics.ts"
+import { SQL_OVERLOADS } from "./sql/overloads.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -172,8 +174,14 @@ export function resolveFunction(
         table: site.table,
         receiver: null,
         view: "definition",
+        semantics: site.semantics,
       }) as AggregateFunction
     return stateFunction(name.name, args, whole)
+  }
+  const ofSql = underSql(site, `${name.name}()`, () => sqlOverload(name, args, site))
+  if (ofSql !== null) {
+    checkArguments(ofSql, args)
+    return ofSql
   }
   if (callsViewFunction(name, args.length, site)) {
     const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args }) as CqlFunction
@@ -205,6 +213,15 @@ export function resolveFunction(
   if (ofDialect === undefined) return choose(printed, candidates, args, site)
   // A user-defined function keeps its calls when a dialect adds its name. The caller checks the result's type.
   return choose(printed, [...new Set([...userDefined, ...candidates])], args, { ...site, receiver: null })
+}
+
+/** In a query, a user-defined function comes first unless Cassandra has a function of that name. */
+function sqlOverload(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
+  const overload = (name.keyspace ?? "system") === "system" ? SQL_OVERLOADS.get(name.name) : undefined
+  if (overload === undefined) return null
+  const meansNative =
+    isInDefinition(name, site) || isFunctionName(name) || (site.userFunctions?.(name) ?? []).length === 0
+  return meansNative ? overload({ name: name.name, args, isQualified: name.keyspace !== null }) : null
 }
 
 function choose(

@@ -11,6 +11,8 @@ import { type CqlFunction, type FunctionArgument, type ScalarFunction, native } 
 export interface Call {
   readonly name: string
   readonly args: readonly FunctionArgument[]
+  /** True if the name has the keyspace `system`, as the parser writes it for forms such as EXTRACT. */
+  readonly isQualified?: boolean
 }
 
 /**

@@ -47,6 +47,8 @@ export interface QueryOnView {
  */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
+  // The aggregates of such a view are not those of the query, although they have the same names.
+  if (groups !== undefined && view.semantics === "sql") return null
   if (!hasAllRows(query, base, view)) return null
   const exposedColumns = viewColumnsByExpression(base, view)
   let isComplete = true

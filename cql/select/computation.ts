@@ -5,7 +5,7 @@
 // that it produces the same bytes on every node at any time.
 import type { CqlType } from "../../data/cql-type.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
-import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema } from "../../data/schema.ts"
+import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
@@ -16,6 +16,7 @@ import { SelectableCompiler } from "./selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import type { TermContext } from "../terms/term.ts"
 import {
+  asOperand,
   columnNode,
   columnsIn,
   expressionCql,
@@ -25,6 +26,7 @@ import {
   replaceColumns,
   sqlOperandsIn,
 } from "../terms/expression-tree.ts"
+import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -49,7 +51,8 @@ export function computationOf(node: Selectable, table: TableSchema): Computation
   const positions = new Map(names.map((name, at) => [name, at]))
   const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${positions.get(name)}`)))
   checkExpressionLength(text.length)
-  return { text, sources: names.map((name) => (table.columnByName.get(name) as ColumnSchema).id) }
+  const sources = names.map((name) => (table.columnByName.get(name) as ColumnSchema).id)
+  return table.semantics === "sql" ? { text, sources, semantics: "sql" } : { text, sources }
 }
 
 export function checkExpressionLength(length: number): void {
@@ -61,9 +64,20 @@ export function checkExpressionLength(length: number): void {
 
 /**
  * The inverse of `computationOf`: returns the syntax tree, with each source column replaced by the result of `source`.
+ * The tree, like those results, is for use under the semantics `outer`.
  */
-export function expressionOf({ text, sources }: Computation, source: (id: ColumnId) => Selectable): Selectable {
-  return replaceColumns(parseExpression(text), (name) => source(sources[Number(name.slice(1))] as ColumnId))
+export function expressionOf(
+  { text, sources, semantics }: Computation,
+  source: (id: ColumnId) => Selectable,
+  outer: ViewSemantics,
+): Selectable {
+  const own = semantics ?? "cql"
+  const sourceNamed = (name: string): Selectable => {
+    const node = source(sources[Number(name.slice(1))] as ColumnId)
+    const inner = inheritedIn(node) ?? { node, semantics: outer }
+    return own === outer ? node : inner.semantics === own ? asOperand(inner.node) : inherit(inner, own)
+  }
+  return inherit({ node: replaceColumns(parseExpression(text), sourceNamed), semantics: own }, outer)
 }
 
 /**
@@ -139,9 +153,10 @@ export function evaluatorOf(table: TableSchema, computation: Computation): Evalu
 }
 
 /** Returns a table whose columns are the sources of the computation, under the names that its text uses. */
-export function sourceTable(table: TableSchema, { sources }: Computation): TableSchema {
+export function sourceTable(table: TableSchema, { sources, semantics }: Computation): TableSchema {
   const columns = sources.map((id): ColumnSchema => ({ ...(table.columnById[id] as ColumnSchema), hidden: null }))
-  return { ...table, columnByName: new Map(columns.map((column, index) => [`s${index}`, column])) }
+  const columnByName = new Map(columns.map((column, index) => [`s${index}`, column]))
+  return { ...table, columnByName, semantics: semantics ?? "cql" }
 }
 
 function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
@@ -175,6 +190,7 @@ function compile(
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
     allowsSql,
+    semantics: table.semantics,
     viewNodes: sqlOperandsIn(node),
   }
   const compiler = new SelectableCompiler(table, context)

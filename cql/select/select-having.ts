@@ -9,7 +9,7 @@ import { callsViewFunction } from "../functions/registry.ts"
 import { functionSite } from "../terms/test-assignment.ts"
 import { isAggregateName, isViewFunction } from "../functions/view-function-names.ts"
 import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
-import type { Selectable } from "../language/ast-terms.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
 import { referencesDuration } from "../values/types.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
@@ -18,7 +18,7 @@ import type { FilterSource } from "./row-filter.ts"
 import type { Expression } from "./select-expression.ts"
 import { TRUE_NODE, sqlNode } from "../language/conditions.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { needsSqlTyping } from "./sql-types.ts"
+import { comparesLengths, needsSqlTyping } from "./sql-types.ts"
 import { compilePredicate } from "./where-predicates.ts"
 
 /**
@@ -54,16 +54,17 @@ export function compileHaving(
     const { name, type } = operands[slot] as Expression
     if (values[0] === TRUE_NODE && typeName(type) !== "boolean")
       throw new InvalidRequestError(`A condition must be of type boolean, but got ${name} of type ${typeName(type)}`)
-    if (operator !== "=" && operator !== "!=" && referencesDuration(type)) {
-      throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
-    }
-    if (context.allowsSql === true && values.some((value) => needsSqlTyping(value, type, context))) {
+    const isSql = (value: Term): boolean =>
+      comparesLengths(operator, type, context) || needsSqlTyping(value, type, context)
+    if (context.allowsSql === true && values.some(isSql)) {
       // Test the operand's value as if it were the only column of a row.
       const column: ColumnSchema = { ...(table.partitionKey[0] as ColumnSchema), name, type, hidden: null }
       const row = { ...table, columnByName: new Map([[name, column]]) }
       const condition = sqlNode(values.length > 1 ? "in" : operator, [columnNode(name), ...values])
       return compilePredicate(row, [condition], context).filter(() => slot)
     }
+    if (operator !== "=" && operator !== "!=" && referencesDuration(type))
+      throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
     const terms = values.map((value) => compileTerm(value, columnReceiver(table, { name, type }), context))
     const compare = compareValues(type)
     return (bound) => {

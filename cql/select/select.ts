@@ -48,7 +48,9 @@ interface CompiledClauses extends Pick<
 }
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
-export function compileSelect(written: SelectStatement, context: CompileContext): SelectPlan {
+export function compileSelect(written: SelectStatement, given: CompileContext): SelectPlan {
+  // A query that was rewritten from a table keeps the semantics of that table.
+  const context = { ...given, semantics: (given.tokenTable ?? findTable(written.table, given)).semantics }
   const clauses = acceptsSql(written.table, context)
     ? compileSqlClauses(written, context)
     : compileClauses(written, context)

@@ -8,11 +8,9 @@ import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schem
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { COUNT_ROWS } from "../functions/aggregates.ts"
-import { negate } from "../functions/arithmetic.ts"
-import { castFunction } from "../functions/cast.ts"
 import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../functions/function.ts"
-import { type NumericName, numericName } from "../values/numbers.ts"
-import { type Operation, findOperation } from "../functions/operations.ts"
+import { numericName } from "../values/numbers.ts"
+import type { Operation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
@@ -47,6 +45,9 @@ import {
   typeHintExpression,
   untypedError,
 } from "./selectable-literals.ts"
+import { withOneSign } from "../functions/intervals.ts"
+import { castFor, castTarget, negationFor, operationFor, stringOperandType } from "../terms/operators.ts"
+import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
 
 export { isTerm }
 
@@ -57,7 +58,9 @@ export class SelectableCompiler {
   needsCells = false
   readonly #slots = new Map<ColumnSchema, number>()
   readonly #table: TableSchema
-  readonly #context: TermContext
+  #context: TermContext
+  /** The number of nodes around the one being compiled. */
+  #depth = 0
   /** The number of SQL operators around the node being compiled. Their operands may never be evaluated. */
   #sqlDepth = 0
 
@@ -106,7 +109,9 @@ export class SelectableCompiler {
    * that `node` is a copy of. Throws InvalidRequestError.
    */
   compile(node: Selectable, original: Selectable = node): Expression {
-    const expression = this.#compile(node)
+    this.#depth++
+    const compiled = this.#compile(node)
+    const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
     return this.#context.viewNodes?.has(original) === true ? nullOnFailure(expression) : expression
   }
 
@@ -134,6 +139,8 @@ export class SelectableCompiler {
   }
 
   #anyCall(node: FunctionNode<Selectable> | CountRowsNode): Expression {
+    const inherited = this.#context.functions.isViewDefinition === true ? inheritedIn(node) : null
+    if (inherited !== null) return this.#inherited(inherited)
     if (isDistinctCall(node)) return this.#distinctCount(node)
     if (node.filter !== undefined) {
       const call = withoutFilter(node, node.filter)
@@ -144,6 +151,14 @@ export class SelectableCompiler {
     }
     if (node.kind === "function") return isBuiltInSqlCall(node, this.#context) ? this.#sql(node) : this.#function(node)
     return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
+  }
+
+  #inherited({ node, semantics }: Inherited): Expression {
+    const outer = this.#context
+    this.#context = { ...outer, semantics, differences: undefined }
+    const expression = this.compile(node)
+    this.#context = outer
+    return semantics === "cql" ? nullOnFailure(expression) : expression
   }
 
   #distinctCount(node: DistinctCall): Expression {
@@ -196,11 +211,12 @@ export class SelectableCompiler {
         return this.#arithmetic(node)
       case "negation": {
         const operand = isTerm(node.operand) ? this.#termOperand(node.operand, null) : this.compile(node.operand)
-        const type = this.#numeric(operand, "-")
+        const negation = negationFor(operand.type, this.#context)
+        if (negation === null) throw new InvalidRequestError(`the '-' operation is not supported on ${operand.name}`)
         return {
           type: operand.type,
           name: `-${operand.name}`,
-          evaluate: (scope) => ifPresent(operand.evaluate(scope), (value) => negate(value, type)),
+          evaluate: (scope) => ifPresent(operand.evaluate(scope), (value) => negation.calculate(value, value)),
         }
       }
       case "typeHint":
@@ -223,15 +239,16 @@ export class SelectableCompiler {
   }
 
   #cast(node: Extract<Selectable, { kind: "cast" }>): Expression {
+    const target = castTarget(node.type, this.#context)
     if (node.operand.kind === "null" && this.#context.allowsSql === true)
-      return typeHintExpression({ ...node, kind: "typeHint" }, this.#operandCompiler("[selection]"))
+      return typeHintExpression({ ...node, type: target, kind: "typeHint" }, this.#operandCompiler("[selection]"))
     const operand = this.compile(node.operand)
-    const type = resolveTypeNode(node.type, this.#context)
+    const type = resolveTypeNode(target, this.#context)
     // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
     const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
     if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
     return this.#call(
-      castFunction(operand.type, type, operand.name),
+      castFor(operand.type, type, operand.name, this.#context),
       [operand],
       `cast(${operand.name} as ${typeName(type)})`,
     )
@@ -289,9 +306,13 @@ export class SelectableCompiler {
   #arithmetic(node: Extract<Selectable, { kind: "arithmetic" }>): Expression {
     const leftOperand = isTerm(node.left) ? null : this.compile(node.left)
     const rightOperand = isTerm(node.right) ? null : this.compile(node.right)
-    const left = leftOperand ?? this.#termOperand(node.left as Term, rightOperand)
-    const right = rightOperand ?? this.#termOperand(node.right as Term, left)
-    const operation = findOperation(node.operator, left.type, right.type)
+    const termBeside = (term: Term, other: Expression | null): Expression => {
+      const type = other === null ? null : stringOperandType(term, node.operator, other.type, this.#context)
+      return type === null ? this.#termOperand(term, other) : this.#termExpression(term, type, "[selection]")
+    }
+    const left = leftOperand ?? termBeside(node.left as Term, rightOperand)
+    const right = rightOperand ?? termBeside(node.right as Term, left)
+    const operation = operationFor(node.operator, left.type, right.type, this.#context)
     if (operation === null)
       throw new InvalidRequestError(
         `the '${node.operator}' operation is not supported between ${left.name} and ${right.name}`,
@@ -307,12 +328,6 @@ export class SelectableCompiler {
         evaluate: (scope) => applyOperation(operation, left.evaluate(scope), right.evaluate(scope)),
       }
     )
-  }
-
-  #numeric(operand: Expression, operator: string): NumericName {
-    const type = numericName(operand.type)
-    if (type === null) throw new InvalidRequestError(`the '${operator}' operation is not supported on ${operand.name}`)
-    return type
   }
 
   #function(node: FunctionNode<Selectable>): Expression {
@@ -389,6 +404,18 @@ export class SelectableCompiler {
 /** Returns the name of a bind marker that selects an element or slice of the operand. */
 function partName({ type, name }: Expression): string {
   return `${type.kind === "map" ? "key" : "value"}(${name})`
+}
+
+/** Makes the result of interval arithmetic a valid duration. */
+function asDuration(expression: Expression): Expression {
+  if (typeName(expression.type) !== "duration") return expression
+  return {
+    ...expression,
+    evaluate: (scope) => {
+      const value = expression.evaluate(scope)
+      return value === null ? null : withOneSign(asBuffer(value))
+    },
+  }
 }
 
 function termAt(index: number, type: CqlType, name: string): Expression {

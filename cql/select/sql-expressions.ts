@@ -4,7 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { castFunction } from "../functions/cast.ts"
+import { castFor } from "../terms/operators.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
 import { TRUE_NODE, sqlNode, withoutParentheses } from "../language/conditions.ts"
 import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
@@ -171,7 +171,7 @@ function alternatives(
   const operands = peerOperands(nodes, compiler)
   let { type } = operands[0] as Expression
   for (const operand of operands) {
-    const common = commonType(type, operand.type)
+    const common = commonType(type, operand.type, compiler.context)
     if (common === null)
       throw new InvalidRequestError(`${keyword} cannot return both ${typeName(type)} and ${described(operand)}`)
     type = common
@@ -192,7 +192,10 @@ function concatenation(nodes: readonly Selectable[], compiler: OperandCompiler):
   )
   if (!operands.some(({ type }) => isText(type)))
     throw new InvalidRequestError(`|| needs an operand of type text, but got ${operands.map(described).join(" and ")}`)
-  const parts = operands.map((operand) => ({ operand, cast: castFunction(operand.type, TEXT, operand.name) }))
+  const parts = operands.map((operand) => ({
+    operand,
+    cast: castFor(operand.type, TEXT, operand.name, compiler.context),
+  }))
   const { functions } = compiler.context
   return {
     type: TEXT,

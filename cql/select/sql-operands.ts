@@ -9,8 +9,9 @@ import { termText } from "../terms/term-text.ts"
 import { inferType } from "../terms/test-assignment.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { TEXT, commonType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
+import { TEXT, commonType, comparedType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
 import { usesSql } from "../terms/expression-tree.ts"
+import { numericName } from "../values/numbers.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {
@@ -25,7 +26,7 @@ export interface OperandCompiler {
 export function operandBeside(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
   if (!compiler.isLiteral(node)) return compiler.compile(node)
   const term = type.kind === "tuple" ? node : (withoutParentheses(node) as Term)
-  return compiler.literal(term, isText(type) ? TEXT : typeBeside(term, type))
+  return compiler.literal(term, isText(type) ? TEXT : typeBeside(term, type, compiler.context))
 }
 
 /** Compiles a node that must have the given type. `role` names it in the error. */
@@ -40,7 +41,7 @@ export function peerOperands(nodes: readonly Selectable[], compiler: OperandComp
   const compiled = nodes.map((node) => (compiler.isLiteral(node) ? null : compiler.compile(node)))
   const known = compiled.flatMap((operand) => operand?.type ?? [])
   const types = known.length > 0 ? known : literalTypes(nodes as readonly Term[], compiler.context)
-  const type = types.reduce((a, b) => commonType(a, b) ?? a)
+  const type = types.reduce((a, b) => commonType(a, b, compiler.context) ?? a)
   return nodes.map((node, at) => compiled[at] ?? operandBeside(node, type, compiler))
 }
 
@@ -57,6 +58,9 @@ export function comparedOperands(nodes: readonly Selectable[], compiler: Operand
  * keeps its meaning under OR or NOT.
  */
 export function comparedOperand(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
+  const bare = withoutParentheses(node)
+  if (bare.kind === "constant" && numericName(type) !== null)
+    return compiler.literal(bare, comparedType(bare, type, compiler.context))
   if (compiler.isLiteral(node)) return operandBeside(node, type, compiler)
   const isTypedByCql = isCqlTerm(node) && !usesSql(node) && !needsSqlTyping(node, type, compiler.context)
   return isTypedByCql ? compiler.literal(node, type) : compiler.compile(node)

@@ -23,7 +23,10 @@ import {
   comparedOperand,
   comparedOperands,
 } from "./sql-operands.ts"
-import { type Order, TEXT, orderOf } from "./sql-types.ts"
+import { INTERVAL_ORDER, type Order, TEXT, orderOf } from "./sql-types.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { underSql } from "../functions/semantics.ts"
+import { inViews } from "../terms/operators.ts"
 
 type Value = Uint8Array | null
 type Typed = Pick<Expression, "name" | "type">
@@ -99,14 +102,19 @@ export function inListTest(nodes: readonly Selectable[], compiler: OperandCompil
 export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, compiler: OperandCompiler): Test {
   const operands = nodes.map((node) => operandOfType(node, TEXT, "An operand of LIKE", compiler))
   const [subject, ...pattern] = operands as [Expression, ...Expression[]]
+  const constant = compiler.terms[pattern[0]?.term ?? -1]?.constant
+  const hasBackslash = pattern.length === 1 && constant?.includes("\\") !== false
+  const escape = underSql(compiler.context, "LIKE without ESCAPE", () => (hasBackslash ? "\\" : null)) ?? ""
   // An invalid constant pattern fails the statement, even if there are no rows.
   matcherOf(
     pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null),
+    escape,
     ignoresCase,
   )
   const matcher = oncePerRequest(pattern, (scope) =>
     matcherOf(
       pattern.map((part) => part.evaluate(scope)),
+      escape,
       ignoresCase,
     ),
   )
@@ -163,8 +171,12 @@ function searchTest(
 }
 
 function comparison(operator: ComparisonOperator, left: Typed, right: Typed, compiler: OperandCompiler): Comparison {
-  const order = checkedOrder(left, right, compiler)
-  if (operator !== "=" && operator !== "!=" && referencesDuration(left.type))
+  const equality = checkedOrder(left, right, compiler)
+  const order =
+    operator === "=" || operator === "!=" || !referencesDuration(left.type)
+      ? equality
+      : inViews(compiler.context, "the order of durations", () => (isDuration(left) ? INTERVAL_ORDER : null))
+  if (order === null)
     throw new InvalidRequestError(`Cannot use ${operator} on ${described(left)}: durations have no order`)
   const satisfies = SATISFIES[operator]
   return (a, b) => (a === null || b === null ? null : satisfies(order(a, b)))
@@ -196,17 +208,21 @@ function rowComparison(operator: ComparisonOperator, left: Typed, right: Typed, 
 }
 
 function checkedOrder(left: Typed, right: Typed, { context }: OperandCompiler): Order {
-  const order = orderOf(left.type, right.type, context.functions)
+  const order = orderOf(left.type, right.type, context.functions, context)
   if (order === null) throw incomparable(left, right)
-  return order
+  return underSql(context, "comparisons of durations", () => (isDuration(left) ? INTERVAL_ORDER : null)) ?? order
+}
+
+function isDuration({ type }: Typed): boolean {
+  return typeName(type) === "duration"
 }
 
 function incomparable(left: Typed, right: Typed): InvalidRequestError {
   return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}`)
 }
 
-function matcherOf(parts: readonly Value[], ignoresCase: boolean): LikeMatcher | null {
+function matcherOf(parts: readonly Value[], defaultEscape: string, ignoresCase: boolean): LikeMatcher | null {
   if (!parts.every((part) => part !== null)) return null
-  const [pattern = "", escape = ""] = parts.map((part) => asBuffer(part).toString())
+  const [pattern = "", escape = defaultEscape] = parts.map((part) => asBuffer(part).toString())
   return likeMatcher(pattern, escape, ignoresCase)
 }

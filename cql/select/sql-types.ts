@@ -3,12 +3,10 @@
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { arithmeticType } from "../functions/arithmetic.ts"
 import { castFunction } from "../functions/cast.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { Term } from "../language/ast-terms.ts"
 import { testType } from "../terms/value-compatibility.ts"
-import { preferredType } from "../values/literals.ts"
 import {
   type NumericName,
   decodeAsNumber,
@@ -22,6 +20,11 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import type { TermContext } from "../terms/term.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { asBuffer } from "../../data/bytes.ts"
+import { compareIntervals } from "../functions/intervals.ts"
+import { type SemanticRules, underSql } from "../functions/semantics.ts"
+import { commonNumber, isFloating } from "../functions/sql/numeric.ts"
+import { constantType } from "../terms/operators.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
@@ -38,13 +41,21 @@ export function isText(type: CqlType): boolean {
 }
 
 /** The type of a literal or bind marker beside a value of type `other`. A number that does not fit keeps its own. */
-export function typeBeside(term: Term, other: CqlType): CqlType {
+export function typeBeside(term: Term, other: CqlType, rules: SemanticRules = {}): CqlType {
   const name = numericName(other)
   if (name === null || !isInteger(name) || term.kind !== "constant") return other
-  if (term.type === "float") return nativeType(preferredType(term))
+  if (term.type === "float") return constantType(term, rules)
   if (term.type !== "integer") return other
   const value = parseInteger(term.text)
-  return decodeInteger(encodeInteger(name, value)) === value ? other : nativeType(preferredType(term))
+  return decodeInteger(encodeInteger(name, value)) === value ? other : constantType(term, rules)
+}
+
+/** Like `typeBeside`, for a comparison. PostgreSQL compares a real with a number as doubles, so it never equals 0.1. */
+export function comparedType(term: Term, other: CqlType, rules: SemanticRules): CqlType {
+  if (typeName(other) !== "float" || term.kind !== "constant") return typeBeside(term, other)
+  const value = Number(term.text)
+  const isInexact = Number.isFinite(value) && Math.fround(value) !== value
+  return underSql(rules, "comparisons of a float", () => (isInexact ? nativeType("double") : null)) ?? other
 }
 
 /**
@@ -52,7 +63,7 @@ export function typeBeside(term: Term, other: CqlType): CqlType {
  * 1.5 for an int, `(1)` and `coalesce(?, 0)`.
  */
 export function needsSqlTyping(term: Term, type: CqlType, context: TermContext): boolean {
-  if (term.kind === "constant" || term.kind === "marker") return typeBeside(term, type) !== type
+  if (term.kind === "constant" || term.kind === "marker") return comparedType(term, type, context) !== type
   try {
     compileTerm(term, { keyspace: "", table: "", name: "", type }, { ...context, variables: new BindVariables() })
     return false
@@ -62,11 +73,16 @@ export function needsSqlTyping(term: Term, type: CqlType, context: TermContext):
   }
 }
 
+/** Whether this compares durations by their length, which CQL's relations cannot. */
+export function comparesLengths(operator: string, type: CqlType, { semantics }: SemanticRules): boolean {
+  return typeName(type) === "duration" && (semantics === "sql" || (operator !== "=" && operator !== "!="))
+}
+
 /** Returns the type that holds the values of both, or null if there is none. */
-export function commonType(a: CqlType, b: CqlType): CqlType | null {
+export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): CqlType | null {
   if (testType(a, b) === "exact") return a
   const [first, second] = [numericName(a), numericName(b)]
-  if (first !== null && second !== null) return nativeType(arithmeticType(first, second))
+  if (first !== null && second !== null) return nativeType(commonNumber(first, second, rules))
   if (a.kind !== "native" || b.kind !== "native") return null
   return WIDER[a.name] === b.name ? b : WIDER[b.name] === a.name ? a : null
 }
@@ -79,10 +95,17 @@ export function widening(from: CqlType, to: CqlType, functions: FunctionContext)
 }
 
 /** Returns null if values of the two types cannot be compared. */
-export function orderOf(left: CqlType, right: CqlType, functions: FunctionContext): Order | null {
+export function orderOf(
+  left: CqlType,
+  right: CqlType,
+  functions: FunctionContext,
+  rules: SemanticRules = {},
+): Order | null {
   const type = commonType(left, right)
   if (type === null) return null
   const [first, second] = [numericName(left), numericName(right)]
+  if (rules.semantics === "sql" && first !== null && second !== null && isFloating(first))
+    return numberOrder(first, second)
   if (first !== null && second !== null && first !== second) {
     const isExactDecimal = [first, second].includes("decimal") && (isInteger(first) || isInteger(second))
     if (!isExactDecimal) return numberOrder(first, second)
@@ -96,6 +119,10 @@ export function orderOf(left: CqlType, right: CqlType, functions: FunctionContex
     return compare(a, 0, a.length, b, 0, b.length)
   }
 }
+
+/** Orders durations by their length, in which a day has 24 hours and a month 30 days. */
+export const INTERVAL_ORDER: Order = (a, b) =>
+  a.length === 0 || b.length === 0 ? a.length - b.length : compareIntervals(asBuffer(a), asBuffer(b))
 
 /** Integers are not rounded. As within one type, an empty value is the least and NaN the greatest. */
 function numberOrder(left: NumericName, right: NumericName): Order {

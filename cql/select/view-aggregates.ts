@@ -15,7 +15,7 @@ import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
 import { type DistinctCall, isDistinctCall } from "./distinct-calls.ts"
-import { columnsIn, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { columnsIn, expressionCql, nodesIn } from "../terms/expression-tree.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
@@ -112,7 +112,7 @@ export function distinctCalls(view: TableSchema): DistinctCall[] {
 /** A constant would take its type from the expression that a query puts around it, so it is cast to that of its column. */
 function typed(operand: Selectable, { type }: ColumnDescriptor): Selectable {
   if (type.kind !== "native" || hasAggregate(operand) || columnsIn(operand).length > 0) return operand
-  return replaceColumns(parseExpression(`CAST(x AS ${type.name})`), () => operand)
+  return { kind: "cast", operand, type: { kind: "native", name: type.name === "float" ? "real" : type.name } }
 }
 
 /** Makes a call resolve to the same function in every query, whichever functions users create later. */
@@ -136,6 +136,7 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
+    semantics: view.semantics,
   }
   const { statement, having, nodes } = groupsDefinition(view)
   const operands = having.map(({ operand }) => operand)

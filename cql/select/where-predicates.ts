@@ -14,7 +14,7 @@ import { columnNamed } from "./select-restriction.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { bindTerms } from "./selection.ts"
 import { isTrue } from "./sql-logic.ts"
-import { needsSqlTyping } from "./sql-types.ts"
+import { comparesLengths, needsSqlTyping } from "./sql-types.ts"
 
 export interface WherePredicate {
   readonly columns: readonly ColumnSchema[]
@@ -84,6 +84,11 @@ export function nullTestFor({ column, operator, value }: Extract<Relation, { kin
 
 /** Whether the relation compares a column of this type with a value that only SQL allows, such as 1.5 for an int. */
 export function hasSqlTypedValue(relation: Relation, type: CqlType, context: TermContext): boolean {
+  if (
+    (relation.kind === "comparison" || relation.kind === "in") &&
+    comparesLengths(relation.kind === "in" ? "=" : relation.operator, type, context)
+  )
+    return true
   if (relation.kind === "comparison") return needsSqlTyping(relation.value, type, context)
   if (relation.kind !== "in" || relation.values.kind !== "values") return false
   return relation.values.values.some((value) => needsSqlTyping(value, type, context))

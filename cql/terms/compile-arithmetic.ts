@@ -1,14 +1,11 @@
 // Compiles arithmetic and CAST in terms. An operand with its own type (a function call, cast or type hint) keeps it.
 // Constants and bind markers take the type of the receiver (the column that the result is assigned to), so that
-// `SET price = ? * 2` is exact. A constant that does not fit that type keeps its own.
+// `SET price = ? * 2` is exact. A constant that does not fit that type keeps its own, as every number does under
+// the semantics 'sql'.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { negate } from "../functions/arithmetic.ts"
-import { castFunction } from "../functions/cast.ts"
-import { numericName } from "../values/numbers.ts"
-import { type Operation, findOperation } from "../functions/operations.ts"
 import type { ArithmeticNode, CastNode, NegationNode, Term } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
@@ -18,6 +15,7 @@ import { inferType, resolveTypeNode, testAssignment } from "./test-assignment.ts
 import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
+import { castFor, castTarget, constantType, negationFor, operationFor } from "./operators.ts"
 
 export function compileArithmetic(
   term: ArithmeticNode<Term> | NegationNode<Term>,
@@ -29,8 +27,8 @@ export function compileArithmetic(
   const types = operands.map((operand) => operandType(operand, receiver.type, context))
   const operation =
     term.kind === "negation"
-      ? negation(types[0] as CqlType)
-      : findOperation(term.operator, types[0] as CqlType, types[1] as CqlType)
+      ? negationFor(types[0] as CqlType, context)
+      : operationFor(term.operator, types[0] as CqlType, types[1] as CqlType, context)
   if (operation === null) {
     throw new InvalidRequestError(
       term.kind === "negation"
@@ -65,11 +63,6 @@ export function compileArithmetic(
   )
 }
 
-function negation(type: CqlType): Operation | null {
-  const number = numericName(type)
-  return number === null ? null : { type, calculate: (value) => negate(value, number) }
-}
-
 /** In arithmetic, `(a)` is a parenthesized operand, although the parser reads it as a one-element tuple. */
 function withoutParentheses(term: Term): Term {
   const only = term.kind === "tuple" && term.elements.length === 1 ? term.elements[0] : undefined
@@ -79,12 +72,13 @@ function withoutParentheses(term: Term): Term {
 function operandType(term: Term, wanted: CqlType, context: TermContext): CqlType {
   switch (term.kind) {
     case "constant":
+      if (context.semantics === "sql" && term.type !== "string") return constantType(term, context)
       return testAssignment(term, wanted, context) === "none" ? (inferType(term, context) ?? wanted) : wanted
     case "arithmetic": {
       const [left, right] = [term.left, term.right].map((operand) =>
         operandType(withoutParentheses(operand), wanted, context),
       ) as [CqlType, CqlType]
-      return findOperation(term.operator, left, right)?.type ?? wanted
+      return operationFor(term.operator, left, right, context)?.type ?? wanted
     }
     case "negation":
       return operandType(withoutParentheses(term.operand), wanted, context)
@@ -100,13 +94,13 @@ export function compileCast(
   context: TermContext,
   compile: CompilePart,
 ): CompiledTerm {
-  const type = resolveTypeNode(term.type, context)
+  const type = resolveTypeNode(castTarget(term.type, context), context)
   const from = inferType(term.operand, context)
   if (from === null)
     throw new InvalidRequestError(
       `Ambiguous call to function cast: the type of ${termText(term.operand)} is not known, use a type hint`,
     )
-  const cast = castFunction(from, type, termText(term.operand))
+  const cast = castFor(from, type, termText(term.operand), context)
   if (testType(type, receiver.type) === "none") {
     throw new InvalidRequestError(
       `Type error: cannot assign result of function ${cast.name} (type ${typeName(type)}) to ${receiver.name} (type ${typeName(receiver.type)})`,

@@ -22,6 +22,7 @@ import { encodeTupleConstant, valueOfText } from "../values/text-values.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { boundValueError } from "./value-errors.ts"
+import { literalParser } from "./operators.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -66,6 +67,8 @@ export function constantTerm(receiver: ColumnSpecification, bytes: Buffer | null
 }
 
 function compileConstant(constant: Constant, receiver: ColumnSpecification, context: TermContext): Buffer {
+  const parse = literalParser(constant, receiver.type, context)
+  if (parse !== null) return parse(constant.text)
   if (testConstant(constant, receiver.type) === "none") {
     throw new InvalidRequestError(
       `Invalid ${constant.type.toUpperCase()} constant (${constant.text}) for "${receiver.name}" of type ${typeName(receiver.type)}`,

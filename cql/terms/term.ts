@@ -2,12 +2,13 @@
 // serialized bytes once the request's values are bound.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import type { Schema, TableSchema } from "../../data/schema.ts"
+import type { Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import type { BindVariables } from "./bind-variables.ts"
+import type { OperatorRules } from "./operators.ts"
 
 /** A variable that the client left unset. */
 export const UNSET: unique symbol = Symbol("unset")
@@ -38,6 +39,8 @@ export interface CompileContext {
   readonly seesHidden?: boolean
   /** True where views extend CQL: it enables coalesce(), nullif(), untyped constants and mixed comparisons. */
   readonly allowsSql?: boolean
+  /** The semantics of expressions, which are those of the view that is defined or queried. Defaults to 'cql'. */
+  readonly semantics?: ViewSemantics | undefined
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
   readonly tokenTable?: TableSchema
 }
@@ -46,7 +49,7 @@ export interface CompileContext {
  * The context for compiling a term. `table` supplies the partition key for token() and the keyspace in which UDTs are
  * looked up.
  */
-export interface TermContext extends CompileContext {
+export interface TermContext extends CompileContext, OperatorRules {
   /** True in the WHERE clause of a query with ALLOW FILTERING. */
   readonly allowsFiltering?: boolean
   readonly table: TableSchema | null

@@ -3,23 +3,23 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
-import { findOperation } from "../functions/operations.ts"
 import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
 import { userFunctionsOf } from "../functions/user-functions.ts"
 import type { FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
-import { type Assignable, preferredType, testConstant } from "../values/literals.ts"
+import { type Assignable, testConstant } from "../values/literals.ts"
 import { resolveType } from "../values/types.ts"
-import { nativeType, typeName } from "../../data/types/type-name.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
     case "constant":
-      return testConstant(term, type)
+      return literalParser(term, type, context) === null ? testConstant(term, type) : "weak"
     case "null":
     case "marker":
       return "weak"
@@ -40,7 +40,7 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
     case "typeHint":
       return testType(resolveTypeNode(term.type, context), type)
     case "cast":
-      return testType(resolveTypeNode(term.type, context), type)
+      return testType(resolveTypeNode(castTarget(term.type, context), context), type)
     case "arithmetic":
     case "negation": {
       const own = inferType(term, context)
@@ -69,10 +69,11 @@ function testCall(term: FunctionNode<Term>, type: CqlType, context: TermContext)
 export function inferType(term: Term, context: TermContext): CqlType | null {
   switch (term.kind) {
     case "constant":
-      return nativeType(preferredType(term))
+      return constantType(term, context)
     case "typeHint":
-    case "cast":
       return resolveTypeNode(term.type, context)
+    case "cast":
+      return resolveTypeNode(castTarget(term.type, context), context)
     case "function":
       return functionReturnType(term, null, context)
     case "negation":
@@ -84,7 +85,7 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
     case "arithmetic": {
       const left = inferType(term.left, context)
       const right = inferType(term.right, context)
-      return left === null || right === null ? null : (findOperation(term.operator, left, right)?.type ?? null)
+      return left === null || right === null ? null : (operationFor(term.operator, left, right, context)?.type ?? null)
     }
     default:
       return null
@@ -144,6 +145,8 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     receiver,
     userFunctions,
     view: viewUse(context),
+    semantics: context.semantics,
+    differences: context.differences,
     dialect: dialectOf(context.functions),
   }
 }

@@ -1,7 +1,7 @@
 // Compiles the query of CREATE MATERIALIZED VIEW in four passes: bind, rewrite, place and emit. Each stage that is found
 // on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
 import { pushAll } from "../../data/arrays.ts"
-import { resolveTable } from "../../data/resolve-schema.ts"
+import { resolveTable, underSemantics } from "../../data/resolve-schema.ts"
 import type { Schema, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
@@ -124,7 +124,7 @@ class Compilation implements Sources, Stages {
   named(name: string): Scan {
     const table = this.#draft.source(name)
     const branches = table.view?.union === undefined ? [] : storedParts(this.#draft.keyspace, table)
-    return new Scan(resolveTable(table), undefined, branches)
+    return new Scan(underSemantics(resolveTable(table), this.semantics), undefined, branches)
   }
 
   readable(plan: Operator, consumer: Consumer): Operator {
@@ -148,7 +148,7 @@ class Compilation implements Sources, Stages {
       throw new InvalidRequestError(
         `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,
       )
-    const scan = new Scan(resolveTable(result))
+    const scan = new Scan(underSemantics(resolveTable(result), this.semantics))
     assert(
       plan.names.every((name) => scan.table.columnByName.has(name)),
       "a stored result has every column of its plan",

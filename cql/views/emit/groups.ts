@@ -35,6 +35,7 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
+    semantics: table.semantics,
   }
   const compiler = new SelectableCompiler(table, context)
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)

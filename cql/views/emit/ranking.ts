@@ -1,7 +1,7 @@
 // Completes the descriptor of a top-N view (place/ranking.ts) with the rank, the columns that are computed from it, and
 // the conditions on ranked rows. None of them stores cells.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import { resolveTable } from "../../../data/resolve-schema.ts"
+import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type {
   ColumnDescriptor,
   ColumnId,
@@ -43,7 +43,7 @@ type Content = Pick<ColumnDescriptor, "type" | "computed">
 /** `rows` is the view that stores the rows. Throws InvalidRequestError. */
 export function withRanking(rows: TableDescriptor, rank: Rank, from: TableSchema, schema: Schema): TableDescriptor {
   const { baseTable, unnest } = rows.view as ViewDescriptor
-  const base = baseWithElements(schema.tableById(baseTable) as TableSchema, unnest)
+  const base = baseWithElements(underSemantics(schema.tableById(baseTable) as TableSchema, from.semantics), unnest)
   const rankedBy = resolveTable(rows).partitionKey.length + rank.ranking.orderColumns
   const table = withKeyPrefixByValue(rows, base.descriptor, rankedBy, "source")
   const view = table.view as ViewDescriptor

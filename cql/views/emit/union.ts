@@ -3,7 +3,7 @@
 // Each branch is stored as an ordinary view: the first in the union's own table, and the others in hidden parts. A
 // query on a union is pushed into each branch as a view on a view, and so is again a union. Its groups or ranking then
 // apply to the merged rows. A union in FROM works the same way, but its own branches are not stored.
-import { resolveTable } from "../../../data/resolve-schema.ts"
+import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type { TableDescriptor, ViewDescriptor, WrittenView } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { assert } from "../../../runtime/pure.ts"
@@ -92,7 +92,7 @@ export function emitOnUnion(layout: Layout, target: Target): CompiledView {
 function overBranch(layout: Layout, branch: TableDescriptor, { schema }: Target): Layout {
   const { source } = layout
   const { table, alias } = scanOf(source)
-  const scan = new Scan(resolveTable({ ...branch, name: table.name }), alias)
+  const scan = new Scan(underSemantics(resolveTable({ ...branch, name: table.name }), table.semantics), alias)
   if (!(source instanceof Unnest)) return { ...layout, source: scan }
   return { ...layout, source: new Unnest(scan, source.clause, unnested(source.clause, scan.table, schema).table) }
 }

@@ -327,7 +327,8 @@ function constantOf(
 
 function constantContext(table: TableSchema, { schema, functions }: WhereScope): TermContext {
   const allowsSql = functions.hasViewExtensions === true
-  return { schema, keyspace: table.keyspace, table, variables: new BindVariables(), functions, allowsSql }
+  const { keyspace, semantics } = table
+  return { schema, keyspace, table, variables: new BindVariables(), functions, allowsSql, semantics }
 }
 
 const COMPUTED: ReadonlySet<Term["kind"]> = new Set<Term["kind"]>(["arithmetic", "cast", "function", "negation"])

@@ -25,6 +25,7 @@ import { type Block, type Source, filterOf, isBlock, merged, sourceOf, whereOf, 
 import { type Layout, relationsIn } from "./layout.ts"
 import { keyOfTable } from "./rows.ts"
 import type { Store } from "./split.ts"
+import type { SemanticRules } from "../../functions/semantics.ts"
 
 /** Every read of the view reads each branch. */
 const MAX_BRANCHES = 16
@@ -91,8 +92,8 @@ export function unionColumns(branches: readonly Branch[], schema: Schema): Union
     const types = nodes.map((node, at) =>
       isUntyped(node) ? null : freeze(checkedType(node, (branches[at] as Branch).from, userFunctions)),
     )
-    const type = unifiedType(name, nodes, types)
-    return { name, type, nodes: nodes.map((node, at) => converted(node, types[at] ?? null, type)) }
+    const type = unifiedType(name, nodes, types, from)
+    return { name, type, nodes: nodes.map((node, at) => converted(node, types[at] ?? null, type, from)) }
   })
 }
 
@@ -101,9 +102,14 @@ function isUntyped(node: Selectable): boolean {
 }
 
 /** A literal takes the type of the other branches' expressions, if there are any. */
-function unifiedType(name: string, nodes: readonly Selectable[], types: readonly (CqlType | null)[]): CqlType {
+function unifiedType(
+  name: string,
+  nodes: readonly Selectable[],
+  types: readonly (CqlType | null)[],
+  rules: SemanticRules,
+): CqlType {
   const common = (a: CqlType, b: CqlType): CqlType => {
-    const type = commonType(a, b)
+    const type = commonType(a, b, rules)
     if (type !== null) return type
     throw new InvalidRequestError(
       `UNION ALL cannot combine ${typeName(a)} and ${typeName(b)} in column ${name}: convert one with CAST`,
@@ -112,19 +118,20 @@ function unifiedType(name: string, nodes: readonly Selectable[], types: readonly
   const fixed = types.flatMap((type, at) => (nodes[at]?.kind === "constant" ? [] : (type ?? [])))
   const known = fixed.length > 0 ? fixed : types.flatMap((type) => type ?? [])
   return nodes.reduce(
-    (type, node) => (node.kind === "constant" ? common(type, typeBeside(node, type)) : type),
+    (type, node) => (node.kind === "constant" ? common(type, typeBeside(node, type, rules)) : type),
     known.reduce(common, known[0] ?? TEXT),
   )
 }
 
-function converted(node: Selectable, own: CqlType | null, type: CqlType): Selectable {
+function converted(node: Selectable, own: CqlType | null, type: CqlType, { semantics }: SemanticRules): Selectable {
   const name = typeName(type)
   if (own !== null && typeName(own) === name) return node
   if (node.kind === "null" || expressionCql(node) === UNTYPED_NULL)
     return parseExpression(hasUserType(type) ? UNTYPED_NULL : `(${name}) NULL`)
   const isHinted = own === null || node.kind === "constant" || name === "uuid"
+  const target = semantics === "sql" && name === "float" ? "real" : name
   return parseExpression(
-    isHinted ? `(${name}) ${expressionCql(asOperand(node))}` : `CAST(${expressionCql(node)} AS ${name})`,
+    isHinted ? `(${name}) ${expressionCql(asOperand(node))}` : `CAST(${expressionCql(node)} AS ${target})`,
   )
 }
 

@@ -97,6 +97,7 @@ function typeOf(node: Selectable, table: TableSchema, schema: Schema): string {
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
+    semantics: table.semantics,
   }
   return typeName(new SelectableCompiler(table, context).compile(node).type)
 }

@@ -6,6 +6,7 @@
 // The analysis may overestimate the possible results. That only makes a view evaluate a condition when it is read.
 import { toleratesNull } from "../../functions/view-function-names.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
+import { inheritedIn } from "../../terms/inherited-expressions.ts"
 
 /** The possible results besides null, as a bit set. A value that is not a boolean counts as ANY. */
 type Results = number
@@ -31,6 +32,8 @@ function resultsOf(node: Selectable, column: string): Results {
   const of = (operand: Selectable): Results => resultsOf(operand, column)
   if (node.kind === "null" || (node.kind === "column" && node.name === column)) return ONLY_NULL
   if (node.kind === "tuple" && node.elements.length === 1) return of(node.elements[0] as Selectable)
+  const inherited = inheritedIn(node)
+  if (inherited !== null) return of(inherited.node)
   if (node.kind === "arithmetic") return strict([of(node.left), of(node.right)])
   if (node.kind === "sql") {
     const results = ofOperator(node.operator, node.operands.map(of))

@@ -33,6 +33,8 @@ import {
 import { conjunctsOf } from "../../language/conditions.ts"
 import { withElementColumns } from "../../../data/view-elements.ts"
 import { takeName } from "../plan/selection.ts"
+import { underSemantics } from "../../../data/resolve-schema.ts"
+import { inherit } from "../../terms/inherited-expressions.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
@@ -57,7 +59,8 @@ export class ViewSource {
     this.from = from
     this.unnesting = unnesting
     const { view } = from
-    this.base = baseWithElements(schema.tableById(view?.baseTable ?? from.id) as TableSchema, unnesting ?? view?.unnest)
+    const base = underSemantics(schema.tableById(view?.baseTable ?? from.id) as TableSchema, from.semantics)
+    this.base = baseWithElements(base, unnesting ?? view?.unnest)
     this.#userFunctions = userFunctionNames(schema, from.keyspace)
     if (unnesting !== null) {
       const { written, ...unnest } = unnesting
@@ -137,14 +140,15 @@ export class ViewSource {
     const { view, descriptor } = this.from
     const computed = conditionColumn(descriptor)?.computed
     if (view === null || computed === undefined) return []
-    const condition = expressionOf(computed, (id) => baseNode(this.base, baseColumnOf(view, id) as ColumnId))
-    return conjunctsOf(condition).map((node) => this.compute(node).id)
+    const semantics = computed.semantics ?? "cql"
+    const condition = expressionOf(computed, (id) => baseNode(this.base, baseColumnOf(view, id) as ColumnId), semantics)
+    return conjunctsOf(condition).map((node) => this.compute(inherit({ node, semantics }, this.base.semantics)).id)
   }
 
   /** Returns the expression over the base table that defines a base or computed column. */
   definitionOf(id: ColumnId): Selectable {
     const computed = this.computation(id)
-    return computed === null ? baseNode(this.base, id) : expressionOf(computed, (each) => baseNode(this.base, each))
+    return computed === null ? baseNode(this.base, id) : overSources(computed, this.base)
   }
 
   #refuseCollection(node: Selectable): void {
@@ -224,14 +228,14 @@ export function userFunctionNames(schema: Schema, keyspace: string): string[] {
   return [...(found?.functions ?? []), ...(found?.aggregates ?? [])].map(({ name }) => name)
 }
 
-/** Rewrites an expression over the columns of `from` into one over the columns of its base table. */
+/** Rewrites an expression over the columns of `from` into one over `base`, and for the semantics of `base`. */
 export function overBase(node: Selectable, from: TableSchema, base: TableSchema): Selectable {
   const { view } = from
   const stored = (id: ColumnId): Selectable =>
     view === null || isElement(id) ? baseNode(base, id) : definedAs(view, base, baseColumnOf(view, id) as ColumnId)
   return replaceColumns(node, (name) => {
     const { id, computed } = from.columnByName.get(name) as ColumnSchema
-    const inner = computed === undefined ? stored(id) : expressionOf(computed, stored)
+    const inner = computed === undefined ? stored(id) : expressionOf(computed, stored, base.semantics)
     return node.kind === "column" ? inner : asOperand(inner)
   })
 }
@@ -239,7 +243,11 @@ export function overBase(node: Selectable, from: TableSchema, base: TableSchema)
 /** Returns the expression over base columns that defines `id`, an id from the view's `keyColumns` or `filters`. */
 function definedAs(view: ViewDescriptor, base: TableSchema, id: ColumnId): Selectable {
   const computed = view.computed?.find((each) => each.id === id)
-  return computed === undefined ? baseNode(base, id) : expressionOf(computed, (source) => baseNode(base, source))
+  return computed === undefined ? baseNode(base, id) : overSources(computed, base)
+}
+
+function overSources(computed: ComputedColumn, base: TableSchema): Selectable {
+  return expressionOf(computed, (id) => baseNode(base, id), base.semantics)
 }
 
 function baseNode(base: TableSchema, id: ColumnId): Selectable {

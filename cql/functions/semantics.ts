@@ -1,0 +1,19 @@
+// Chooses between CQL's and PostgreSQL's meaning of an operator, cast, literal or function.
+//
+// Under the semantics 'sql', each of them is first looked up in sql/. A lookup there returns null where PostgreSQL agrees
+// with CQL, so the successful ones are exactly the places where the two semantics can give different results.
+import type { ViewSemantics } from "../../data/view-descriptor.ts"
+
+export interface SemanticRules {
+  /** Defaults to 'cql'. */
+  readonly semantics?: ViewSemantics | undefined
+  /** If present, collects the names of the constructs that get another meaning than in CQL. */
+  readonly differences?: Set<string> | undefined
+}
+
+/** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
+export function underSql<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
+  const found = rules.semantics === "sql" ? find() : null
+  if (found !== null) rules.differences?.add(construct)
+  return found
+}

@@ -1,0 +1,103 @@
+// Resolves the operators, casts and literals of an expression: under the semantics 'sql' to PostgreSQL's, then to CQL's,
+// and then to those that views add under both semantics.
+import type { CqlType } from "../../data/cql-type.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { addedCast, textParser } from "../functions/added-casts.ts"
+import { type ArithmeticOperator, negate } from "../functions/arithmetic.ts"
+import { castFunction } from "../functions/cast.ts"
+import type { ScalarFunction } from "../functions/function.ts"
+import { intervalNegation, intervalOperation } from "../functions/interval-operations.ts"
+import { type Operation, findOperation } from "../functions/operations.ts"
+import { type SemanticRules, underSql } from "../functions/semantics.ts"
+import { sqlCast } from "../functions/sql/casts.ts"
+import { sqlNegation, sqlOperation } from "../functions/sql/operators.ts"
+import type { Constant, Term, TypeNode } from "../language/ast-terms.ts"
+import { preferredType, testConstant } from "../values/literals.ts"
+import { numericName } from "../values/numbers.ts"
+
+export interface OperatorRules extends SemanticRules {
+  /** True where views extend CQL. */
+  readonly allowsSql?: boolean
+  /** If present, collects the names of the operators, casts and literals that views add to CQL. */
+  readonly additions?: Set<string> | undefined
+}
+
+/** Returns null if there is no such operation. */
+export function operationFor(
+  operator: ArithmeticOperator,
+  left: CqlType,
+  right: CqlType,
+  rules: OperatorRules,
+): Operation | null {
+  const name = `${typeName(left)} ${operator} ${typeName(right)}`
+  return (
+    underSql(rules, name, () => sqlOperation(operator, left, right)) ??
+    findOperation(operator, left, right) ??
+    inViews(rules, name, () => intervalOperation(operator, left, right))
+  )
+}
+
+/** Returns an operation that ignores its second operand, or null if the type cannot be negated. */
+export function negationFor(type: CqlType, rules: OperatorRules): Operation | null {
+  const [name, number] = [`-${typeName(type)}`, numericName(type)]
+  if (number === null) return inViews(rules, name, () => intervalNegation(type))
+  return underSql(rules, name, () => sqlNegation(type)) ?? { type, calculate: (value) => negate(value, number) }
+}
+
+/** Throws an InvalidRequestError that names `operand` if there is no such cast. */
+export function castFor(from: CqlType, to: CqlType, operand: string, rules: OperatorRules): ScalarFunction {
+  const name = `CAST(${typeName(from)} AS ${typeName(to)})`
+  return (
+    underSql(rules, name, () => sqlCast(from, to)) ??
+    inViews(rules, name, () => addedCast(from, to)) ??
+    castFunction(from, to, operand)
+  )
+}
+
+/** Returns the type that a CAST names. PostgreSQL's `float` is a double, and its `real` is CQL's float. */
+export function castTarget(type: TypeNode, rules: SemanticRules): TypeNode {
+  if (type.kind !== "native") return type
+  const name = underSql(rules, "CAST AS float", () => (type.name === "float" ? "double" : null))
+  return { kind: "native", name: name ?? (type.name === "real" ? "float" : type.name) }
+}
+
+/** Returns the type of a constant that does not take one from its context. */
+export function constantType(constant: Constant, rules: SemanticRules): CqlType {
+  const own = preferredType(constant)
+  const isNumeric = own === "varint" || (own === "double" && /\d/.test(constant.text))
+  return nativeType(underSql(rules, "decimal literals", () => (isNumeric ? "decimal" : null)) ?? own)
+}
+
+/** In SQL a string can be a literal of any type. Returns its parser where CQL does not allow that, and otherwise null. */
+export function literalParser(
+  constant: Constant,
+  type: CqlType,
+  rules: OperatorRules,
+): ((text: string) => Buffer) | null {
+  if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
+  if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
+  return rules.semantics === "sql" ? textParser(type) : null
+}
+
+/** Returns the type of a string in arithmetic, as in `at + '1 day'`. Returns null for other terms, and for text. */
+export function stringOperandType(
+  term: Term,
+  operator: ArithmeticOperator,
+  other: CqlType,
+  rules: OperatorRules,
+): CqlType | null {
+  if (term.kind !== "constant" || term.type !== "string") return null
+  if (numericName(other) !== null) return rules.semantics === "sql" ? other : null
+  const isTime = ["timestamp", "date", "time", "duration"].includes(typeName(other))
+  // As in PostgreSQL, `at - '...'` subtracts another time, unless the string cannot be one.
+  const isSameType = operator === "-" && /^\d+(?:-\d+-|:)/.test(term.text)
+  return inViews(rules, "interval literals", () => (!isTime ? null : isSameType ? other : nativeType("duration")))
+}
+
+/** Returns the result of `find` where views extend CQL, and otherwise null. */
+export function inViews<T>(rules: OperatorRules, construct: string, find: () => T | null): T | null {
+  const found = rules.allowsSql === true ? find() : null
+  if (found !== null) rules.additions?.add(construct)
+  return found
+}
