@@ -178,7 +178,7 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
     /^The join of \S+ needs an equality with another/,
     "SELECT name, amount FROM (SELECT name, 1 AS k FROM customers) c JOIN (SELECT amount, 1 AS k FROM orders) o ON c.k = o.k",
   ],
-  [/^Cannot cast to (?!interval|json|char)/, "SELECT id, CAST(amount AS decimal) AS exact FROM orders"],
+  [/^Cannot cast to (?!json|char)/, "SELECT id, CAST(amount AS decimal) AS exact FROM orders"],
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],
   [

@@ -66,12 +66,6 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, round(CAST(amount AS decimal), 2) AS rounded, left(status, 2) AS code FROM orders",
   },
   {
-    pattern: / (: : interval|as interval \)) /,
-    name: "a cast to interval",
-    advice: "write INTERVAL before the text",
-    example: "SELECT id, at + INTERVAL '1 day' AS due FROM orders",
-  },
-  {
     pattern: / (to_number) \(/,
     advice: "text cannot be converted to a number, so store the number in a numeric column",
     example: "SELECT id, quantity FROM orders",
