@@ -94,6 +94,11 @@ export interface ViewDescriptor {
   /** Set if releases below FEATURE_LEVEL.sqlViews could misread the view (coordinator/cluster/required-release.ts). */
   readonly needsSqlViews?: true
   /**
+   * Set if the view applies an operator or cast to types for which release 0.3.0 lacks it, as in `closed - opened`. Its
+   * texts do not reveal that, so this field makes the view need a later release.
+   */
+  readonly hasAddedOperators?: true
+  /**
    * If set, only the values count towards the size limit of the view's clustering. Otherwise each column counts four
    * more bytes.
    */

@@ -66,8 +66,9 @@ test("views and queries apply their own semantics to the values of a view with o
 
 test("a query on a table keeps CQL's answer when a view serves it", async () => {
   const { run, view } = await start()
-  await view("rows", `SELECT g, id, x FROM t WHERE g > 0 PRIMARY KEY (g, id) ${SQL} AND query_rewrite = true`)
-  await view("groups", `SELECT g, max(CAST(x AS int)) FROM t WHERE g > 0 GROUP BY g ${SQL} AND query_rewrite = true`)
+  const options = `${SQL} AND query_rewrite = true AND synchronous_updates = true`
+  await view("rows", `SELECT g, id, x FROM t WHERE g > 0 PRIMARY KEY (g, id) ${options}`)
+  await view("groups", `SELECT g, max(CAST(x AS int)) FROM t WHERE g > 0 GROUP BY g ${options}`)
   expect(await run("SELECT CAST(x AS int) AS r FROM t WHERE g = 1")).toEqual([[2], [0]])
   expect(await run("SELECT max(CAST(x AS int)) AS r FROM t WHERE g = 1")).toEqual([[2]])
 })

@@ -36,6 +36,7 @@ const KEYWORDS = wordSet(`
   months week weeks day days hour hours minute minutes second seconds millisecond milliseconds list set map tuple vector
   frozen int2 integer int4 int8 real float4 binary_float precision float8 binary_double numeric number bool character
   varying varchar2 timestamptz without time zone nan infinity`)
+const INTERVAL = /^\s*(?:\d+\s+(?:year|month|week|day|hour|minute|second|millisecond)s?(?:\s+|$))+$/i
 const SYMBOLS = wordSet("( ) [ ] { } , . .. : + - * / % = != <> < <= > >= ||")
 
 /** The properties of syntax trees. */
@@ -77,6 +78,13 @@ function isKnownText(text: string, parse: () => object): boolean {
   for (const [at, { text: name }] of tokens.entries())
     if (tokens[at + 1]?.text === "as" && ["(", "not", "materialized"].includes(tokens[at + 2]?.text ?? ""))
       names.add(name)
+  const isLaterInterval = ({ kind, text: word }: (typeof tokens)[number], at: number): boolean => {
+    const next = tokens[at + 1]
+    if (kind !== TOKEN.word || word !== "interval") return false
+    if (next?.kind !== TOKEN.string) return [":", "as"].includes(tokens[at - 1]?.text ?? "") && !names.has(word)
+    return !INTERVAL.test(/^\s*\d+\s*$/.test(next.text) ? `${next.text} ${tokens[at + 2]?.text}` : next.text)
+  }
+  if (tokens.some(isLaterInterval)) return false
   return tokens.every(({ kind, text: word }) =>
     kind === TOKEN.symbol ? SYMBOLS.has(word) : kind !== TOKEN.word || KEYWORDS.has(word) || names.has(word),
   )

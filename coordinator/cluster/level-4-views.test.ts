@@ -16,12 +16,15 @@ test.each([
   expect(isLevel4Expression(text)).toBe(true)
 })
 
-test.each(["1 + later(a)", "count(*) FILTER (WHERE later(a))", "at > now()"])(
-  "0.3.0 does not know the expression %s",
-  (text) => {
-    expect(isLevel4Expression(text)).toBe(false)
-  },
-)
+test.each([
+  "1 + later(a)",
+  "count(*) FILTER (WHERE later(a))",
+  "at > now()",
+  "at + INTERVAL '1.5 hours'",
+  "at + '1 day'::interval",
+])("0.3.0 does not know the expression %s", (text) => {
+  expect(isLevel4Expression(text)).toBe(false)
+})
 
 test.each([
   "WITH c AS MATERIALIZED (SELECT t.* FROM t) SELECT x.a, y.b AS n FROM c x LEFT OUTER JOIN c y USING (k) PRIMARY KEY (x.a)",
@@ -31,6 +34,22 @@ test.each([
 ])("0.3.0 knows the query %s", (text) => {
   expect(isLevel4Query(text)).toBe(true)
   expect(isLevel4Query(text.replace("SELECT ", "SELECT later(a), ").replace(/DISTINCT ON \(a\)/, ""))).toBe(false)
+})
+
+test.each([
+  ["SELECT k, a + 1d AS x FROM t WHERE a < b", FEATURE_LEVEL.sqlViews],
+  ["SELECT k, a - b AS x FROM t", FEATURE_LEVEL.purgeProof],
+  ["SELECT k, CAST(s AS int) AS x FROM t", FEATURE_LEVEL.purgeProof],
+  ["SELECT k FROM t WHERE d > 1h", FEATURE_LEVEL.purgeProof],
+  ["SELECT s, max(a) - min(a) AS x FROM t GROUP BY s", FEATURE_LEVEL.purgeProof],
+  ["SELECT s FROM t GROUP BY s HAVING max(d) > 1h", FEATURE_LEVEL.purgeProof],
+])("the operators of %s need level %i", (query, level) => {
+  const sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE t (k int PRIMARY KEY, a timestamp, b timestamp, d duration, s text)")
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query}`)
+  expect(requiredRelease(sandbox.descriptor).level).toBe(level)
 })
 
 type Change = (table: TableDescriptor) => object | null

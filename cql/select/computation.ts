@@ -27,6 +27,7 @@ import {
   sqlOperandsIn,
 } from "../terms/expression-tree.ts"
 import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
+import type { OperatorRules } from "../terms/operators.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -103,12 +104,26 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
 export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
   if (nodesIn(node).some(({ kind }) => kind === "sql")) return false
   try {
-    compile(node, table, false)
+    compile(node, table, { allowsSql: false })
     return true
   } catch (error) {
     if (error instanceof InvalidRequestError) return false
     throw error
   }
+}
+
+/**
+ * Returns the constructs in an expression that views add to CQL, and those that have another meaning than in CQL. If the
+ * expression is invalid under the table's semantics, they are those before the error.
+ */
+export function constructsIn(node: Selectable, table: TableSchema): Record<"additions" | "differences", Set<string>> {
+  const constructs = { additions: new Set<string>(), differences: new Set<string>() }
+  try {
+    compile(node, table, constructs)
+  } catch (error) {
+    if (!isEvaluationFailure(error)) throw error
+  }
+  return constructs
 }
 
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
@@ -181,7 +196,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
 function compile(
   node: Selectable,
   table: TableSchema,
-  allowsSql = true,
+  rules: OperatorRules = {},
 ): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
   const context: TermContext = {
     schema: resolveSchema({ keyspaces: [], nextTableId: 0 }, []),
@@ -189,8 +204,9 @@ function compile(
     table: null,
     variables: new BindVariables(),
     functions: DETERMINISTIC_CONTEXT,
-    allowsSql,
+    allowsSql: true,
     semantics: table.semantics,
+    ...rules,
     viewNodes: sqlOperandsIn(node),
   }
   const compiler = new SelectableCompiler(table, context)

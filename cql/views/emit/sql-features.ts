@@ -1,17 +1,15 @@
 // Decides whether a new view uses anything that releases below FEATURE_LEVEL.sqlViews lack.
-import type { Computation, Schema, TableSchema, TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
+import type { Schema, TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
 import { isViewFunction } from "../../functions/view-function-names.ts"
 import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { nodesIn, parseExpression, usesSql } from "../../terms/expression-tree.ts"
-import { resolveTable } from "../../../data/resolve-schema.ts"
-import { shownTable } from "../../../data/shown-table.ts"
-import { compilesAsCql, sourceTable } from "../../select/computation.ts"
-import { groupsDefinition } from "../../select/view-aggregates.ts"
+import { nodesIn, usesSql } from "../../terms/expression-tree.ts"
+import { compilesAsCql, constructsIn } from "../../select/computation.ts"
 import { Join } from "../plan/join.ts"
 import { havingConditions } from "../place/groups.ts"
 import type { Layout } from "../place/layout.ts"
+import { storedExpressions } from "./stored-expressions.ts"
 
 /** Returns the parts of a new view, with `needsSqlViews` set if necessary. `from` is the table or view in FROM. */
 export function withFeatureLevel(
@@ -21,13 +19,20 @@ export function withFeatureLevel(
   from: TableDescriptor,
   schema: Schema,
 ): TableDescriptor[] {
+  const stored = parts.flatMap((part) => storedExpressions(part, schema))
+  const hasAdditions = stored.some(
+    ({ node, condition = node, table }) => constructsIn(condition, table).additions.size > 0,
+  )
   const isNeeded =
+    hasAdditions ||
     isSql ||
     needsSqlViews(layout) ||
     from.view?.needsSqlViews === true ||
-    parts.some((part) => conditionColumn(part) !== null || !hasCqlTypes(part, schema))
+    parts.some((part) => conditionColumn(part) !== null) ||
+    !stored.every(({ node, table }) => compilesAsCql(node, table))
   if (!isNeeded) return parts
-  return parts.map((part) => ({ ...part, view: { ...(part.view as ViewDescriptor), needsSqlViews: true } }))
+  const flags = { needsSqlViews: true, ...(hasAdditions ? ({ hasAddedOperators: true } as const) : {}) } as const
+  return parts.map((part) => ({ ...part, view: { ...(part.view as ViewDescriptor), ...flags } }))
 }
 
 /** Returns true if the expression has an operator or function that CQL lacks. */
@@ -51,23 +56,6 @@ function needsSqlViews({ source, selectors, where, groups }: Layout): boolean {
     where.some(isPredicate) ||
     [...(selectors ?? []), ...(groups?.values ?? [])].some(({ selectable }) => isSqlExpression(selectable)) ||
     having.some(({ operand, values }) => isSqlExpression(operand) || values.some(isSqlTerm))
-  )
-}
-
-/** Returns true if CQL's rules give a type to every expression that the view stores. */
-function hasCqlTypes(part: TableDescriptor, schema: Schema): boolean {
-  const view = part.view as ViewDescriptor
-  const stored = resolveTable(part)
-  const rows = view.join === undefined ? stored : shownTable(stored)
-  const base = schema.tableById(view.baseTable) as TableSchema
-  const groups = view.groups === undefined ? null : groupsDefinition(stored)
-  const ofGroups = groups === null ? [] : [...groups.selectors.values(), ...groups.having.map(({ operand }) => operand)]
-  const compiles = (computation: Computation, table: TableSchema): boolean =>
-    compilesAsCql(parseExpression(computation.text), sourceTable(table, computation))
-  return (
-    (view.computed ?? []).every((computed) => compiles(computed, base)) &&
-    rows.columns.every(({ computed }) => computed === undefined || compiles(computed, rows)) &&
-    ofGroups.every((node) => compilesAsCql(node, stored))
   )
 }
 
