@@ -1,6 +1,6 @@
 // The `belvedere view` command: verifies and repairs materialized views, through the admin port of any node. Each
 // verification or repair runs in the cluster as a view job, which can be followed, paused and cancelled.
-// docs/operations/view-jobs.md explains the kinds of mismatch (missing, ghost, stale and hiding).
+// docs/views/monitoring.md explains the kinds of mismatch (missing, ghost, stale and hiding).
 //
 // Standard output carries only JSON lines. Exit codes follow diff: 0 for success, 1 if a verification or dry run finds
 // rows that differ, 2 for an error.

@@ -1,4 +1,4 @@
-// Accessors for the options that control when a view is updated (docs/reference/view-refresh.md).
+// Accessors for the options that control when a view is updated (docs/views/refresh.md).
 import type { ViewDescriptor, ViewMaintenance } from "./schema.ts"
 
 /** A TableDescriptor or a TableSchema, which may or may not be a view. */

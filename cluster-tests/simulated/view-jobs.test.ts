@@ -1,5 +1,5 @@
 // Tests view jobs through CQL and the admin port: what they find, what they leave alone, and how operators control
-// them. See docs/operations/view-jobs.md.
+// them. See docs/views/monitoring.md.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { AgreedRows, NotAgreedError } from "../../coordinator/views/scrub/agreed-row.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"

@@ -1,4 +1,4 @@
-// Tests views that are refreshed on demand or on a schedule. See docs/reference/view-refresh.md.
+// Tests views that are refreshed on demand or on a schedule. See docs/views/refresh.md.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

@@ -41,9 +41,12 @@ function replayRepository(): void {
   }
   replay("examples/nexmark", newSandbox(true), [...SCHEMA, ...VIEWS.values()])
   for (const page of globSync(["README.md", "docs/**/*.md"], { cwd: ROOT }).toSorted()) {
-    const statements = readFileSync(join(ROOT, page), "utf8").match(/^(CREATE|ALTER|DROP|USE) [^;`]+/gm) ?? []
-    replay(page, newSandbox(true), statements)
+    replay(page, newSandbox(true), [...schemaStatementsOf("examples/market.cql"), ...schemaStatementsOf(page)])
   }
+}
+
+function schemaStatementsOf(file: string): string[] {
+  return readFileSync(join(ROOT, file), "utf8").match(/^(CREATE|ALTER|DROP|USE) [^;`]+/gm) ?? []
 }
 
 function replay(source: string, sandbox: SchemaSandbox, statements: readonly string[]): void {

@@ -1,5 +1,5 @@
 // View functions: the SQL functions that exist only in view definitions and in queries on views
-// (docs/reference/view-functions.md). They have PostgreSQL's names and meanings where it has them.
+// (docs/views/expressions.md). They have PostgreSQL's names and meanings where it has them.
 //
 // INVARIANT: a function's result for given arguments never changes, and neither does the set of arguments for which it
 // fails. Results become the keys of stored rows, which a node of any release must be able to compute again in order to

@@ -1,4 +1,4 @@
-// Encodes the pages of a subscription (docs/guides/live-queries.md). A page is `[reset] delete* upsert* progress`.
+// Encodes the pages of a subscription (docs/views/live-queries.md). A page is `[reset] delete* upsert* progress`.
 //
 // The paging state describes the client's copy after the page. It names no node or session, because drivers retry pages
 // and change coordinators:

@@ -1,5 +1,5 @@
 // The node's side of `belvedere view`. A view job is a cluster-wide operation on a view, such as a verification or
-// repair (docs/operations/view-jobs.md). It may take hours, so one request starts it and later requests poll its
+// repair (docs/views/monitoring.md). It may take hours, so one request starts it and later requests poll its
 // progress.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"

@@ -2,7 +2,7 @@
 // report on the whole cluster.
 //
 // A view job is a cluster-wide operation on a view, such as a verification or refresh. An obligation is a pending view
-// update, an entry is a stored view row, and a scrub compares a view with its base table. docs/operations/view-jobs.md
+// update, an entry is a stored view row, and a scrub compares a view with its base table. docs/views/monitoring.md
 // explains the columns.
 import type { SystemTableDefinition } from "./system-table.ts"
 import { BIGINT, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP } from "./system-types.ts"

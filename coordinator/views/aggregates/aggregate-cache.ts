@@ -1,5 +1,5 @@
 // A replica's cache of partial aggregates for the groups of GROUP BY views that have been read
-// (docs/reference/aggregates.md). Such a view stores one row, called an entry, for each base row. A partial aggregate
+// (docs/views/aggregates.md). Such a view stores one row, called an entry, for each base row. A partial aggregate
 // is the state of the aggregate functions over a span, which is a run of consecutive entries of one group. Spans form
 // levels, from short ones up to the whole group (spans.ts). The cache is in memory and has a size limit.
 //

@@ -13,7 +13,7 @@ import { isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
 
 /**
- * Returns a row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since the Unix
+ * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
  * epoch.
  */
 export function viewStatus(

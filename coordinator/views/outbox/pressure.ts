@@ -1,4 +1,4 @@
-// Back pressure from views on writes to their base tables (docs/operations/view-jobs.md). A node's pressure level is
+// Back pressure from views on writes to their base tables (docs/views/monitoring.md). A node's pressure level is
 // its backlog of view updates for live replicas, as a fraction of max_pending_view_updates. A node broadcasts its level
 // while that is high, and every coordinator acts on the highest level that it has heard recently:
 //

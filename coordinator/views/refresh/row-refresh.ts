@@ -1,4 +1,4 @@
-// Refreshes a non-immediate view (on demand or periodic), one base row at a time (docs/reference/view-refresh.md). The
+// Refreshes a non-immediate view (on demand or periodic), one base row at a time (docs/views/refresh.md). The
 // view's stored rows are called entries. An entry is witnessed if it states that the base row is at this view key; it
 // may still be invisible, for example after a TTL. Otherwise it is a retraction, an ordinary write (not a tombstone)
 // which states that the row is not there. See docs/reference/glossary.md.

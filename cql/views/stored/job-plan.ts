@@ -1,5 +1,5 @@
 // Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, a
-// cluster-wide operation on one view (docs/operations/view-jobs.md). Its scope is the token ranges and clustering
+// cluster-wide operation on one view (docs/views/monitoring.md). Its scope is the token ranges and clustering
 // slices that WHERE limits it to.
 import type { TableSchema } from "../../../data/schema.ts"
 import { shownName } from "../../../data/stages.ts"
