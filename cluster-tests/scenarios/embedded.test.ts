@@ -86,3 +86,17 @@ test("invalid calls are rejected, and a stopped cluster frees its port", async (
   await expect(other.heal()).rejects.toThrow("the cluster is stopped")
   expect(await canBind("127.0.0.1", other.clientOptions.protocolOptions.port)).toBe(true)
 })
+
+test("viewSemantics is the default for the views of the schema", async () => {
+  await expect(startCluster({ viewSemantics: "postgres" as "sql" })).rejects.toThrow('expected "cql" or "sql"')
+  const schema = `${SCHEMA.replace("': 3", "': 1")}; CREATE MATERIALIZED VIEW total AS SELECT sum(v) AS v FROM t`
+  const other = await startCluster({ viewSemantics: "sql", schema })
+  const reader = new Client(other.clientOptions)
+  try {
+    const { rows } = await reader.execute("SELECT view_name, semantics FROM system_views.view_status")
+    expect(rows.map((row) => row.values().join(" "))).toEqual(["by_v cql", "total sql"])
+  } finally {
+    await reader.shutdown()
+    await other.stop()
+  }
+})
