@@ -118,6 +118,19 @@ export interface ViewDescriptor {
   readonly ranking?: ViewRanking
   /** Set on a view with UNNEST or hop. It stores one entry per element or window of each base row. */
   readonly unnest?: ViewUnnest
+  /** Set on an inner view whose stage reads the clock. Only the result table shows its effect. */
+  readonly clock?: ViewClock
+}
+
+/**
+ * Expressions over the view's columns, `current_timestamp()` and `current_date()`, as CQL text. For a given row, each
+ * changes at most once within a day in UTC.
+ */
+export interface ViewClock {
+  /** The result has only the rows that meet these. */
+  readonly conditions: readonly string[]
+  /** The result has these columns after those of the view. */
+  readonly columns: readonly (Pick<ColumnDescriptor, "name" | "type"> & { readonly text: string })[]
 }
 
 /**

@@ -2,7 +2,7 @@
 import { joinSides } from "../../data/join-sides.ts"
 import type { Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { type TableLookup, lookupIn } from "../../data/stages.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 import type { ExplainRow } from "../plan.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
@@ -55,11 +55,23 @@ function keyText({ partitionKey, clustering }: TableSchema): string {
   return `PRIMARY KEY ((${columnList(partitionKey)})${visible.length === 0 ? "" : `, ${columnList(visible)}`})`
 }
 
+function clockText({ view }: TableDescriptor): string {
+  if (view?.clock === undefined) return ""
+  const { conditions, columns } = view.clock
+  const added = columns.map(({ name, text }) => `${text} AS ${quoteIdentifier(name)}`)
+  const isDaily = columns.some(({ type }) => typeName(type) !== "boolean")
+  return [
+    conditions.length === 0 ? "" : ` while ${conditions.join(" AND ")}`,
+    added.length === 0 ? "" : `, with ${added.join(", ")}`,
+    isDaily ? "; a new day can rewrite every row" : "; a row is rewritten when the time changes it",
+  ].join("")
+}
+
 function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
   if (descriptor.stage !== undefined) {
     const source = byId(descriptor.stage.source)
     const row = decodeView(source, byId) instanceof Aggregate ? "group" : "row"
-    return `one row for each ${row} that ${qualifiedName(source)} returns`
+    return `one row for each ${row} that ${qualifiedName(source)} returns${clockText(source)}`
   }
   const { baseTable, filters, partOf, groups } = descriptor.view as ViewDescriptor
   const side = joinSides(byId(partOf ?? descriptor.id)).find(({ table }) => table === descriptor.id)

@@ -6,10 +6,12 @@ import type { Schema, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { readsClock } from "../language/clock-calls.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
 import { columnNode } from "../terms/expression-tree.ts"
 import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
+import type { ClockStage, StoreTimed } from "./clock/clock-stage.ts"
 import { type DraftInput, ViewDraft } from "./draft.ts"
 import type { Target } from "./emit/rows.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
@@ -103,7 +105,7 @@ class Compilation implements Sources, Stages {
 
   #addView(): void {
     const { statement } = this.#request
-    const isCql = (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement)
+    const isCql = (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
     const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
     if (isCql && hasOnlyColumns && this.named(statement.baseTable.name).branches.length === 0)
       return this.#addCassandraView()
@@ -137,13 +139,13 @@ class Compilation implements Sources, Stages {
     return this.store(new Project(new Filter(plan, []), all, true))
   }
 
-  readonly store = (plan: Operator): Scan => {
+  readonly store = (plan: Operator, clock?: ClockStage): Scan => {
     // A corrected statement would be that of the stage.
     const compiled = withCorrection(
-      () => this.#emit(plan, NO_KEY, true),
+      () => this.#emit(plan, NO_KEY, true, clock),
       (problem) => new InvalidRequestError(problem),
     )
-    const result = this.#draft.addInner(compiled)
+    const result = this.#draft.addInner(clock?.attach(compiled) ?? compiled)
     if (this.#stored.push(result.name) > MAX_HIDDEN_VIEWS)
       throw new InvalidRequestError(
         `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,
@@ -156,6 +158,8 @@ class Compilation implements Sources, Stages {
     return scan
   }
 
+  readonly storeTimed: StoreTimed = (plan, clock) => new Scan(clock.withPlainKey(this.store(plan, clock).table))
+
   warning<T>(warnings: readonly string[], work: () => T): T {
     pushAll(this.#draft.warnings, warnings)
     const count = this.#draft.warnings.length
@@ -164,14 +168,14 @@ class Compilation implements Sources, Stages {
     return result
   }
 
-  #emit(plan: Operator, key: Key, isStage: boolean): CompiledView {
+  #emit(plan: Operator, key: Key, isStage: boolean, clock?: ClockStage): CompiledView {
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
     if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
     assert(isBlock(plan), "a query is a union or one SELECT")
     const { layout, hasOwnWarnings } = place(plan, key, this, isStage)
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
-    const { views, warnings } = emit(layout, target())
+    const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
     return { views, warnings: hasOwnWarnings ? warnings : [] }
   }
 

@@ -1,11 +1,11 @@
 // The groups and ring buckets of one stage that this replica has to compare, and when. Marks are numbered in the order
 // of their creation, and keep their number until a comparison that began later has succeeded.
 import { minOf } from "../../../data/arrays.ts"
-import { tokenOf } from "../../../data/token.ts"
-import type { Token } from "../../../data/topology.ts"
+import { rangeContains, tokenOf } from "../../../data/token.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { type Buckets, bucketIndex, bucketOf, bucketsAt } from "../../cluster/ring-buckets.ts"
-import { ENTRY_BYTES, type GroupId, keyIn } from "./group-id.ts"
+import { ENTRY_BYTES, type GroupId, keyIn, rangeIn } from "./group-id.ts"
 import { type Failure, nextFailure, retryAtMs } from "./stage-failures.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
@@ -20,6 +20,8 @@ const MAX_PAUSE_MS = 10_000
 export interface Mark {
   readonly id: GroupId
   readonly token: Token
+  /** Set if the mark is on all groups of a range. */
+  readonly range: TokenRange | null
   /** This node's index among the live replicas. */
   readonly rank: number
   number: number
@@ -91,6 +93,10 @@ export class DirtyMarks {
 
   has(id: GroupId, token: Token): boolean {
     return this.#waiting.has(id) || this.#taken.has(id) || (this.buckets & bucketOf(token.high)) !== 0n
+  }
+
+  hasRangeWith({ high, low }: Token): boolean {
+    return this.#all().some(({ range }) => range !== null && rangeContains(range, high, low))
   }
 
   /** Whether the group has differed several times although its inputs have not changed. */
@@ -214,12 +220,13 @@ export class DirtyMarks {
     const nowMs = this.#options.clock.monotonicMs()
     let mark = this.#waiting.get(id)
     if (mark === undefined) {
-      const token = tokenOf(keyIn(id))
+      const range = rangeIn(id)
+      const token = range?.end ?? tokenOf(keyIn(id))
       const rank = this.#options.rankAt(token)
       if (rank < 0) return
       if (this.#waitingBytes > this.#options.maxBytes) this.#overflow()
       const pauseMs = this.#pauses.get(id) ?? 0
-      mark = { id, token, rank, number: ++this.lastNumber, createdMs: nowMs, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
+      mark = { id, token, range, rank, number: ++this.lastNumber, createdMs: nowMs, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
       this.#waiting.set(id, mark)
       this.#waitingBytes += ENTRY_BYTES + id.length
     }

@@ -89,6 +89,8 @@ async function settleGroups(
 
 /** Returns sorted, disjoint slices. One group may contain others, or equal them although its bytes differ. */
 function extentOf({ compareClustering }: TableSchema, groups: readonly Mark[]): Extent {
+  const { id, token, range } = groups[0] as Mark
+  if (range !== null) return { target: { kind: "range", range }, slices: null, after: null }
   const starts = groups.map(({ id }) => ({ prefix: prefixIn(id), side: -1 as const }))
   const prefixes: Buffer[] = []
   for (const { prefix } of starts.sort((a, b) => compareBounds(a, b, compareClustering))) {
@@ -96,7 +98,6 @@ function extentOf({ compareClustering }: TableSchema, groups: readonly Mark[]): 
     if (last === undefined || compareClustering(last, 0, last.length, prefix, 0, prefix.length) !== 0)
       prefixes.push(prefix)
   }
-  const { id, token } = groups[0] as Mark
   const slices = prefixes.map((prefix) => ({ start: prefix, startInclusive: true, end: prefix, endInclusive: true }))
   return {
     target: { kind: "partition", token, key: keyIn(id) },

@@ -1,12 +1,15 @@
 // A group of a stage is a partition key with a clustering prefix. Its id holds both as one string, which is compact and
-// can be the key of a Map: two characters for the key's size, then one for each byte.
+// can be the key of a Map: two characters for the key's size, then one for each byte. All groups of a small token range
+// can also be marked as one, under an id whose first character is not a byte.
 import { componentEnd } from "../../../data/comparator.ts"
+import type { TokenRange } from "../../../data/topology.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 
 export type GroupId = string
 
 /** The estimated memory for an entry of a Map by GroupId, without the id's characters. */
 export const ENTRY_BYTES = 200
+const RANGE_MARK = "\u0100"
 
 /** Returns the id for the first `depth` values of the clustering, or for all if it has fewer. */
 export function groupId(key: Buffer, clustering: Buffer, depth: number): GroupId {
@@ -21,7 +24,7 @@ export function groupId(key: Buffer, clustering: Buffer, depth: number): GroupId
 
 /** Returns the id of the group's whole partition. */
 export function partitionOf(id: GroupId): GroupId {
-  return id.slice(0, 2 + (id.charCodeAt(0) << 8) + id.charCodeAt(1))
+  return id.startsWith(RANGE_MARK) ? id : id.slice(0, 2 + (id.charCodeAt(0) << 8) + id.charCodeAt(1))
 }
 
 export function keyIn(id: GroupId): Buffer {
@@ -30,4 +33,14 @@ export function keyIn(id: GroupId): Buffer {
 
 export function prefixIn(id: GroupId): Buffer {
   return Buffer.from(id.slice(partitionOf(id).length), "latin1")
+}
+
+/** REQUIRES: the range lies within one ring bucket, and has one set of replicas. */
+export function rangeId(range: TokenRange): GroupId {
+  return RANGE_MARK + JSON.stringify(range)
+}
+
+/** Returns null for the id of a single group. */
+export function rangeIn(id: GroupId): TokenRange | null {
+  return id.startsWith(RANGE_MARK) ? (JSON.parse(id.slice(1)) as TokenRange) : null
 }

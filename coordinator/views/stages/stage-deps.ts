@@ -38,6 +38,10 @@ export function isLive({ self, liveness }: StageDeps, node: number): boolean {
   return node === self || liveness.isAlive(node)
 }
 
-export function secondsOf(micros: number): number {
-  return Math.floor(micros / 1e6)
+export function secondsOf(ms: number): number {
+  return Math.floor(ms / 1000)
+}
+
+export function msOf(micros: number): number {
+  return Math.floor(micros / 1000)
 }

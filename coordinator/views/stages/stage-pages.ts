@@ -8,7 +8,6 @@ import type { Placement, Token } from "../../../data/topology.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import { ClusterView } from "../../cluster/cluster-view.ts"
 import { type ReadPosition, laterPartitions, restOfPartition } from "../../reads/read-position.ts"
-import type { ReadTracker } from "../../reads/tracked-select.ts"
 import type { GroupPosition } from "../aggregates/group-position.ts"
 import { rowId } from "./row-claims.ts"
 import {
@@ -20,10 +19,10 @@ import {
   mutationsOf,
 } from "./row-differences.ts"
 import type { StageClaims } from "./stage-claims.ts"
-import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
+import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { quorumAmong } from "./stage-quorum.ts"
 import type { StageReplicas } from "./stage-replicas.ts"
-import { type PageEnd, StageRows } from "./stage-rows.ts"
+import { type ChangeTracker, type PageEnd, StageRows } from "./stage-rows.ts"
 
 const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
@@ -43,11 +42,11 @@ export class StagePages {
   readonly #deps: StageDeps
   readonly #cluster: ClusterView
   readonly #claims: StageClaims
-  readonly #expiries: ReadTracker
+  readonly #expiries: ChangeTracker
   #rows: StageRows | null = null
   #lastBug: string | null = null
 
-  constructor(deps: StageDeps, claims: StageClaims, result: TableSchema, expiries: ReadTracker) {
+  constructor(deps: StageDeps, claims: StageClaims, result: TableSchema, expiries: ChangeTracker) {
     this.#deps = deps
     this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
     this.#claims = claims
@@ -84,8 +83,8 @@ export class StagePages {
 
   async compare(extent: Extent): Promise<Comparison & { readonly inputRows: number }> {
     const { self, clock } = this.#deps
-    const request = { extent, nodes: [self], nowSeconds: secondsOf(clock.nowMicros()) }
-    this.latestSeconds = Math.max(this.latestSeconds, request.nowSeconds)
+    const request = { extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }
+    this.latestSeconds = Math.max(this.latestSeconds, secondsOf(request.nowMs))
     const stored = await this.rows.stored(request)
     const computed = await this.rows.computed({ ...request, extent: this.#upTo(extent, stored.end) }, this.#expiries)
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
@@ -141,7 +140,7 @@ export class StagePages {
     const placement = this.#placement(tokenIn(extent))
     const { nodes, usedUpTo, nowMicros } = await replicas.among(placement.read)
     const quorum = quorumAmong(this.#cluster, result.keyspace, placement, nodes)
-    const stored = await this.rows.stored({ extent, nodes, nowSeconds: secondsOf(nowMicros()) })
+    const stored = await this.rows.stored({ extent, nodes, nowMs: msOf(nowMicros()) })
     // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
     const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, usedUpTo, quorum.isLocal ? 0 : nowMicros()))
     if (yields(timestamp)) return "yielded"
@@ -153,12 +152,12 @@ export class StagePages {
       quorum.require(await this.#claims.open(result.id, claim, nodes))
       // Of two claims that crossed, the later one has seen the other by now.
       if (yields(timestamp)) return "yielded"
-      const nowSeconds = secondsOf(nowMicros())
-      const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowSeconds }, {})
+      const nowMs = msOf(nowMicros())
+      const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowMs }, {})
       const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
       const differences = differencesAt(result, merged.differences, local.differences)
       if (differences.length > 0) {
-        const write = this.#writer(differences, { timestamp, nowSeconds, epoch })
+        const write = this.#writer(differences, { timestamp, nowSeconds: secondsOf(nowMs), epoch })
         isOutcomeKnown = false
         // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
         await write(CONSISTENCY.all).catch(() => write(quorum.level))

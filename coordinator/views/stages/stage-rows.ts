@@ -18,7 +18,8 @@ import { turnEnd } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
-import type { StageDeps } from "./stage-deps.ts"
+import { ClockColumns } from "./clock-columns.ts"
+import { type StageDeps, secondsOf } from "./stage-deps.ts"
 import { sourceOf } from "./stage-inputs.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
@@ -28,6 +29,11 @@ const INPUT_ROWS_PER_TURN = 1000
 /** A live row. Its `prefix` is its whole clustering, and its values are those of `StageRows.columns`. */
 export interface ResultRow extends GroupPosition {
   readonly values: readonly (Uint8Array | null)[]
+}
+
+/** A row with all values that the source's SELECT returns. */
+interface SourceRow extends GroupPosition {
+  readonly all: readonly (Buffer | null)[]
 }
 
 export type PageEnd = ScanPosition & { readonly key: Buffer }
@@ -41,7 +47,13 @@ export interface RowPage {
 export interface PageRequest {
   readonly extent: Extent
   readonly nodes: readonly number[]
-  readonly nowSeconds: number
+  readonly nowMs: number
+}
+
+/** Learns when the rows that are read will change without a write. */
+export interface ChangeTracker extends ReadTracker {
+  /** Reports the next time at which the clock changes a row, adds it or removes it. */
+  changes?(row: GroupPosition, atMs: number): void
 }
 
 export class StageRows {
@@ -52,6 +64,7 @@ export class StageRows {
   readonly #deps: StageDeps
   readonly #source: TableSchema
   readonly #select: StageSelect
+  readonly #clock: ClockColumns
   readonly #selectIndexes: readonly number[]
   #pageRows: number
 
@@ -62,7 +75,9 @@ export class StageRows {
     this.#deps = deps
     this.#source = sourceOf(schema, result) as TableSchema
     this.#select = new StageSelect(this.#source, schema, deps.functions)
-    this.#selectIndexes = this.columns.map(({ name }) => this.#select.names.indexOf(name))
+    this.#clock = new ClockColumns(this.#source, this.#select.names)
+    const names = [...this.#select.names, ...this.#clock.names]
+    this.#selectIndexes = this.columns.map(({ name }) => names.indexOf(name))
     assert(!this.#selectIndexes.includes(-1), "a view has every column of its result table")
     this.#pageRows = Math.min(FIRST_PAGE_ROWS, deps.sizes.stagePageRows)
   }
@@ -83,8 +98,8 @@ export class StageRows {
   }
 
   /** Reads the result table, and repairs those of the replicas that lack rows. */
-  async stored({ extent, nodes, nowSeconds }: PageRequest): Promise<RowPage & { readonly maxTimestamp: number }> {
-    const command = this.commandFor(extent, nowSeconds)
+  async stored({ extent, nodes, nowMs }: PageRequest): Promise<RowPage & { readonly maxTimestamp: number }> {
+    const command = this.commandFor(extent, secondsOf(nowMs))
     const page = new StoredPage(this.columns)
     await this.#deps.coordinator.readFrom(command, nodes, page)
     if (page.rows.length >= command.limit) page.end = page.rows.at(-1) ?? null
@@ -93,10 +108,11 @@ export class StageRows {
 
   /** Runs the source's SELECT. `inputRows` is the number of stored rows that it took. */
   async computed(
-    { extent, nodes, nowSeconds }: PageRequest,
-    tracker: ReadTracker,
+    { extent, nodes, nowMs }: PageRequest,
+    tracker: ChangeTracker,
   ): Promise<RowPage & { readonly inputRows: number }> {
     const { coordinator, sizes, clock } = this.#deps
+    const nowSeconds = secondsOf(nowMs)
     const bound = this.#select.bind(extent, this.#pageRows, nowSeconds)
     if (bound === null) return { rows: [], end: null, inputRows: 0 }
     const select = new TrackedSelect(bound, tracker, nowSeconds, true)
@@ -115,17 +131,26 @@ export class StageRows {
         Math.ceil((sizes.stagePageBytes * rows.length) / page.rows.length),
       )
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
-    return { rows, end: page.pagingState === null ? null : (rows.at(-1) as ResultRow), inputRows: select.rows }
+    const end = page.pagingState === null ? null : (rows.at(-1) as SourceRow)
+    return { rows: rows.flatMap((row) => this.#resultOf(row, nowMs, tracker) ?? []), end, inputRows: select.rows }
   }
 
-  #decode(page: ReturnType<Select["result"]>): ResultRow[] {
+  #resultOf(row: SourceRow, nowMs: number, tracker: ChangeTracker): ResultRow | null {
+    const { token, key, prefix, side } = row
+    const changeMs = tracker.changes === undefined ? Infinity : this.#clock.nextChangeMs(row.all, nowMs)
+    if (changeMs < Infinity) tracker.changes?.(row, changeMs)
+    const all = this.#clock.apply(row.all, nowMs)
+    return all === null ? null : { token, key, prefix, side, values: this.#selectIndexes.map((at) => all[at] ?? null) }
+  }
+
+  #decode(page: ReturnType<Select["result"]>): SourceRow[] {
     const { partitionKey, clustering } = this.result
     const reader = new ByteReader(Buffer.from(page.rows))
     const readValue = (): Buffer | null => {
       const size = reader.int32("value size")
       return size < 0 ? null : reader.bytes(size, "value")
     }
-    const rows: ResultRow[] = []
+    const rows: SourceRow[] = []
     while (rows.length < page.count) {
       const all = this.#select.names.map(readValue)
       const key = serializePartitionKey(
@@ -134,7 +159,7 @@ export class StageRows {
       const prefix = encodeClustering(
         all.slice(partitionKey.length, partitionKey.length + clustering.length) as Buffer[],
       )
-      rows.push({ token: tokenOf(key), key, prefix, side: 1, values: this.#selectIndexes.map((at) => all[at] ?? null) })
+      rows.push({ token: tokenOf(key), key, prefix, side: 1, all })
     }
     return rows
   }

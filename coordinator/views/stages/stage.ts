@@ -6,6 +6,7 @@
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isHiddenView } from "../../../data/shown-table.ts"
+import { commonRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import { ALL_BUCKETS, partsWithin } from "../../cluster/ring-buckets.ts"
@@ -14,19 +15,19 @@ import { jobId } from "../../cluster/view-jobs.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import { allViews } from "../state/view-state.ts"
+import { DAY_MS } from "./clock-columns.ts"
 import { DirtyMarks } from "./dirty-marks.ts"
 import { ExpiryTimers } from "./expiry-timers.ts"
 import { type StageParts, runGroupBatch } from "./group-batch.ts"
-import { type GroupId, groupId } from "./group-id.ts"
+import { type GroupId, groupId, rangeId } from "./group-id.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { StageClaims } from "./stage-claims.ts"
-import { type StageDeps, isLive, secondsOf } from "./stage-deps.ts"
+import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
 import { StageScan } from "./stage-scan.ts"
 
-const FULL_SCAN_INTERVAL_MS = 24 * 3_600_000
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
 const BATCH_INTERVAL_MS = 10
 /** A build waits this long for its last rows to reach the views on the result. */
@@ -54,6 +55,7 @@ export class Stage implements StageParts {
   readonly #failureLog: FailureLog
   #scan: StageScan | null = null
   #build: { readonly id: string; readonly throttle: JobThrottle } | null = null
+  /** By the wall clock, because the timers that a scan sets reach only a few days ahead (clock-columns.ts). */
   #nextFullScanMs = Infinity
   #nextScanMs = 0
 
@@ -76,7 +78,8 @@ export class Stage implements StageParts {
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
     this.pages = new StagePages(deps, claims, result, {
       expires: (table, key, clustering, seconds) =>
-        this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), seconds),
+        this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), 1000 * seconds),
+      changes: ({ key, prefix }, atMs) => this.#expiries.set(groupId(key, prefix, this.depth), atMs),
     })
     this.#batches = new ScheduledTask(clock, () => this.#runBatch())
     this.#scans = new ScheduledTask(clock, () => this.#runScan())
@@ -132,16 +135,19 @@ export class Stage implements StageParts {
       this.#markEverything()
     }
     this.#failureLog.follow(this.failure)
-    const nowSeconds = secondsOf(clock.nowMicros())
-    const due = this.#expiries.takeDue(nowSeconds)
-    if (due !== "all") for (const id of due) marks.inputChanged(id)
-    // A clock that steps back makes expired cells live again.
-    if (due === "all" || nowSeconds < pages.latestSeconds || clock.monotonicMs() >= this.#nextFullScanMs)
-      this.#markEverything()
+    const nowMs = msOf(clock.nowMicros())
+    const due = this.#expiries.takeDue(nowMs)
+    // A clock that steps back makes expired cells live again, and returns rows to their windows.
+    if (due === "all" || secondsOf(nowMs) < pages.latestSeconds || nowMs >= this.#nextFullScanMs) this.#markEverything()
+    if (due === "all") return
+    for (const id of due.groups) marks.inputChanged(id)
+    for (const range of due.ranges)
+      for (const part of this.#ranges.flatMap((own) => commonRange(own, range) ?? [])) marks.inputChanged(rangeId(part))
   }
 
   isMarked({ token, key, prefix }: GroupPosition): boolean {
-    return [...this.#depths.values(), 0].some((depth) => this.marks.has(groupId(key, prefix, depth), token))
+    const isAt = (depth: number): boolean => this.marks.has(groupId(key, prefix, depth), token)
+    return [...this.#depths.values(), 0].some(isAt) || this.marks.hasRangeWith(token)
   }
 
   stop(): void {
@@ -165,7 +171,7 @@ export class Stage implements StageParts {
 
   #markEverything(): void {
     this.pages.latestSeconds = 0
-    this.#nextFullScanMs = this.deps.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS
+    this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
     this.marks.markBuckets(ALL_BUCKETS)
   }
 

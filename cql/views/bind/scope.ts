@@ -5,6 +5,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import { isStateFunction } from "../../functions/partial-states.ts"
 import { QUALIFIER_MARK, type ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
+import { clockCall, clockKeyword } from "../../language/clock-calls.ts"
 import { isRankingCall } from "../../language/parse-windows.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { checkExpressionLength } from "../../select/computation.ts"
@@ -57,7 +58,7 @@ export class Scope {
       replaceNodes(expression, (node) => {
         checkCall(node)
         if (prefers && isNativeAggregate(node)) return resolved(node, false)
-        if (node.kind !== "column") return null
+        if (node.kind !== "column") return clockCall(node)
         const found = (prefers ? this.aliases.get(node.name) : undefined) ?? this.#resolve(node.name)
         // Each alias can multiply the size of an expression.
         if (found.kind !== "column") checkExpressionLength((length += this.#expansions.add(found)))
@@ -70,7 +71,7 @@ export class Scope {
 
   /** Whether every name in the expression is a column, or an alias that has been selected. */
   canBind(written: Selectable): boolean {
-    return columnsIn(this.#marked(written)).every((name) => this.#isColumn(name) || this.aliases.has(name))
+    return columnsIn(this.#marked(written)).every((name) => this.#isColumn(name) || this.aliases.has(name) || clockKeyword(name) !== undefined)
   }
 
   /** Returns the expression with `t.a` as `a`. */
@@ -82,7 +83,7 @@ export class Scope {
     const { plan, unselected } = this.from
     const isJoin = plan instanceof Join
     if (!this.#isColumn(name)) {
-      const aliased = this.aliases.get(isJoin ? name : withoutMark(name))
+      const aliased = this.aliases.get(isJoin ? name : withoutMark(name)) ?? clockKeyword(name)
       if (aliased !== undefined) return aliased
       if (!isJoin) throw this.#undefined(withoutMark(name))
     }

@@ -10,6 +10,8 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, selectorName } from "../../terms/expression-tree.ts"
+import type { StoreTimed } from "../clock/clock-stage.ts"
+import { withoutClock } from "../clock/isolate.ts"
 import type { Expansions } from "../limits.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, type JoinColumn } from "../plan/join.ts"
@@ -33,6 +35,7 @@ export interface Definition {
   readonly view: string
   readonly semantics: ViewSemantics
   readonly expansions: Expansions
+  readonly storeTimed: StoreTimed
 }
 
 /** `starred` has the ids of the columns of `*`. Throws InvalidRequestError. */
@@ -40,7 +43,7 @@ export function bindSelect(
   query: ViewQuery,
   from: Bound,
   role: Role,
-  { view, expansions }: Definition,
+  { view, expansions, storeTimed }: Definition,
 ): Bound & { starred: string[] } {
   checkOrderAndLimit(query)
   const isGrouped = aggregates(query)
@@ -64,7 +67,7 @@ export function bindSelect(
   )
   const selected = new Set(outputs.map(({ name }) => name))
   const unselected = new Set(plan.names.filter((name) => hidden.has(name) || !selected.has(name)))
-  return { plan, unselected, starred: starred.flatMap(({ node }) => columnsIn(node)) }
+  return { plan: withoutClock(plan, storeTimed), unselected, starred: starred.flatMap(({ node }) => columnsIn(node)) }
 }
 
 export function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boolean {

@@ -63,7 +63,7 @@ export function resultTable(
 export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescriptor): ColumnDescriptor[] {
   const stored = resolveTable(source)
   const maskOf = masksOf(keyspace, source)
-  return shownTable(stored).columns.map((column, id) => {
+  const columns = shownTable(stored).columns.map((column, id): ColumnDescriptor => {
     const { name, type, kind, position, reversed } = column
     const mask = maskOf(column)
     const isKeyForm = kind === "partition_key" && (stored.keyForms.partition?.[position] ?? null) !== null
@@ -78,6 +78,15 @@ export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescrip
       ...(isKeyForm ? { isKeyForm } : {}),
       ...(mask === undefined ? {} : { mask }),
     }
+  })
+  return [...columns, ...clockColumns(source, columns)]
+}
+
+function clockColumns({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
+  const masked = new Set(columns.flatMap(({ name, mask }) => (mask === undefined ? [] : name)))
+  return (view?.clock?.columns ?? []).map(({ name, type, text }, at) => {
+    const mask = columnsIn(parseExpression(text)).some((each) => masked.has(each)) ? { mask: MASK_NULL } : {}
+    return { id: columns.length + at, name, type, kind: "regular", position: -1, reversed: false, hidden: null, ...mask }
   })
 }
 

@@ -1,0 +1,64 @@
+// Finds the clock terms of an expression: the parts that read the clock, and whose value for a given row changes at most
+// once within a day in UTC. They are ordering comparisons with a monotonic function of the time, and any expressions
+// that read only the date. A stage can therefore store them, and find their next change by bisection.
+import { InvalidRequestError } from "../../errors.ts"
+import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
+import { readsClock } from "../../language/clock-calls.ts"
+import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { hasAggregate } from "../../select/select-having.ts"
+import { asOperand, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { usesRank } from "../plan/window.ts"
+import { type TypeOf, trendOf, trendOfComparison } from "./trend.ts"
+
+export class ClockTerms {
+  readonly #typeOf: TypeOf
+
+  constructor(typeOf: TypeOf) {
+    this.#typeOf = typeOf
+  }
+
+  /** `=`, `!=` and BETWEEN can change twice as time passes, so each becomes two comparisons that change once. */
+  ordered(expression: Selectable): Selectable {
+    return replaceNodes(expression, (node) => {
+      if (!readsClock(node) || trendOf(node, this.#typeOf) === "constant") return node
+      const halves = node.kind === "sql" ? halvesOf(node) : null
+      if (halves === null || !halves.operands.every((each) => this.#isOrdering(each))) return null
+      return node === expression ? halves : asOperand(halves)
+    })
+  }
+
+  /** Replaces the outermost terms that can be computed from one row, except where `replacement` returns null. */
+  replace(expression: Selectable, replacement: (term: Selectable) => Selectable | null): Selectable {
+    return replaceNodes(expression, (node) => {
+      if (!readsClock(node)) return node
+      return this.isTerm(node) ? (replacement(withoutParentheses(node)) ?? node) : null
+    })
+  }
+
+  isTerm(expression: Selectable): boolean {
+    const node = withoutParentheses(expression)
+    if (!readsClock(node) || hasAggregate(node) || usesRank(node) || nodesIn(node).some((each) => "over" in each))
+      return false
+    if (node.kind === "sql" && node.operator !== "=" && node.operator !== "!=" && this.#isOrdering(node)) return true
+    return node.kind !== "tuple" && trendOf(node, this.#typeOf) === "constant"
+  }
+
+  #isOrdering(node: Selectable): boolean {
+    return trendOfComparison(node, this.#typeOf) !== "unknown"
+  }
+}
+
+export function continuousClock(node: Selectable): InvalidRequestError {
+  return new InvalidRequestError(
+    `A materialized view cannot keep a value that changes continuously with the current time (got ${expressionCql(node)}): ` +
+      "compare a time with it, as in at > now() - interval '1 hour', use current_date, or compute the value when the view is read",
+  )
+}
+
+function halvesOf({ operator, operands, isNegated }: SqlNode): SqlNode | null {
+  if (operator !== "=" && operator !== "!=" && operator !== "between") return null
+  const [value, low, high = low] = operands as readonly [Selectable, Selectable, Selectable?]
+  return operator === "!=" || isNegated === true
+    ? sqlNode("or", [sqlNode("<", [value, low]), sqlNode(">", [value, high])])
+    : sqlNode("and", [sqlNode(">=", [value, low]), sqlNode("<=", [value, high])])
+}

@@ -1,0 +1,97 @@
+// Determines how an expression changes, for a given row, while the clock passes through one day in UTC. Days are taken
+// one at a time because calendars are not monotonic: a month before 31 March at 01:00 is earlier than a month before
+// 30 March at noon.
+import type { Selectable } from "../../language/ast-terms.ts"
+import { CURRENT_DATE, clockCall, readsClock } from "../../language/clock-calls.ts"
+import { isComparison, withoutParentheses } from "../../language/conditions.ts"
+import { typeNodeText } from "../../values/types.ts"
+
+/** `clock` is the current timestamp itself. `monotonic` is rising or falling, depending on the row. */
+export type Trend = "constant" | "clock" | "rising" | "falling" | "monotonic" | "unknown"
+
+/** Returns the name of an expression's type, or null if it cannot be told. */
+export type TypeOf = (node: Selectable) => string | null
+
+/** Functions that do not fall when an argument rises. */
+const RISING_IN_ALL = /^(greatest|least|coalesce)$/
+const RISING_IN_FIRST = /^(floor|ceil|ceiling|round|trunc|date|(min|max)_?timeuuid|to_?(date|timestamp|unix_?timestamp))$/
+const ORDERED_TYPES = /^(timestamp|date|bigint|int|varint|decimal|double|float)$/
+const CALENDAR_FIELDS = /^(date|to_?date|year|quarter|month|week|day|day_of_week|dow|isodow|doy|isoyear|decade|century)$/
+
+export function trendOf(expression: Selectable, typeOf: TypeOf): Trend {
+  const node = withoutParentheses(expression)
+  const of = (operand: Selectable): Trend => trendOf(operand, typeOf)
+  if (!readsClock(node)) return "constant"
+  const clock = clockCall(node)
+  if (clock !== null) return clock === CURRENT_DATE ? "constant" : "clock"
+  if (node.kind === "negation") return reversed(of(node.operand))
+  if (node.kind === "arithmetic") return ofArithmetic(node.operator, of(node.left), of(node.right))
+  if (node.kind === "cast" || node.kind === "typeHint") return ofCast(typeNodeText(node.type), of(node.operand))
+  if (node.kind === "function") return ofCall(node.name.name, node.arguments, typeOf)
+  const operands = node.kind === "sql" ? node.operands : node.kind === "tuple" ? node.elements : null
+  return operands?.every((each) => of(each) === "constant") === true ? "constant" : "unknown"
+}
+
+/** Returns the trend of the difference between the sides of a comparison, or `unknown` for any other expression. */
+export function trendOfComparison(node: Selectable, typeOf: TypeOf): Trend {
+  if (node.kind !== "sql" || !isComparison(node.operator)) return "unknown"
+  const [left, right] = node.operands.map((each) => trendOf(each, typeOf)) as [Trend, Trend]
+  return ofArithmetic("-", left, right)
+}
+
+function ofArithmetic(operator: string, left: Trend, right: Trend): Trend {
+  if (operator === "+") return sum(left, right)
+  if (operator === "-") return sum(left, reversed(right))
+  if (left === "constant" && right === "constant") return "constant"
+  const isScaled = operator === "*" ? [left, right].includes("constant") : operator === "/" && right === "constant"
+  return isScaled && sum(left, right) !== "unknown" ? "monotonic" : "unknown"
+}
+
+function ofCast(type: string, operand: Trend): Trend {
+  if (operand === "constant" || (operand === "clock" && type === "date")) return "constant"
+  if (operand === "clock" && type === "timestamp") return "clock"
+  return ORDERED_TYPES.test(type) || (operand === "clock" && type === "time") ? derived(operand) : "unknown"
+}
+
+function ofCall(name: string, args: readonly Selectable[], typeOf: TypeOf): Trend {
+  const trends = args.map((each) => trendOf(each, typeOf))
+  if (RISING_IN_ALL.test(name)) return trends.reduce(sum, "constant")
+  const at = trends.findIndex((each) => each !== "constant")
+  if (at < 0) return "constant"
+  if (at !== trends.findLastIndex((each) => each !== "constant")) return "unknown"
+  const trend = trends[at] as Trend
+  const isClock = trend === "clock"
+  const unit = textOf(args[0])?.toLowerCase().replace(/s$/, "") ?? ""
+  if (name === "date_trunc" && at === 1) return isClock && CALENDAR_FIELDS.test(unit) ? "constant" : derived(trend)
+  if (name === "date_bin" && at === 1) return derived(trend)
+  if (name === "date_part" && at === 1)
+    return unit === "day" && !isClock && typeOf(args[1] as Selectable) === "duration" ? trend : ofField(unit, trend)
+  if (at !== 0) return "unknown"
+  if (name === "to_char") return isClock && !/hh|mi|s|[ap]\.?m/i.test(textOf(args[1]) ?? "hh") ? "constant" : "unknown"
+  const field = ofField(name, trend)
+  return field === "unknown" && RISING_IN_FIRST.test(name) ? derived(trend) : field
+}
+
+/** A field starts again when a larger one changes. Only for the clock itself is that known to be at midnight. */
+function ofField(field: string, trend: Trend): Trend {
+  if (trend === "clock" && CALENDAR_FIELDS.test(field)) return "constant"
+  return field === "epoch" || field === "year" || (trend === "clock" && field === "hour") ? derived(trend) : "unknown"
+}
+
+function sum(first: Trend, second: Trend): Trend {
+  const [a, b] = [derived(first), derived(second)]
+  if (a === "constant" || b === "constant") return a === "constant" ? b : a
+  return a === b && a !== "monotonic" ? a : "unknown"
+}
+
+function reversed(trend: Trend): Trend {
+  return derived(trend) === "rising" ? "falling" : trend === "falling" ? "rising" : trend
+}
+
+function derived(trend: Trend): Trend {
+  return trend === "clock" ? "rising" : trend
+}
+
+function textOf(node: Selectable | undefined): string | null {
+  return node?.kind === "constant" && node.type === "string" ? node.text : null
+}
