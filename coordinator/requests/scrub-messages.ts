@@ -16,6 +16,7 @@
 //   findings    JSON                                        JSON (jobs/view-jobs.ts)
 //   written     JSON                                        JSON (jobs/view-jobs.ts)
 //   pressure    f32: the sender's level (pressure.ts)       empty
+//               then u32 table, f32 level (feature level 5)
 //   dirty       JSON (dirty-scrubs.ts)                      "open", "done" or "failed"
 //   locate      JSON (entry-locator.ts)                     keys of view entries
 //   fence       empty                                       f64: the node's clock in microseconds (dirty-scrubs.ts)

@@ -9,12 +9,16 @@
 // Only client writes to tables with immediate views (those that every write updates) are affected. Replicas accept
 // everything that they are sent, so no update is dropped. A view replica that is down causes no pressure, because
 // slowing clients down would not help it.
+//
+// A stage that is behind has a level too (stages/stage-pressure.ts), which applies only to the tables that feed it. It
+// delays writes but never rejects them, because its backlog may be the work that an absent node has left.
 import { OverloadedError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 
@@ -30,6 +34,14 @@ export interface ViewPressureOptions {
   /** Returns the number of updates waiting for live view replicas. At `maxPending`, writes are rejected. */
   readonly pending: () => number
   readonly maxPending: number
+  /** Returns the levels of this node's stages, by the tables that feed them. */
+  readonly stages: () => ReadonlyMap<TableId, number>
+}
+
+/** The levels of one node. */
+interface Levels {
+  readonly level: number
+  readonly byTable: readonly (readonly [TableId, number])[]
 }
 
 export class ViewPressure {
@@ -39,20 +51,26 @@ export class ViewPressure {
   throttled = 0
   refused = 0
   readonly #options: ViewPressureOptions
-  #heard: { readonly level: number; readonly atMs: number }[] = []
+  #heard: (Levels & { readonly atMs: number })[] = []
   #level = 0
+  readonly #stageLevels = new Map<TableId, number>()
   #timer: Timer | null = null
 
   constructor(options: ViewPressureOptions) {
     this.#options = options
     options.messages.answer(SCRUB_REQUEST.pressure, async (payload) => {
-      this.#heard.push({ level: payload.readFloatBE(0), atMs: options.clock.monotonicMs() })
+      this.#heard.push({ ...decodeLevels(payload), atMs: options.clock.monotonicMs() })
       return Buffer.alloc(0)
     })
   }
 
   get level(): number {
     return this.#level
+  }
+
+  /** The highest level of any node's stage. */
+  get stageLevel(): number {
+    return maxOf(this.#stageLevels.values(), 0)
   }
 
   start(): void {
@@ -64,15 +82,18 @@ export class ViewPressure {
   }
 
   #updateLevel(): void {
-    const { clock, pending, maxPending } = this.#options
-    const localLevel = pending() / maxPending
-    if (localLevel > THROTTLE_FROM) this.#broadcast(localLevel)
+    const { clock, pending, maxPending, stages } = this.#options
+    const local = { level: pending() / maxPending, byTable: [...stages()].filter(([, level]) => level > THROTTLE_FROM) }
+    this.#broadcast(local)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < LEVEL_TTL_MS)
     this.#level = maxOf(
       this.#heard.map(({ level }) => level),
-      localLevel,
+      local.level,
     )
-    this.isOn = this.#level > THROTTLE_FROM
+    this.#stageLevels.clear()
+    for (const [table, level] of [local, ...this.#heard].flatMap(({ byTable }) => byTable))
+      this.#stageLevels.set(table, Math.max(level, this.#stageLevels.get(table) ?? 0))
+    this.isOn = this.#level > THROTTLE_FROM || this.#stageLevels.size > 0
   }
 
   /** Returns the number of milliseconds by which to delay the response to these writes. Throws OverloadedError. */
@@ -85,19 +106,38 @@ export class ViewPressure {
         `Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are rejected until views catch up`,
       )
     }
+    const level = maxOf(
+      writes.map((write) => this.#stageLevels.get(write.table.id) ?? 0),
+      this.#level,
+    )
+    if (level <= THROTTLE_FROM) return 0
     this.throttled++
-    return MAX_DELAY_MS * ((this.#level - THROTTLE_FROM) / (1 - THROTTLE_FROM)) ** 2
+    return MAX_DELAY_MS * ((level - THROTTLE_FROM) / (1 - THROTTLE_FROM)) ** 2
   }
 
   delayed(completion: Completion, ms: number): Completion {
     return { done: (error) => void this.#options.clock.after(ms, () => completion.done(error)) }
   }
 
-  #broadcast(level: number): void {
+  #broadcast({ level, byTable }: Levels): void {
     const { self, metadata, messages } = this.#options
-    const payload = Buffer.alloc(4)
-    payload.writeFloatBE(level)
+    const hasTables = byTable.length > 0 && metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+    if (level <= THROTTLE_FROM && !hasTables) return
+    const payload = encodeLevels({ level, byTable: hasTables ? byTable : [] })
     for (const node of metadata.current().nodes.keys())
       if (node !== self) void messages.ask(node, SCRUB_REQUEST.pressure, payload, LEVEL_TTL_MS)
   }
+}
+
+function encodeLevels({ level, byTable }: Levels): Buffer {
+  const payload = Buffer.alloc(4 + 8 * byTable.length)
+  let at = payload.writeFloatBE(level)
+  for (const [table, ofTable] of byTable) at = payload.writeFloatBE(ofTable, payload.writeUInt32BE(table, at))
+  return payload
+}
+
+function decodeLevels(payload: Buffer): Levels {
+  const byTable: [TableId, number][] = []
+  for (let at = 4; at < payload.length; at += 8) byTable.push([payload.readUInt32BE(at), payload.readFloatBE(at + 4)])
+  return { level: payload.readFloatBE(0), byTable }
 }

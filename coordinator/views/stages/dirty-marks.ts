@@ -16,6 +16,8 @@ const AWAITED_MS = 2000
 /** Writes of the result restart a mark's delay only until it is this old. */
 const MAX_RESTART_MS = 2000
 const MAX_PAUSE_MS = 10_000
+/** A few marks are no backlog, even if there is no memory for more. */
+const MIN_FULL_BYTES = 1 << 20
 
 export interface Mark {
   readonly id: GroupId
@@ -26,6 +28,8 @@ export interface Mark {
   readonly rank: number
   number: number
   createdMs: number
+  /** When a write to an input first marked the group, or -Infinity if none has. */
+  writtenMs: number
   /** When the delay began. */
   fromMs: number
   pauseMs: number
@@ -102,6 +106,27 @@ export class DirtyMarks {
   /** Whether the group has differed several times although its inputs have not changed. */
   keepsDiffering(id: GroupId): boolean {
     return (this.#pauses.get(id) ?? 0) > 4 * DELAY_MS
+  }
+
+  /**
+   * Describes the waiting marks that writes have made after `sinceMs`, except failing ones: the share of the memory for
+   * marks that they take, and how long ago the first became due.
+   */
+  writtenSince(sinceMs: number): { readonly fullness: number; readonly overdueMs: number } {
+    const { clock, maxBytes } = this.#options
+    let [bytes, dueMs] = [0, Infinity]
+    for (const mark of this.#waiting.values()) {
+      if (mark.writtenMs <= sinceMs || this.#failures.has(mark.id)) continue
+      bytes += ENTRY_BYTES + mark.id.length
+      if (mark.writtenMs < dueMs) dueMs = Math.min(dueMs, Math.max(mark.writtenMs, this.#dueMs(mark)))
+    }
+    return { fullness: bytes / Math.max(maxBytes, MIN_FULL_BYTES), overdueMs: clock.monotonicMs() - dueMs }
+  }
+
+  inputWritten(id: GroupId): void {
+    this.inputChanged(id)
+    const mark = this.#waiting.get(id)
+    if (mark?.writtenMs === -Infinity) mark.writtenMs = this.#options.clock.monotonicMs()
   }
 
   inputChanged(id: GroupId): void {
@@ -226,7 +251,7 @@ export class DirtyMarks {
       if (rank < 0) return
       if (this.#waitingBytes > this.#options.maxBytes) this.#overflow()
       const pauseMs = this.#pauses.get(id) ?? 0
-      mark = { id, token, range, rank, number: ++this.lastNumber, createdMs: nowMs, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
+      mark = { id, token, range, rank, number: ++this.lastNumber, createdMs: nowMs, writtenMs: -Infinity, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
       this.#waiting.set(id, mark)
       this.#waitingBytes += ENTRY_BYTES + id.length
     }

@@ -11,6 +11,7 @@ import { type GroupId, groupId, keyIn, partitionOf, prefixIn } from "./group-id.
 import type { Comparison } from "./row-differences.ts"
 import type { StageDeps } from "./stage-deps.ts"
 import type { StagePages } from "./stage-pages.ts"
+import type { BatchOutcome } from "./stage-pressure.ts"
 import { StageReplicas } from "./stage-replicas.ts"
 
 const CONCURRENT_READS = 64
@@ -28,10 +29,12 @@ export interface StageParts {
   readonly depth: number
 }
 
-export async function runGroupBatch(parts: StageParts): Promise<void> {
+export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
   const { deps, pages, marks } = parts
   const reads = takeReads(parts)
   const replicas = new StageReplicas(deps, pages.result.id)
+  const { writes } = pages
+  let isStalled = false
   const work = async (): Promise<void> => {
     for (let groups = reads.shift(); groups !== undefined; groups = reads.shift()) {
       try {
@@ -39,11 +42,13 @@ export async function runGroupBatch(parts: StageParts): Promise<void> {
         for (const mark of groups) marks.finish(mark, (REST_MS_PER_INPUT_ROW * inputRows) / groups.length)
       } catch (error) {
         const text = pages.failed(error)
+        isStalled ||= groups.some(({ id }) => marks.failedAttempts(id) === 0)
         for (const mark of groups) marks.retry(mark, text)
       }
     }
   }
   await Promise.all(Array.from({ length: Math.min(reads.length, CONCURRENT_READS) }, work))
+  return isStalled ? "stalled" : pages.writes > writes ? "wrote" : "idle"
 }
 
 export function differingGroups({ differences }: Comparison, depth: number): Set<GroupId> {

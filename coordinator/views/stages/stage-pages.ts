@@ -37,6 +37,8 @@ export interface Update extends Comparison {
 export class StagePages {
   readonly result: TableSchema
   isStopped = false
+  /** The number of updates that have written rows. */
+  writes = 0
   /** The latest second as of which inputs were read. */
   latestSeconds = 0
   readonly #deps: StageDeps
@@ -162,6 +164,7 @@ export class StagePages {
         // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
         await write(CONSISTENCY.all).catch(() => write(quorum.level))
         isOutcomeKnown = true
+        this.writes++
         claims.rewritten(result, abandonedAmong(differences), timestamp)
       }
       return earlierEnd(result, local.end, merged.end)

@@ -26,6 +26,7 @@ import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
+import { StagePressure } from "./stage-pressure.ts"
 import { StageScan } from "./stage-scan.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
@@ -53,6 +54,7 @@ export class Stage implements StageParts {
   readonly #scans: ScheduledTask
   readonly #listeners: ((() => void) | undefined)[] = []
   readonly #failureLog: FailureLog
+  readonly #pressure = new StagePressure()
   #scan: StageScan | null = null
   #build: { readonly id: string; readonly throttle: JobThrottle } | null = null
   /** By the wall clock, because the timers that a scan sets reach only a few days ahead (clock-columns.ts). */
@@ -112,6 +114,11 @@ export class Stage implements StageParts {
     return (ofScan?.firstMs ?? Infinity) < (ofGroup?.firstMs ?? Infinity) ? ofScan : ofGroup
   }
 
+  /** How much the stage slows down the writers of its base tables, from 0 to 1. */
+  get pressure(): number {
+    return this.phase === "running" && this.marks.groups > 0 && this.isComplete ? this.#pressure.level : 0
+  }
+
   /** The progress of the build, by job id. */
   get progress(): [string, JobProgress][] {
     return this.#build === null ? [] : [[this.#build.id, this.#build.throttle.progress]]
@@ -126,7 +133,7 @@ export class Stage implements StageParts {
     } = this
     if (this.phase === "waiting" && this.#isBuilt(this.source)) {
       this.phase = "building"
-      for (const [table, depth] of this.#depths) this.#listen(table, depth, (id) => marks.inputChanged(id))
+      for (const [table, depth] of this.#depths) this.#listen(table, depth, (id) => marks.inputWritten(id))
       this.#scans.runAt(0)
     }
     if (this.phase === "building" && this.#isBuilt(pages.result)) {
@@ -187,8 +194,9 @@ export class Stage implements StageParts {
   }
 
   async #runBatch(): Promise<void> {
-    if (this.isComplete) await runGroupBatch(this)
-    else this.#batches.runAt(this.deps.clock.monotonicMs() + RETRY_MS)
+    const { clock } = this.deps
+    if (this.isComplete) this.#pressure.batchEnded(await runGroupBatch(this), this.marks, clock.monotonicMs())
+    else this.#batches.runAt(clock.monotonicMs() + RETRY_MS)
   }
 
   async #runScan(): Promise<void> {

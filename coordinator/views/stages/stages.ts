@@ -4,6 +4,7 @@
 // A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
 // this node's token ranges change. Only its claims (stage-claims.ts) outlast it.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { rootsOf } from "../../../data/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
@@ -89,6 +90,18 @@ export class Stages {
       ...(failure === null ? {} : { failure: { text: failure.text, ageMs: nowMs - failure.firstMs } }),
     })
     return Object.fromEntries([...this.#running].map(([id, { stage }]) => [id, reportOf(stage)]))
+  }
+
+  /** Returns the users' tables at the start of each chain that is behind, with the highest pressure of its stages. */
+  pressures(): Map<TableId, number> {
+    const { schema } = this.#deps.metadata.current()
+    const levels = new Map<TableId, number>()
+    for (const [result, { stage }] of this.#running) {
+      const table = stage.pressure > 0 ? schema.tableById(result) : null
+      if (table === null) continue
+      for (const { id } of rootsOf(table, schema)) levels.set(id, Math.max(stage.pressure, levels.get(id) ?? 0))
+    }
+    return levels
   }
 
   /** Returns the progress of the running builds, by job id. */

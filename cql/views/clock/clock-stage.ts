@@ -3,7 +3,7 @@ import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
-import { keyFormOf } from "../../../data/key-forms.ts"
+import { keyFormOf } from "../../../data/types/key-form.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { typeOverClock } from "../../select/clock-expression.ts"
 import { checkExpressionLength } from "../../select/computation.ts"
@@ -91,7 +91,7 @@ export class ClockStage {
       const type = typeOverClock(node, shown)
       return { name, type: isMultiCell(type) ? freeze(type) : type, text: textOf(node) }
     })
-    const view = { ...(source.view as ViewDescriptor), clock: { conditions, columns }, needsSqlViews: true as const }
+    const view = { ...(source.view as ViewDescriptor), clock: { conditions, columns } }
     return { views: [{ ...source, view }, ...parts], warnings }
   }
 }
