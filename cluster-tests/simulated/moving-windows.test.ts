@@ -36,7 +36,9 @@ class Events {
   async add(times: readonly (number | null)[]): Promise<void> {
     const added = times.map((at, index) => ({ page: (this.rows.length + index) % 3, id: this.rows.length + index, at }))
     this.rows.push(...added)
-    const inserts = added.map(({ page, id, at }) => `INSERT INTO k.events (page, id, at) VALUES (${page}, ${id}, ${at})`)
+    const inserts = added.map(
+      ({ page, id, at }) => `INSERT INTO k.events (page, id, at) VALUES (${page}, ${id}, ${at})`,
+    )
     await this.session.cluster.wait(Promise.all(inserts.map((text) => this.session.send(text))))
   }
 
@@ -113,10 +115,10 @@ test("the clock applies to groups, joins, rankings, subqueries and unions", asyn
       "0 true,1 false",
     ],
     [
-      `SELECT CASE WHEN ${recent} THEN 'new' ELSE 'old' END AS age, count(*) AS n FROM k.events WHERE at IS NOT NULL GROUP BY 1`,
+      `SELECT ${recent} AS age, count(*) AS n FROM k.events WHERE at IS NOT NULL GROUP BY 1`,
       "age, n",
-      "new 4,old 1",
-      "new 1,old 4",
+      "false 1,true 4",
+      "false 4,true 1",
     ],
     [
       `SELECT p.id, count(e.id) AS n FROM k.pages p LEFT JOIN k.events e ON e.page = p.id AND e.${recent} GROUP BY p.id`,
@@ -138,12 +140,7 @@ test("the clock applies to groups, joins, rankings, subqueries and unions", asyn
     ],
     [`SELECT id FROM k.events WHERE ${recent} ORDER BY id LIMIT 2`, "id", "0,1", "3"],
     [`WITH e AS (SELECT id, at FROM k.events WHERE id > 0) SELECT id FROM e WHERE ${recent}`, "id", "1,2,3", "3"],
-    [
-      `SELECT page FROM (SELECT page, min(at) AS at FROM k.events GROUP BY page) s WHERE ${recent}`,
-      "page",
-      "0,2",
-      "",
-    ],
+    [`SELECT page FROM (SELECT page, min(at) AS at FROM k.events GROUP BY page) s WHERE ${recent}`, "page", "0,2", ""],
     [
       `SELECT id FROM k.events WHERE ${recent} UNION ALL SELECT id FROM k.pages WHERE since < now() - 1h AND id < 2`,
       "id",
@@ -157,8 +154,7 @@ test("the clock applies to groups, joins, rankings, subqueries and unions", asyn
       "0,3",
     ],
   ]
-  for (const [at, [query]] of views.entries())
-    await expect(session.run(`CREATE MATERIALIZED VIEW k.v${at} AS ${query}`), query).resolves.toBeDefined()
+  for (const [at, [query]] of views.entries()) await session.run(`CREATE MATERIALIZED VIEW k.v${at} AS ${query}`)
   for (const [at, [query, columns, before]] of views.entries())
     expect((await events.read(`v${at}`, columns)).join(), query).toBe(before)
   events.shift(2 * HOUR)

@@ -10,7 +10,11 @@ const CHAIN = `CREATE MATERIALIZED VIEW k.v AS SELECT n, total FROM (
   SELECT total, count(*) AS n FROM (SELECT a, sum(b) AS total FROM k.t GROUP BY a) s GROUP BY total) c`
 
 async function start(factor: number): Promise<ViewSession> {
-  const session = await ViewSession.start(0, { warned: () => undefined, sizes: { ...DEFAULT_SIZES, stageBatchGroups: 4 } }, factor)
+  const session = await ViewSession.start(
+    0,
+    { warned: () => undefined, sizes: { ...DEFAULT_SIZES, stageBatchGroups: 4 } },
+    factor,
+  )
   await session.run("CREATE TABLE k.other (p int PRIMARY KEY, a int)")
   await session.run("CREATE MATERIALIZED VIEW k.others AS SELECT * FROM k.other PRIMARY KEY (a, p)")
   await session.run(CHAIN)
@@ -31,7 +35,8 @@ async function write(session: ViewSession, node: number, forMs: number, pauseMs:
   return longestMs
 }
 
-const throttled = (session: ViewSession, node: number): number => session.cluster.node(node).parts.viewPressure.throttled
+const throttled = (session: ViewSession, node: number): number =>
+  session.cluster.node(node).parts.viewPressure.throttled
 
 test("the lag of a slow stage stays bounded, because writers on other nodes slow down", async () => {
   const session = await start(1)

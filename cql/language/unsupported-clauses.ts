@@ -194,7 +194,7 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
     "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id) WITH CLUSTERING ORDER BY (at DESC, id ASC)",
   ],
   [
-    /^Materialized views cannot (call non-deterministic|compute with the current time)/,
-    "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id); SELECT * FROM v WHERE customer = 1 AND at > current_timestamp() - 7d",
+    /^Materialized views cannot compute with the current time|^A materialized view cannot keep a value that changes/,
+    "SELECT id FROM orders WHERE at > now() - INTERVAL '7 days'",
   ],
 ]

@@ -53,10 +53,9 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
       "SELECT id, to_char(at, 'YYYY-MM') AS month, date_trunc('day', at) AS day, floor(at, 5m) AS bucket FROM orders",
   },
   {
-    pattern: /(?<! (?:next|with)) (sysdate|systimestamp|current_date|current_timestamp|localtimestamp) (?!\()/,
-    advice: "a view does not change as time passes, so compare with the time when reading",
-    example:
-      "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id); SELECT * FROM v WHERE customer = 1 AND at > current_timestamp() - 7d",
+    pattern: /(?<! (?:next|with)) (sysdate|systimestamp) (?!\()/,
+    advice: "use now()",
+    example: "SELECT id FROM orders WHERE at > now() - INTERVAL '7 days'",
   },
   { pattern: / (at time zone) /, advice: "add a fixed offset", example: "SELECT id, at + 2h AS local FROM orders" },
   {

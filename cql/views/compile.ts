@@ -105,7 +105,8 @@ class Compilation implements Sources, Stages {
 
   #addView(): void {
     const { statement } = this.#request
-    const isCql = (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
+    const isCql =
+      (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
     const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
     if (isCql && hasOnlyColumns && this.named(statement.baseTable.name).branches.length === 0)
       return this.#addCassandraView()

@@ -59,7 +59,7 @@ test.each([
   [`${LIMITED}000000000000000000000`, "between 1 and 2147483647", LIMITED],
   [`${TOP} AND d`, "must be of type boolean", TOP],
   [`${TOP} AND a = ?`, "Bind variables", TOP],
-  [`${TOP} AND now() IS NULL`, "non-deterministic", TOP],
+  [`${TOP} AND uuid() IS NULL`, "non-deterministic", TOP],
   [`${TOP} AND count(*) > 1`, "Aggregate functions", TOP],
   [`${RANKED} WHERE n <= 10`, "rank in QUALIFY", TOP],
   [`SELECT * FROM t WHERE ${RANK} < 3`, "A ranking is written", TOP],

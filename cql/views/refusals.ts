@@ -6,7 +6,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { exampleFor, refusalOf } from "../language/view-advice.ts"
 import { nodesIn } from "../terms/expression-tree.ts"
 
-const UNDEFINED_KEYWORD = /^Undefined column name (rownum|sys\w+|current_\w+|localtimestamp)\b/
+const UNDEFINED_KEYWORD = /^Undefined column name (rownum|sys\w+)\b/
 
 /** Runs `compile`, and explains the InvalidRequestError that it throws. */
 export function explainingRefusals(

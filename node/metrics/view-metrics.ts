@@ -90,9 +90,11 @@ function pressureFamilies(viewPressure: ViewPressure): Family[] {
     family("pressure_ratio", "Largest view backlog of any node, divided by max_pending_view_updates.", [
       { labels: {}, value: viewPressure.level },
     ]),
-    family("stage_pressure_ratio", "Largest backlog of any working stage, from 0 to 1. Above 0.1, writes are delayed.", [
-      { labels: {}, value: viewPressure.stageLevel },
-    ]),
+    family(
+      "stage_pressure_ratio",
+      "Largest backlog of any working stage, from 0 to 1. Above 0.1, writes are delayed.",
+      [{ labels: {}, value: viewPressure.stageLevel }],
+    ),
     family("throttled_writes_total", "Writes delayed because views were behind.", [
       { labels: {}, value: viewPressure.throttled },
     ]),

@@ -95,7 +95,12 @@ export function wireViewWork(
       file,
       isLeader: () => metadata.isLeader,
     }),
-    viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages: () => stages.pressures() }),
+    viewPressure: new ViewPressure({
+      ...shared,
+      pending: () => views.liveBacklog,
+      maxPending,
+      stages: () => stages.pressures(),
+    }),
   }
 }
 

@@ -16,8 +16,6 @@ const AWAITED_MS = 2000
 /** Writes of the result restart a mark's delay only until it is this old. */
 const MAX_RESTART_MS = 2000
 const MAX_PAUSE_MS = 10_000
-/** A few marks are no backlog, even if there is no memory for more. */
-const MIN_FULL_BYTES = 1 << 20
 
 export interface Mark {
   readonly id: GroupId
@@ -108,19 +106,15 @@ export class DirtyMarks {
     return (this.#pauses.get(id) ?? 0) > 4 * DELAY_MS
   }
 
-  /**
-   * Describes the waiting marks that writes have made after `sinceMs`, except failing ones: the share of the memory for
-   * marks that they take, and how long ago the first became due.
-   */
-  writtenSince(sinceMs: number): { readonly fullness: number; readonly overdueMs: number } {
-    const { clock, maxBytes } = this.#options
-    let [bytes, dueMs] = [0, Infinity]
-    for (const mark of this.#waiting.values()) {
-      if (mark.writtenMs <= sinceMs || this.#failures.has(mark.id)) continue
-      bytes += ENTRY_BYTES + mark.id.length
-      if (mark.writtenMs < dueMs) dueMs = Math.min(dueMs, Math.max(mark.writtenMs, this.#dueMs(mark)))
+  /** Measures the waiting marks that writes have made after `sinceMs`, except failing ones. */
+  writtenSince(sinceMs: number): { readonly groups: number; readonly bytes: number } {
+    let [groups, bytes] = [0, 0]
+    for (const { id, writtenMs } of this.#waiting.values()) {
+      if (writtenMs <= sinceMs || this.#failures.has(id)) continue
+      groups++
+      bytes += ENTRY_BYTES + id.length
     }
-    return { fullness: bytes / Math.max(maxBytes, MIN_FULL_BYTES), overdueMs: clock.monotonicMs() - dueMs }
+    return { groups, bytes }
   }
 
   inputWritten(id: GroupId): void {
@@ -251,7 +245,18 @@ export class DirtyMarks {
       if (rank < 0) return
       if (this.#waitingBytes > this.#options.maxBytes) this.#overflow()
       const pauseMs = this.#pauses.get(id) ?? 0
-      mark = { id, token, range, rank, number: ++this.lastNumber, createdMs: nowMs, writtenMs: -Infinity, fromMs: nowMs, pauseMs, notBeforeMs: 0 }
+      mark = {
+        id,
+        token,
+        range,
+        rank,
+        number: ++this.lastNumber,
+        createdMs: nowMs,
+        writtenMs: -Infinity,
+        fromMs: nowMs,
+        pauseMs,
+        notBeforeMs: 0,
+      }
       this.#waiting.set(id, mark)
       this.#waitingBytes += ENTRY_BYTES + id.length
     }

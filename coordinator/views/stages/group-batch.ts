@@ -34,7 +34,8 @@ export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
   const reads = takeReads(parts)
   const replicas = new StageReplicas(deps, pages.result.id)
   const { writes } = pages
-  let isStalled = false
+  const startMs = deps.clock.monotonicMs()
+  let hasStalled = false
   const work = async (): Promise<void> => {
     for (let groups = reads.shift(); groups !== undefined; groups = reads.shift()) {
       try {
@@ -42,13 +43,13 @@ export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
         for (const mark of groups) marks.finish(mark, (REST_MS_PER_INPUT_ROW * inputRows) / groups.length)
       } catch (error) {
         const text = pages.failed(error)
-        isStalled ||= groups.some(({ id }) => marks.failedAttempts(id) === 0)
+        hasStalled ||= groups.some(({ id }) => marks.failedAttempts(id) === 0)
         for (const mark of groups) marks.retry(mark, text)
       }
     }
   }
   await Promise.all(Array.from({ length: Math.min(reads.length, CONCURRENT_READS) }, work))
-  return isStalled ? "stalled" : pages.writes > writes ? "wrote" : "idle"
+  return { startMs, endMs: deps.clock.monotonicMs(), hasWritten: pages.writes > writes, hasStalled }
 }
 
 export function differingGroups({ differences }: Comparison, depth: number): Set<GroupId> {

@@ -54,7 +54,7 @@ export class Stage implements StageParts {
   readonly #scans: ScheduledTask
   readonly #listeners: ((() => void) | undefined)[] = []
   readonly #failureLog: FailureLog
-  readonly #pressure = new StagePressure()
+  readonly #pressure: StagePressure
   #scan: StageScan | null = null
   #build: { readonly id: string; readonly throttle: JobThrottle } | null = null
   /** By the wall clock, because the timers that a scan sets reach only a few days ahead (clock-columns.ts). */
@@ -77,6 +77,7 @@ export class Stage implements StageParts {
     this.#depths = inputDepths(schema, source)
     this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
     this.depth = maxOf(this.#depths.values())
+    this.#pressure = new StagePressure(sizes)
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
     this.pages = new StagePages(deps, claims, result, {
       expires: (table, key, clustering, seconds) =>
@@ -194,9 +195,8 @@ export class Stage implements StageParts {
   }
 
   async #runBatch(): Promise<void> {
-    const { clock } = this.deps
-    if (this.isComplete) this.#pressure.batchEnded(await runGroupBatch(this), this.marks, clock.monotonicMs())
-    else this.#batches.runAt(clock.monotonicMs() + RETRY_MS)
+    if (this.isComplete) this.#pressure.batchEnded(await runGroupBatch(this), this.marks)
+    else this.#batches.runAt(this.deps.clock.monotonicMs() + RETRY_MS)
   }
 
   async #runScan(): Promise<void> {

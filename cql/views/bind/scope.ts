@@ -71,7 +71,9 @@ export class Scope {
 
   /** Whether every name in the expression is a column, or an alias that has been selected. */
   canBind(written: Selectable): boolean {
-    return columnsIn(this.#marked(written)).every((name) => this.#isColumn(name) || this.aliases.has(name) || clockKeyword(name) !== undefined)
+    return columnsIn(this.#marked(written)).every(
+      (name) => this.#isColumn(name) || this.aliases.has(name) || clockKeyword(name) !== undefined,
+    )
   }
 
   /** Returns the expression with `t.a` as `a`. */

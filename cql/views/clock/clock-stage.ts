@@ -55,7 +55,8 @@ export class ClockStage {
    */
   spread(layout: Layout): Layout {
     const { source, primaryKey, clusteringOrder } = layout
-    const isOfTable = source instanceof Scan && source.table.view === null && (layout.groups ?? layout.rank) === undefined
+    const isOfTable =
+      source instanceof Scan && source.table.view === null && (layout.groups ?? layout.rank) === undefined
     if (!isOfTable || primaryKey.clustering.length === 0) return layout
     if (source.table.clustering.some(({ type, hidden }) => hidden !== null || keyFormOf(type) !== null)) return layout
     const { clustering } = source.table

@@ -51,7 +51,7 @@ export class ClockTerms {
 export function continuousClock(node: Selectable): InvalidRequestError {
   return new InvalidRequestError(
     `A materialized view cannot keep a value that changes continuously with the current time (got ${expressionCql(node)}): ` +
-      "compare a time with it, as in at > now() - interval '1 hour', use current_date, or compute the value when the view is read",
+      "compare it with a value of the row, use current_date, or compute the value when the view is read",
   )
 }
 

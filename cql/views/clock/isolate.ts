@@ -38,8 +38,7 @@ export function withoutClock(block: Block, store: StoreTimed): Block {
   const order: Replace = (node) => terms.ordered(node)
   const from = join?.over(join.inputs, order) ?? source
   const ordered = block.over([Filter.of(from, whereOf(block).map(order))], order)
-  const next =
-    overTimedSides(ordered, terms, store) ?? overTimedRows(ordered, terms, store) ?? overGroups(ordered)
+  const next = overTimedSides(ordered, terms, store) ?? overTimedRows(ordered, terms, store) ?? overGroups(ordered)
   if (next === null) throw continuousClock(join?.unqualify(timed) ?? timed)
   return withoutClock(next, store)
 }
@@ -98,8 +97,11 @@ function overTimedRows(block: Block, terms: ClockTerms, store: StoreTimed): Bloc
   const named = block.outputs.filter(({ node }) => node.kind === "column")
   const rows = new Selection(source, named, [...block.names, "scope"])
   const stage = new ClockStage([...source.names, ...block.names])
+  const fixed = whereOf(block).filter((node) => !readsClock(node))
+  // Groups are stored in any case, so a SELECT of their columns would add a stage.
+  const isWhole = source instanceof Aggregate && fixed.length === 0
   const stored: Replace = (node) =>
-    replaceColumns(node, (name) => columnNode(stage.has(name) ? name : rows.select(columnNode(name))))
+    replaceColumns(node, (name) => columnNode(isWhole || stage.has(name) ? name : rows.select(columnNode(name))))
   const replace: Replace = (node) => terms.replace(node, (term) => columnNode(stage.select(stored(term))))
   const where = whereOf(block).flatMap((node) => {
     if (!terms.isTerm(node)) return readsClock(node) ? replace(node) : []
@@ -109,8 +111,7 @@ function overTimedRows(block: Block, terms: ClockTerms, store: StoreTimed): Bloc
   const timed = withRowExpressions(block, replace)
   if (stage.isEmpty) return null
   const [rest, conditions] = [timed.over(timed.inputs, stored), where.map(stored)]
-  const fixed = whereOf(block).filter((node) => !readsClock(node))
-  const result = store(new Project(Filter.of(source, fixed), rows.outputs), stage)
+  const result = store(isWhole ? source : new Project(Filter.of(source, fixed), rows.outputs), stage)
   return rest.over([Filter.of(result, conditions)], (node) => node)
 }
 

@@ -14,9 +14,11 @@ export type TypeOf = (node: Selectable) => string | null
 
 /** Functions that do not fall when an argument rises. */
 const RISING_IN_ALL = /^(greatest|least|coalesce)$/
-const RISING_IN_FIRST = /^(floor|ceil|ceiling|round|trunc|date|(min|max)_?timeuuid|to_?(date|timestamp|unix_?timestamp))$/
+const RISING_IN_FIRST =
+  /^(floor|ceil|ceiling|round|trunc|date|(min|max)_?timeuuid|to_?(date|timestamp|unix_?timestamp))$/
 const ORDERED_TYPES = /^(timestamp|date|bigint|int|varint|decimal|double|float)$/
-const CALENDAR_FIELDS = /^(date|to_?date|year|quarter|month|week|day|day_of_week|dow|isodow|doy|isoyear|decade|century)$/
+const CALENDAR_FIELDS =
+  /^(date|to_?date|year|quarter|month|week|day|day_of_week|dow|isodow|doy|isoyear|decade|century)$/
 
 export function trendOf(expression: Selectable, typeOf: TypeOf): Trend {
   const node = withoutParentheses(expression)

@@ -86,7 +86,16 @@ function clockColumns({ view }: TableDescriptor, columns: readonly ColumnDescrip
   const masked = new Set(columns.flatMap(({ name, mask }) => (mask === undefined ? [] : name)))
   return (view?.clock?.columns ?? []).map(({ name, type, text }, at) => {
     const mask = columnsIn(parseExpression(text)).some((each) => masked.has(each)) ? { mask: MASK_NULL } : {}
-    return { id: columns.length + at, name, type, kind: "regular", position: -1, reversed: false, hidden: null, ...mask }
+    return {
+      id: columns.length + at,
+      name,
+      type,
+      kind: "regular",
+      position: -1,
+      reversed: false,
+      hidden: null,
+      ...mask,
+    }
   })
 }
 
