@@ -64,6 +64,9 @@ const monthOf = (ms: number): number => new Date(ms).getUTCMonth()
 const CONDITIONS: readonly [string, (at: number, now: number) => boolean][] = [
   ["at > now() - interval '24 hours'", (at, now) => at > now - DAY],
   ["at + interval '1 day' >= current_timestamp", (at, now) => at + DAY >= now],
+  ["now() - at < interval '1 hour'", (at, now) => now - at < HOUR],
+  ["extract(day FROM now() - at) >= 1", (at, now) => now - at >= DAY],
+  ["at::date >= current_date - 1", (at, now) => at >= midnight(now) - DAY],
   ["at < now()", (at, now) => at < now],
   ["at BETWEEN now() - 1h AND now()", (at, now) => at >= now - HOUR && at <= now],
   ["NOT (at > now() - 1d) OR at > now() + 1h", (at, now) => at <= now - DAY || at > now + HOUR],
@@ -74,13 +77,15 @@ const CONDITIONS: readonly [string, (at: number, now: number) => boolean][] = [
   ["extract(epoch FROM now()) - extract(epoch FROM at) < 3600", (at, now) => now - at < HOUR],
 ]
 
-test("rows enter and leave without a write", async () => {
+test.for(["cql", "sql"])("rows enter and leave without a write, under %s", async (semantics) => {
   const events = await Events.start({ nodes: 1 })
   events.shift(midnight(events.now) + DAY + 12.3 * HOUR - events.now)
   const start = events.now
   await events.add([null, ...[-50, -23.7, -11.7, -0.7, 0.2, 1.2, 12.2, 80, 900].map((hours) => start + hours * HOUR)])
   for (const [at, [condition]] of CONDITIONS.entries())
-    await events.session.run(`CREATE MATERIALIZED VIEW k.v${at} AS SELECT id FROM k.events WHERE ${condition}`)
+    await events.session.run(
+      `CREATE MATERIALIZED VIEW k.v${at} AS SELECT id FROM k.events WHERE ${condition} WITH semantics = '${semantics}'`,
+    )
   for (const hours of [0, 0.4, 0.55, 11.5, 12, 56, -70, 900]) {
     events.shift(hours * HOUR)
     for (const [at, [condition, holds]] of CONDITIONS.entries())

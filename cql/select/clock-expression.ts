@@ -7,13 +7,14 @@ import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../language/clock-calls.ts"
-import { callNode, columnNode, columnsIn, parseExpression, replaceNodes } from "../terms/expression-tree.ts"
+import { columnNode, columnsIn, parseExpression, replaceNodes } from "../terms/expression-tree.ts"
 import { checkedType, computationOf, evaluatorOf } from "./computation.ts"
 
 /** Returns the expression's value for one row, as of a time in milliseconds since 1970. */
 export type AsOf = (ms: number) => Buffer | null
 
 const NOW = "$now"
+const TODAY: Selectable = { kind: "cast", operand: columnNode(NOW), type: { kind: "native", name: "date" } }
 
 /** Throws InvalidRequestError. */
 export function typeOverClock(node: Selectable, table: TableSchema): CqlType {
@@ -50,7 +51,7 @@ function withClockColumn(expression: Selectable): Selectable {
     if (node.kind === "column" && node.name === NOW)
       throw new InvalidRequestError("A column with the reserved name of the clock cannot be compared with it")
     const clock = clockCall(node)
-    return clock === null ? null : clock === CURRENT_DATE ? callNode("to_date", [columnNode(NOW)]) : columnNode(NOW)
+    return clock === null ? null : clock === CURRENT_DATE ? TODAY : columnNode(NOW)
   })
 }
 

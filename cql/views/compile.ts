@@ -146,7 +146,7 @@ class Compilation implements Sources, Stages {
       () => this.#emit(plan, NO_KEY, true, clock),
       (problem) => new InvalidRequestError(problem),
     )
-    const result = this.#draft.addInner(clock?.attach(compiled) ?? compiled)
+    const result = this.#draft.addInner(clock?.attach(compiled, this.semantics) ?? compiled)
     if (this.#stored.push(result.name) > MAX_HIDDEN_VIEWS)
       throw new InvalidRequestError(
         `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,

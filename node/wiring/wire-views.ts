@@ -95,12 +95,7 @@ export function wireViewWork(
       file,
       isLeader: () => metadata.isLeader,
     }),
-    viewPressure: new ViewPressure({
-      ...shared,
-      pending: () => views.liveBacklog,
-      maxPending,
-      stages: () => stages.pressures(),
-    }),
+    viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
 }
 

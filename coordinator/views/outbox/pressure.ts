@@ -34,8 +34,8 @@ export interface ViewPressureOptions {
   /** Returns the number of updates waiting for live view replicas. At `maxPending`, writes are rejected. */
   readonly pending: () => number
   readonly maxPending: number
-  /** Returns the levels of this node's stages, by the tables that feed them. */
-  readonly stages: () => ReadonlyMap<TableId, number>
+  /** Has the levels of this node's stages, by the tables that feed them. */
+  readonly stages: { pressures(): ReadonlyMap<TableId, number> }
 }
 
 /** The levels of one node. */
@@ -83,7 +83,7 @@ export class ViewPressure {
 
   #updateLevel(): void {
     const { clock, pending, maxPending, stages } = this.#options
-    const local = { level: pending() / maxPending, byTable: [...stages()].filter(([, level]) => level > THROTTLE_FROM) }
+    const local = { level: pending() / maxPending, byTable: [...stages.pressures()].filter(([, level]) => level > THROTTLE_FROM) }
     this.#broadcast(local)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < LEVEL_TTL_MS)
     this.#level = maxOf(

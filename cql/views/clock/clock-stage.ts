@@ -1,9 +1,10 @@
 // What one stage computes from the clock and the rows of its source (`ViewClock`), while a view is being compiled.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import { resolveTable } from "../../../data/resolve-schema.ts"
-import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
+import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
+import { typeName } from "../../../data/types/type-name.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { typeOverClock } from "../../select/clock-expression.ts"
 import { checkExpressionLength } from "../../select/computation.ts"
@@ -15,6 +16,7 @@ import type { CompiledView } from "../emit/view.ts"
 import type { Layout } from "../place/layout.ts"
 import type { Operator } from "../plan/operator.ts"
 import { Scan } from "../plan/scan.ts"
+import { ClockTerms, continuousClock } from "./clock-terms.ts"
 
 /** Makes the plan a hidden view, and returns the Scan of its result. Throws InvalidRequestError. */
 export type StoreTimed = (plan: Operator, stage: ClockStage) => Scan
@@ -81,9 +83,12 @@ export class ClockStage {
   }
 
   /** Adds the terms to the descriptor of the source. Throws InvalidRequestError. */
-  attach({ views, warnings }: CompiledView): CompiledView {
+  attach({ views, warnings }: CompiledView, semantics: ViewSemantics): CompiledView {
     const [source, ...parts] = views as [TableDescriptor, ...TableDescriptor[]]
-    const shown = shownTable(resolveTable(source))
+    const shown = underSemantics(shownTable(resolveTable(source)), semantics)
+    const terms = new ClockTerms((node) => typeName(typeOverClock(node, shown)) === "duration")
+    const continuous = [...this.conditions, ...this.#columns.values()].find((node) => !terms.isTerm(node))
+    if (continuous !== undefined) throw continuousClock(continuous)
     const conditions = this.conditions.map((node) => {
       checkBoolean(typeOverClock(node, shown), expressionCql(node))
       return textOf(node)

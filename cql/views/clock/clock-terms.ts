@@ -8,19 +8,19 @@ import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
 import { asOperand, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { usesRank } from "../plan/window.ts"
-import { type TypeOf, trendOf, trendOfComparison } from "./trend.ts"
+import { type IsInterval, trendOf, trendOfComparison } from "./trend.ts"
 
 export class ClockTerms {
-  readonly #typeOf: TypeOf
+  readonly #isInterval: IsInterval
 
-  constructor(typeOf: TypeOf) {
-    this.#typeOf = typeOf
+  constructor(isInterval: IsInterval) {
+    this.#isInterval = isInterval
   }
 
   /** `=`, `!=` and BETWEEN can change twice as time passes, so each becomes two comparisons that change once. */
   ordered(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
-      if (!readsClock(node) || trendOf(node, this.#typeOf) === "constant") return node
+      if (!readsClock(node) || trendOf(node, this.#isInterval) === "constant") return node
       const halves = node.kind === "sql" ? halvesOf(node) : null
       if (halves === null || !halves.operands.every((each) => this.#isOrdering(each))) return null
       return node === expression ? halves : asOperand(halves)
@@ -40,11 +40,11 @@ export class ClockTerms {
     if (!readsClock(node) || hasAggregate(node) || usesRank(node) || nodesIn(node).some((each) => "over" in each))
       return false
     if (node.kind === "sql" && node.operator !== "=" && node.operator !== "!=" && this.#isOrdering(node)) return true
-    return node.kind !== "tuple" && trendOf(node, this.#typeOf) === "constant"
+    return node.kind !== "tuple" && trendOf(node, this.#isInterval) === "constant"
   }
 
   #isOrdering(node: Selectable): boolean {
-    return trendOfComparison(node, this.#typeOf) !== "unknown"
+    return trendOfComparison(node, this.#isInterval) !== "unknown"
   }
 }
 

@@ -2,12 +2,10 @@
 // condition of a stage, and the SELECT reads that stage's result like a table. No later pass sees the clock.
 //
 // A term is computed as early as possible: on one table of a join, or else on the rows, or else on the groups.
-import { typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { readsClock } from "../../language/clock-calls.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
-import { typeOverClock } from "../../select/clock-expression.ts"
 import { hasAggregate, isNativeAggregate } from "../../select/select-having.ts"
 import { columnNode, columnsIn, expressionCql, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
@@ -16,7 +14,6 @@ import { Join, fullNameOf, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
 import { type Replace, nodesOf } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
-import type { Scan } from "../plan/scan.ts"
 import { Selection } from "../plan/selection.ts"
 import { type Block, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
 import { ClockTerms, continuousClock } from "./clock-terms.ts"
@@ -32,9 +29,8 @@ export function withoutClock(block: Block, store: StoreTimed): Block {
   const join = source instanceof Join ? source : null
   const timed = [...(join?.expressions ?? []), ...whereOf(block), ...block.expressions].find(readsClock)
   if (timed === undefined) return block
-  const terms = new ClockTerms((node) =>
-    "table" in source && !hasAggregate(node) ? typeName(typeOverClock(node, (source as Scan).table)) : null,
-  )
+  // The source may have no types yet. `ClockStage.attach` checks the terms again.
+  const terms = new ClockTerms(() => true)
   const order: Replace = (node) => terms.ordered(node)
   const from = join?.over(join.inputs, order) ?? source
   const ordered = block.over([Filter.of(from, whereOf(block).map(order))], order)

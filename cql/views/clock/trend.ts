@@ -9,8 +9,8 @@ import { typeNodeText } from "../../values/types.ts"
 /** `clock` is the current timestamp itself. `monotonic` is rising or falling, depending on the row. */
 export type Trend = "constant" | "clock" | "rising" | "falling" | "monotonic" | "unknown"
 
-/** Returns the name of an expression's type, or null if it cannot be told. */
-export type TypeOf = (node: Selectable) => string | null
+/** Tells an interval, whose days only grow, from a timestamp, whose day of the month starts again. */
+export type IsInterval = (node: Selectable) => boolean
 
 /** Functions that do not fall when an argument rises. */
 const RISING_IN_ALL = /^(greatest|least|coalesce)$/
@@ -20,24 +20,24 @@ const ORDERED_TYPES = /^(timestamp|date|bigint|int|varint|decimal|double|float)$
 const CALENDAR_FIELDS =
   /^(date|to_?date|year|quarter|month|week|day|day_of_week|dow|isodow|doy|isoyear|decade|century)$/
 
-export function trendOf(expression: Selectable, typeOf: TypeOf): Trend {
+export function trendOf(expression: Selectable, isInterval: IsInterval): Trend {
   const node = withoutParentheses(expression)
-  const of = (operand: Selectable): Trend => trendOf(operand, typeOf)
+  const of = (operand: Selectable): Trend => trendOf(operand, isInterval)
   if (!readsClock(node)) return "constant"
   const clock = clockCall(node)
   if (clock !== null) return clock === CURRENT_DATE ? "constant" : "clock"
   if (node.kind === "negation") return reversed(of(node.operand))
   if (node.kind === "arithmetic") return ofArithmetic(node.operator, of(node.left), of(node.right))
   if (node.kind === "cast" || node.kind === "typeHint") return ofCast(typeNodeText(node.type), of(node.operand))
-  if (node.kind === "function") return ofCall(node.name.name, node.arguments, typeOf)
+  if (node.kind === "function") return ofCall(node.name.name, node.arguments, isInterval)
   const operands = node.kind === "sql" ? node.operands : node.kind === "tuple" ? node.elements : null
   return operands?.every((each) => of(each) === "constant") === true ? "constant" : "unknown"
 }
 
 /** Returns the trend of the difference between the sides of a comparison, or `unknown` for any other expression. */
-export function trendOfComparison(node: Selectable, typeOf: TypeOf): Trend {
+export function trendOfComparison(node: Selectable, isInterval: IsInterval): Trend {
   if (node.kind !== "sql" || !isComparison(node.operator)) return "unknown"
-  const [left, right] = node.operands.map((each) => trendOf(each, typeOf)) as [Trend, Trend]
+  const [left, right] = node.operands.map((each) => trendOf(each, isInterval)) as [Trend, Trend]
   return ofArithmetic("-", left, right)
 }
 
@@ -55,8 +55,8 @@ function ofCast(type: string, operand: Trend): Trend {
   return ORDERED_TYPES.test(type) || (operand === "clock" && type === "time") ? derived(operand) : "unknown"
 }
 
-function ofCall(name: string, args: readonly Selectable[], typeOf: TypeOf): Trend {
-  const trends = args.map((each) => trendOf(each, typeOf))
+function ofCall(name: string, args: readonly Selectable[], isInterval: IsInterval): Trend {
+  const trends = args.map((each) => trendOf(each, isInterval))
   if (RISING_IN_ALL.test(name)) return trends.reduce(sum, "constant")
   const at = trends.findIndex((each) => each !== "constant")
   if (at < 0) return "constant"
@@ -67,7 +67,7 @@ function ofCall(name: string, args: readonly Selectable[], typeOf: TypeOf): Tren
   if (name === "date_trunc" && at === 1) return isClock && CALENDAR_FIELDS.test(unit) ? "constant" : derived(trend)
   if (name === "date_bin" && at === 1) return derived(trend)
   if (name === "date_part" && at === 1)
-    return unit === "day" && !isClock && typeOf(args[1] as Selectable) === "duration" ? trend : ofField(unit, trend)
+    return unit === "day" && !isClock && isInterval(args[1] as Selectable) ? trend : ofField(unit, trend)
   if (at !== 0) return "unknown"
   if (name === "to_char") return isClock && !/hh|mi|s|[ap]\.?m/i.test(textOf(args[1]) ?? "hh") ? "constant" : "unknown"
   const field = ofField(name, trend)
