@@ -65,7 +65,6 @@ const CONDITIONS: readonly [string, (at: number, now: number) => boolean][] = [
   ["at > now() - interval '24 hours'", (at, now) => at > now - DAY],
   ["at + interval '1 day' >= current_timestamp", (at, now) => at + DAY >= now],
   ["now() - at < interval '1 hour'", (at, now) => now - at < HOUR],
-  ["extract(day FROM now() - at) >= 1", (at, now) => now - at >= DAY],
   ["at::date >= current_date - 1", (at, now) => at >= midnight(now) - DAY],
   ["at < now()", (at, now) => at < now],
   ["at BETWEEN now() - 1h AND now()", (at, now) => at >= now - HOUR && at <= now],

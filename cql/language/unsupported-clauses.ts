@@ -195,6 +195,6 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   ],
   [
     /^Materialized views cannot compute with the current time|^A materialized view cannot keep a value that changes/,
-    "SELECT id FROM orders WHERE at > now() - INTERVAL '7 days'",
+    "SELECT id FROM orders WHERE at < now() - INTERVAL '7 days'",
   ],
 ]

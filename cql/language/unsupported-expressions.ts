@@ -55,7 +55,7 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
   {
     pattern: /(?<! (?:next|with)) (sysdate|systimestamp) (?!\()/,
     advice: "use now()",
-    example: "SELECT id FROM orders WHERE at > now() - INTERVAL '7 days'",
+    example: "SELECT id FROM orders WHERE at < now() - INTERVAL '7 days'",
   },
   { pattern: / (at time zone) /, advice: "add a fixed offset", example: "SELECT id, at + 2h AS local FROM orders" },
   {

@@ -83,7 +83,10 @@ export class ViewPressure {
 
   #updateLevel(): void {
     const { clock, pending, maxPending, stages } = this.#options
-    const local = { level: pending() / maxPending, byTable: [...stages.pressures()].filter(([, level]) => level > THROTTLE_FROM) }
+    const local = {
+      level: pending() / maxPending,
+      byTable: [...stages.pressures()].filter(([, level]) => level > THROTTLE_FROM),
+    }
     this.#broadcast(local)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < LEVEL_TTL_MS)
     this.#level = maxOf(
