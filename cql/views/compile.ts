@@ -11,7 +11,8 @@ import { tablesIn } from "../language/parse-view-query.ts"
 import { columnNode } from "../terms/expression-tree.ts"
 import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
-import type { ClockStage, StoreTimed } from "./clock/clock-stage.ts"
+import type { ClockStage } from "./clock/clock-stage.ts"
+import { withoutClock } from "./clock/isolate.ts"
 import { type DraftInput, ViewDraft } from "./draft.ts"
 import type { Target } from "./emit/rows.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
@@ -159,7 +160,10 @@ class Compilation implements Sources, Stages {
     return scan
   }
 
-  readonly storeTimed: StoreTimed = (plan, clock) => new Scan(clock.withPlainKey(this.store(plan, clock).table))
+  readonly withoutClock = (select: Operator): Operator => {
+    assert(isBlock(select), "a SELECT is bound to a block")
+    return withoutClock(select, (plan, clock) => new Scan(clock.withPlainKey(this.store(plan, clock).table)))
+  }
 
   warning<T>(warnings: readonly string[], work: () => T): T {
     pushAll(this.#draft.warnings, warnings)

@@ -10,12 +10,10 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, selectorName } from "../../terms/expression-tree.ts"
-import type { StoreTimed } from "../clock/clock-stage.ts"
-import { withoutClock } from "../clock/isolate.ts"
 import type { Expansions } from "../limits.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, type JoinColumn } from "../plan/join.ts"
-import type { Output, Term } from "../plan/operator.ts"
+import type { Operator, Output, Term } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
 import { takeName } from "../plan/selection.ts"
@@ -35,7 +33,8 @@ export interface Definition {
   readonly view: string
   readonly semantics: ViewSemantics
   readonly expansions: Expansions
-  readonly storeTimed: StoreTimed
+  /** Moves the uses of the clock in one SELECT into stages. Throws InvalidRequestError. */
+  readonly withoutClock: (select: Operator) => Operator
 }
 
 /** `starred` has the ids of the columns of `*`. Throws InvalidRequestError. */
@@ -43,7 +42,7 @@ export function bindSelect(
   query: ViewQuery,
   from: Bound,
   role: Role,
-  { view, expansions, storeTimed }: Definition,
+  { view, expansions, withoutClock }: Definition,
 ): Bound & { starred: string[] } {
   checkOrderAndLimit(query)
   const isGrouped = aggregates(query)
@@ -67,7 +66,7 @@ export function bindSelect(
   )
   const selected = new Set(outputs.map(({ name }) => name))
   const unselected = new Set(plan.names.filter((name) => hidden.has(name) || !selected.has(name)))
-  return { plan: withoutClock(plan, storeTimed), unselected, starred: starred.flatMap(({ node }) => columnsIn(node)) }
+  return { plan: withoutClock(plan), unselected, starred: starred.flatMap(({ node }) => columnsIn(node)) }
 }
 
 export function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boolean {
