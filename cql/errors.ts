@@ -85,6 +85,8 @@ export function problemOf(error: RequestError): string {
 }
 /** A view's result cannot be stored as a stage. */
 export class UnstorableResultError extends InvalidRequestError {}
+/** An aggregate has exceeded its size limit. Unlike other failures in a view's expressions, this never becomes a null. */
+export class ResultTooLargeError extends InvalidRequestError {}
 export class EmptyKeyError extends InvalidRequestError {
   constructor() {
     super("Key may not be empty")

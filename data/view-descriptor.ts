@@ -232,12 +232,14 @@ export interface ViewGroups {
   readonly isWhole?: true
   /** Set if lower() and upper() are native. In views of earlier releases, user-defined ones come first. */
   readonly callsNative?: true
+  /** Set if the view has a sum or average of durations. Its presence excludes the releases that lack them. */
+  readonly sumsDurations?: true
   /**
-   * For each count(DISTINCT) in `selectors` and then `having`: the index in `parts` of the hidden view that computes it,
-   * and its index among the aggregates of that view.
+   * For each sorted call (cql/select/sorted-calls.ts) in `selectors` and then `having`: the index in `parts` of the
+   * hidden view that computes it, and its index among the aggregates of that view.
    */
   readonly distinct?: readonly { readonly part: number; readonly aggregate: number }[]
-  /** Set on such a hidden view. The rows of each group are sorted by the one argument of all its distinct counts. */
+  /** Set on such a hidden view. The rows of each group are sorted by the one argument of all its aggregates. */
   readonly isSorted?: true
 }
 

@@ -15,7 +15,9 @@ export function hiddenPartIds(view: ViewDescriptor | null): TableId[] {
 }
 
 /** Names the feature for which a view has parts, for error messages. */
-export function featureWithParts({ join, union }: ViewDescriptor): string {
+export function featureWithParts({ join, union, groups }: ViewDescriptor): string {
   if (union !== undefined) return "UNION ALL"
-  return join === undefined ? "count(DISTINCT)" : "JOIN"
+  if (join !== undefined) return "JOIN"
+  const hasCounts = /count\s*\(\s*distinct/i.test(`${groups?.selectors.join()} ${groups?.having}`)
+  return hasCounts ? "count(DISTINCT)" : "DISTINCT or WITHIN GROUP in an aggregate"
 }

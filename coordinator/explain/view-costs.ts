@@ -4,8 +4,9 @@ import { operatorsOf } from "../../cql/explain/view-plan.ts"
 import { viewEffect } from "../../cql/explain/write-effects.ts"
 import type { ExplainRow } from "../../cql/plan.ts"
 import { DETERMINISTIC_CONTEXT } from "../../cql/select/computation.ts"
-import { aggregateIndexes, viewAggregates } from "../../cql/select/view-aggregates.ts"
+import { aggregateIndexes, collectsRows, viewAggregates } from "../../cql/select/view-aggregates.ts"
 import { BindVariables } from "../../cql/terms/bind-variables.ts"
+import { nodesIn } from "../../cql/terms/expression-tree.ts"
 import { Aggregate } from "../../cql/views/plan/aggregate.ts"
 import { Join } from "../../cql/views/plan/join.ts"
 import { Union } from "../../cql/views/plan/union.ts"
@@ -68,6 +69,7 @@ function stageWork(source: TableSchema, depth: number, schema: Schema): string {
     return isOne ? `Reads and rewrites one ${rows}` : `Reads all ${rows}s ${same}, and rewrites those that changed`
   const context = { schema, keyspace: null, variables: new BindVariables(), functions: DETERMINISTIC_CONTEXT }
   const isCached =
+    !top.expressions.flatMap(nodesIn).some(collectsRows) &&
     !operators.some((each) => each instanceof Join || each instanceof Union) &&
     aggregateIndexes(source, viewAggregates(source, schema), context) !== null
   const from = isCached ? "cached partial aggregates" : `all ${isOne ? "its" : "their"} ${rows}s`

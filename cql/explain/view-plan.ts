@@ -5,7 +5,9 @@ import { type TableLookup, lookupIn } from "../../data/stages.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 import type { ExplainRow } from "../plan.ts"
-import { columnNode, expressionCql, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { type SortedCall, isSortedCall } from "../select/sorted-calls.ts"
+import { collectsRows } from "../select/view-aggregates.ts"
+import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
 import { Aggregate } from "../views/plan/aggregate.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import { Join } from "../views/plan/join.ts"
@@ -83,8 +85,17 @@ function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
   ]
   if (conditionColumn(descriptor) !== null) parts.push("part of WHERE is tested only when reading")
   if (side !== undefined) parts.push(`joined as ${quoteIdentifier(side.alias)} when reading`)
-  if (groups?.isSorted === true) parts.push("sorted for count(DISTINCT)")
+  if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")
+  const lists = operators[0] instanceof Aggregate ? operators[0].expressions.flatMap(nodesIn).filter(collectsRows) : []
+  if (lists.length > 0) parts.push("a read of array_agg or string_agg collects all rows of the group")
   return parts.join("; ")
+}
+
+function sortedFor(selectors: readonly string[]): string {
+  const calls = selectors.map(parseExpression).filter(isSortedCall)
+  const purposeOf = ({ name: { name }, isDistinct }: SortedCall): string =>
+    isDistinct === true ? `${name}(DISTINCT)` : name === "mode" ? "mode()" : "percentiles"
+  return [...new Set(calls.map(purposeOf))].join(", ")
 }

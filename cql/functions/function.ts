@@ -64,7 +64,8 @@ export interface AggregateFunction {
   readonly returnType: CqlType
   /** Overrides `returnType` in result metadata, as in `ScalarFunction`. */
   readonly shownType?: CqlType | undefined
-  newState(): AggregateState
+  /** `isReversed` tells the state that it will get the rows of a group from last to first. */
+  newState(isReversed?: boolean): AggregateState
 }
 
 export type CqlFunction = ScalarFunction | AggregateFunction

@@ -19,6 +19,7 @@ import type {
   Overload,
 } from "./function.ts"
 import { native, qualifiedName } from "./function.ts"
+import { durationAggregate } from "./duration-aggregates.ts"
 import { jsonFunctions } from "./json-functions.ts"
 import { maskFunctions } from "./mask-functions.ts"
 import { mathFunctions } from "./math-functions.ts"
@@ -183,6 +184,9 @@ export function resolveFunction(
     checkArguments(ofSql, args)
     return ofSql
   }
+  const ofDurations = (name.view ?? site.view) === undefined ? null : durationAggregate(name, args)
+  if (ofDurations !== null && (isInDefinition(name, site) || (site.userFunctions?.(name) ?? []).length === 0))
+    return ofDurations
   if (callsViewFunction(name, args.length, site)) {
     const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args }) as CqlFunction
     checkArguments(found, args)

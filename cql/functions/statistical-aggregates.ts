@@ -1,6 +1,10 @@
-// The aggregates that only views have: the variance, the standard deviation, min_by and max_by.
+// The aggregates that only views have: the variance, the standard deviation, min_by, max_by and those of SQL.
 import { compareValues } from "../../data/types/type-operations.ts"
 import { referencesDuration } from "../values/types.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { booleanAggregate } from "./boolean-aggregates.ts"
+import { arrayAgg, stringAgg } from "./list-aggregates.ts"
+import { SORTED_VALUES } from "./percentiles.ts"
 import { ExtremeBy } from "./extreme-by.ts"
 import { type AggregateFunction, native } from "./function.ts"
 import { Variance, type VarianceForm } from "./variance.ts"
@@ -15,7 +19,22 @@ export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map
   ["stddev_pop", variance({ isSample: false, isRoot: true })],
   ["min_by", (call) => extremeBy(call, "min")],
   ["max_by", (call) => extremeBy(call, "max")],
+  ["bool_and", booleanAggregate("all")],
+  ["every", booleanAggregate("all")],
+  ["bool_or", booleanAggregate("any")],
+  ["array_agg", arrayAgg],
+  ["string_agg", stringAgg],
+  ["percentile_cont", withoutOrder],
+  ["percentile_disc", withoutOrder],
+  ["mode", withoutOrder],
+  [SORTED_VALUES, withoutOrder],
 ])
+
+/** A call with WITHIN GROUP is not resolved by its arguments (cql/select/aggregate-calls.ts). */
+function withoutOrder({ name }: Call): never {
+  const example = `${name}(${name === "mode" ? "" : "0.5"}) WITHIN GROUP (ORDER BY amount)`
+  throw new InvalidRequestError(`${name} needs WITHIN GROUP, as in ${example}`)
+}
 
 function variance(form: VarianceForm): ViewFunction {
   return (call) => {

@@ -7,11 +7,13 @@
 import { DATE_FUNCTIONS } from "./date-functions.ts"
 import { KEY_FUNCTIONS } from "./key-functions.ts"
 import { NUMBER_FUNCTIONS } from "./number-functions.ts"
+import { DURATION_LENGTH, durationLength } from "./sort-order.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { STRING_FUNCTIONS } from "./string-functions.ts"
 import type { ViewFunction } from "./view-function-call.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
+  [DURATION_LENGTH, durationLength],
   ...STRING_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
   ...DATE_FUNCTIONS,

@@ -89,6 +89,8 @@ export interface FunctionNode<E> {
   readonly filter?: E
   /** Set for `f(DISTINCT ...)`. It occurs only in Selectables. */
   readonly isDistinct?: true
+  /** The ORDER BY among an aggregate's arguments, or in its WITHIN GROUP. It occurs only in Selectables. */
+  readonly orderBy?: readonly AggregateOrder[]
   /** The window of a ranking function. It occurs only in the select list and QUALIFY of a view definition. */
   readonly over?: Window
 }
@@ -99,6 +101,9 @@ export interface Window {
 export interface SortKey {
   readonly expression: Selectable
   readonly descending: boolean
+}
+export interface AggregateOrder extends SortKey {
+  readonly nullsFirst: boolean
 }
 /** `(type) a`. */
 export interface TypeHintNode<E> {

@@ -2,10 +2,10 @@
 // with element and field access.
 //
 // `stream.enter` and `stream.link` count nesting levels and chained operators, to limit the depth of the syntax tree.
-import { SyntaxError } from "../errors.ts"
 import type { Selector } from "./ast-dml.ts"
-import type { FunctionNode, Selectable } from "./ast-terms.ts"
+import type { Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
+import { finishCall } from "./parse-aggregate-calls.ts"
 import { arithmeticParser } from "./parse-arithmetic.ts"
 import { parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
@@ -113,19 +113,10 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   const name = parseFunctionName(stream)
   stream.expectSymbol("(")
   if (stream.isSymbol("*")) throw stream.mismatch("')'")
+  if (!stream.isSql) return { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) }
   const isDistinct = takeDistinct(stream)
-  const call = { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) } as const
-  return isDistinct ? withDistinct(call) : call
-}
-
-function withDistinct(call: FunctionNode<Selectable>): Selectable {
-  const native = (call.name.keyspace ?? "system") === "system" ? call.name.name : null
-  if (native === "count") return { ...call, isDistinct: true }
-  // Duplicates do not affect a minimum or maximum.
-  if (native === "min" || native === "max") return call
-  throw new SyntaxError(
-    `${call.name.name}(DISTINCT ...) is not supported: create a materialized view with SELECT DISTINCT, and apply ${call.name.name} when reading it`,
-  )
+  const args = stream.isSymbol(")") ? [] : stream.list(parseSelectable)
+  return finishCall(stream, { kind: "function", name, arguments: args }, isDistinct, parseSelectable)
 }
 
 /** Consumes SQL's DISTINCT before an expression. Before an operator, the word is a column name, as in CQL. */

@@ -182,10 +182,6 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],
   [
-    /^(sum|avg)\(DISTINCT/,
-    "SELECT customer, sum(quantity) AS n FROM (SELECT DISTINCT customer, quantity FROM orders) GROUP BY customer",
-  ],
-  [
     /^Materialized views cannot have NULLS|^LIMIT in a materialized view needs/,
     "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3",
   ],

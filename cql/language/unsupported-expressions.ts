@@ -4,21 +4,15 @@ import type { Refusal } from "./unsupported-clauses.ts"
 /** The first match wins. */
 export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
   {
-    pattern: / (percentile_cont|percentile_disc|percentile|median|mode) \(/,
-    advice: "no view computes it, so count each value in a view, and find it from the sorted counts in the application",
+    pattern: / (percentile|median) \(/,
+    advice: "use percentile_cont",
     example:
-      "SELECT customer, amount, count(*) AS n FROM orders GROUP BY customer, amount; SELECT amount, n FROM v WHERE customer = 1",
+      "SELECT customer, percentile_cont(0.5) WITHIN GROUP (ORDER BY amount) AS median FROM orders GROUP BY customer",
   },
   {
-    pattern: / (string_agg|group_concat|listagg|array_agg|jsonb?_agg|json_group_array|json_arrayagg) \(/,
-    advice: "no view collects a group into one value, so make each group a partition, and read its rows",
-    example:
-      "SELECT customer, status, id FROM orders PRIMARY KEY (customer, status, id); SELECT status FROM v WHERE customer = 1",
-  },
-  {
-    pattern: / (bool_and|bool_or|every) \(/,
-    advice: "use min for all rows, or max for any row",
-    example: "SELECT customer, min(paid) AS all_paid FROM orders GROUP BY customer",
+    pattern: / (group_concat|listagg|jsonb?_agg|json_group_array|json_arrayagg) \(/,
+    advice: "use string_agg or array_agg",
+    example: "SELECT customer, string_agg(status, ', ' ORDER BY at) AS statuses FROM orders GROUP BY customer",
   },
   {
     pattern: / (approx_count_distinct) \(/,

@@ -42,7 +42,7 @@ const LARGE_GROUP_ROWS = 200
 
 const NO_PREFIX = Buffer.alloc(0)
 const WHOLE_PARTITION: ClusteringSlice = { start: NO_PREFIX, startInclusive: true, end: NO_PREFIX, endInclusive: true }
-const NO_ROWS = { partition() {}, row: () => true, rangeTombstone() {}, partitionEnd() {} }
+export const NO_ROWS = { partition() {}, row: () => true, rangeTombstone() {}, partitionEnd() {} }
 
 export class CachedGroups implements RowSource {
   readonly #plan: CachePlan

@@ -1,6 +1,6 @@
 // An expression in a view definition yields null when it fails, so that one row or group does not fail every read of
 // the view. An expression in a query fails the query, as in Cassandra.
-import { RequestError } from "../errors.ts"
+import { RequestError, ResultTooLargeError } from "../errors.ts"
 import type { Expression } from "./select-expression.ts"
 
 /**
@@ -8,7 +8,7 @@ import type { Expression } from "./select-expression.ts"
  * number exceeded the limits of BigInt.
  */
 export function isEvaluationFailure(error: unknown): boolean {
-  return error instanceof RequestError || error instanceof RangeError
+  return (error instanceof RequestError && !(error instanceof ResultTooLargeError)) || error instanceof RangeError
 }
 
 /** Wraps an expression so that it yields null instead of failing. */

@@ -3,6 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
 import type { AggregateFunction, AggregateState } from "../functions/function.ts"
+import type { Percentile } from "../functions/percentiles.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import type { ValueParts } from "../../data/types/value-parts.ts"
 
@@ -50,4 +51,6 @@ export interface AggregateCall {
   readonly node: Selectable
   readonly function: AggregateFunction
   readonly arguments: readonly Expression[]
+  /** Set for a percentile, whose function only counts the values. */
+  readonly percentile?: Percentile
 }

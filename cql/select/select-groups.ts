@@ -128,7 +128,7 @@ export class Groups {
     this.#sortColumns = sortColumns
     this.#reader = new RowReader(table, selection.fetched, selection.needsCells)
     this.#first = new FirstRow(selection.fetched.length)
-    this.#states = selection.aggregates.map((call) => call.function.newState())
+    this.#states = selection.aggregates.map((call) => call.function.newState(reversed))
     this.#results = [...this.#states]
     this.#scope = { row: this.#reader, terms: [], aggregates: this.#results, nowSeconds: 0 }
   }

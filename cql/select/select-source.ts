@@ -12,8 +12,8 @@ import { Scan } from "../views/plan/scan.ts"
 import { Union } from "../views/plan/union.ts"
 import { Window } from "../views/plan/window.ts"
 import { CachedGroups } from "./cached-groups.ts"
-import { DistinctCounts } from "./distinct-counts.ts"
-import { distinctParts } from "./distinct-plan.ts"
+import { SortedResults } from "./sorted-results.ts"
+import { sortedParts } from "./sorted-plan.ts"
 import { JoinedRows } from "./join-read.ts"
 import { joinTables } from "./joined-row.ts"
 import { RankedRows } from "./ranked-rows.ts"
@@ -35,7 +35,7 @@ function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, c
   const input = (at: number, table = stored): SourcePlan =>
     operator instanceof Scan ? storedRows(table) : sourceOf(operator.inputs[at] as Operator, table, query, context)
   if (operator instanceof Aggregate)
-    return withDistinctCounts(aggregated(input(0), query, context), query, context.schema)
+    return withSortedResults(aggregated(input(0), query, context), query, context.schema)
   if (operator instanceof Window) return ranked(input(0), query)
   if (operator instanceof Join) return joined(stored, input, query, context.schema)
   // A view on a union stores each branch separately, as the union does.
@@ -95,9 +95,12 @@ function aggregated(input: SourcePlan, query: SourceQuery, context: CompileConte
   return over([input], [step], () => new CachedGroups(plan))
 }
 
-function withDistinctCounts(input: SourcePlan, { table, selection, sizes }: SourceQuery, schema: Schema): SourcePlan {
-  const parts = distinctParts(table, selection, schema)
+function withSortedResults(input: SourcePlan, { table, selection, sizes }: SourceQuery, schema: Schema): SourcePlan {
+  const parts = sortedParts(table, selection, schema)
   if (parts.length === 0) return input
-  const steps = parts.map((part) => `Reads distinct counts from the hidden view ${part.table.name}`)
-  return over([input], steps, () => new DistinctCounts(parts, opened(input), sizes))
+  const steps = parts.map(({ table: { name }, calls, indexes }) => {
+    const areCounts = calls.every((call, at) => indexes[at] === -1 || call.function.name === "count")
+    return `Reads ${areCounts ? "distinct counts" : "aggregates of sorted values"} from the hidden view ${name}`
+  })
+  return over([input], steps, () => new SortedResults(parts, opened(input), sizes))
 }

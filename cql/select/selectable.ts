@@ -23,11 +23,12 @@ import { columnNamed } from "./select-restriction.ts"
 import { maskArguments } from "../terms/masks.ts"
 import { functionSite, inferType, resolveTypeNode, testAssignment } from "../terms/test-assignment.ts"
 import { selectedText, termText } from "../terms/term-text.ts"
+import { NO_VALUES } from "../terms/bind-variables.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
 import { testType } from "../terms/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
-import { distinctCount } from "../functions/distinct-count.ts"
-import { type DistinctCall, checkDistinctCall, isDistinctCall } from "./distinct-calls.ts"
+import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
+import { isSortedCall } from "./sorted-calls.ts"
 import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import {
   conditionExpression,
@@ -50,6 +51,8 @@ import { castFor, castTarget, negationFor, operationFor, stringOperandType } fro
 import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
 
 export { isTerm }
+
+const NESTED_AGGREGATES = "aggregate functions cannot be used as arguments of aggregate functions"
 
 export class SelectableCompiler {
   readonly fetched: ColumnSchema[] = []
@@ -141,7 +144,7 @@ export class SelectableCompiler {
   #anyCall(node: FunctionNode<Selectable> | CountRowsNode): Expression {
     const inherited = this.#context.functions.isViewDefinition === true ? inheritedIn(node) : null
     if (inherited !== null) return this.#inherited(inherited)
-    if (isDistinctCall(node)) return this.#distinctCount(node)
+    if (node.kind === "function" && needsCallCompiler(node, this.#context)) return this.#modifiedCall(node)
     if (node.filter !== undefined) {
       const call = withoutFilter(node, node.filter)
       const expression = this.#function(call)
@@ -161,17 +164,35 @@ export class SelectableCompiler {
     return semantics === "cql" ? nullOnFailure(expression) : expression
   }
 
-  #distinctCount(node: DistinctCall): Expression {
-    checkDistinctCall(node, this.#context)
+  #modifiedCall(node: FunctionNode<Selectable>): Expression {
     const name = expressionCql(node)
-    // The hidden part is sorted by the real values, so it cannot count the masked ones.
+    const apart = (): SelectableCompiler =>
+      new SelectableCompiler(this.#table, { ...this.#context, hidesMasked: false })
+    // The hidden part is sorted by the real values, so it cannot aggregate the masked ones.
     const isMasked = (column: string): boolean => columnNamed(this.#table, column).mask !== undefined
-    if (this.#context.hidesMasked === true && columnsIn(node).some(isMasked))
-      return { ...this.#anyCall({ kind: "countRows" }), name, evaluate: () => null }
-    const expression = this.#function(node.filter === undefined ? node : withoutFilter(node, node.filter))
-    const count = this.aggregates.pop() as AggregateCall
-    this.aggregates.push({ ...count, node, function: distinctCount((count.arguments[0] as Expression).type) })
-    return { ...expression, name }
+    if (this.#context.hidesMasked === true && isSortedCall(node) && columnsIn(node).some(isMasked))
+      return { ...this.#anyCall({ kind: "countRows" }), type: apart().compile(node).type, name, evaluate: () => null }
+    const before = this.aggregates.length
+    const call = compileCall(node, {
+      context: this.#context,
+      compile: (each) => this.compile(each),
+      condition: (each) => this.condition(each),
+      plain: (each) => {
+        this.#function(each)
+        return this.aggregates.pop() as AggregateCall
+      },
+      constant: (each) => {
+        const compiler = apart()
+        const { type, evaluate } = compiler.compile(each)
+        const terms = compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null)
+        return {
+          type,
+          value: evaluate({ row: { value: () => null, cells: () => [] }, terms, aggregates: [], nowSeconds: 0 }),
+        }
+      },
+    })
+    if (this.aggregates.length > before) throw new InvalidRequestError(NESTED_AGGREGATES)
+    return { ...this.#aggregate(call), name }
   }
 
   #compile(node: Selectable): Expression {
@@ -338,8 +359,7 @@ export class SelectableCompiler {
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))
     const written = node.name.keyspace === null ? node.name.name : `${node.name.keyspace}.${node.name.name}`
     if (found === null) throw new InvalidRequestError(`Unknown function '${written}'`)
-    if (found.kind === "aggregate" && this.aggregates.length > before)
-      throw new InvalidRequestError("aggregate functions cannot be used as arguments of aggregate functions")
+    if (found.kind === "aggregate" && this.aggregates.length > before) throw new InvalidRequestError(NESTED_AGGREGATES)
     const operands = compiled.map((expression, index): Expression => {
       const type = found.argumentTypes[index] as CqlType
       return expression ?? this.#termExpression(argumentNodes[index] as Term, type, "[selection]")

@@ -1,7 +1,7 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Token } from "../../data/topology.ts"
 import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../data/view-shape.ts"
@@ -10,12 +10,13 @@ import type { AggregateState } from "../functions/function.ts"
 import { isAddition } from "../functions/registry.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
+import { isListCall } from "../language/parse-aggregate-calls.ts"
 import { parseStored } from "../language/parse.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { DETERMINISTIC_CONTEXT } from "./computation.ts"
-import { type DistinctCall, isDistinctCall } from "./distinct-calls.ts"
 import { columnsIn, expressionCql, nodesIn } from "../terms/expression-tree.ts"
+import { type SortedCall, isSortedCall } from "./sorted-calls.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
@@ -37,6 +38,13 @@ export interface GroupAggregates {
   readonly untilSeconds?: number
   /** The estimated memory use. */
   readonly bytes?: number
+  /** Only for a command with a level below GROUP_LEVEL, which gets these in clustering order instead of `states`. */
+  readonly spans?: readonly SpanAggregates[]
+}
+
+export interface SpanAggregates {
+  readonly slice: ClusteringSlice
+  readonly states: readonly AggregateResult[]
 }
 
 /** Receives the responses to commands that request aggregates. It may keep the arguments. */
@@ -104,9 +112,9 @@ export function groupsDefinition(table: TableSchema): GroupsDefinition {
   return definition
 }
 
-/** Returns the calls of count(DISTINCT) in the order of `ViewGroups.distinct`. REQUIRES: the view has groups. */
-export function distinctCalls(view: TableSchema): DistinctCall[] {
-  return [...groupsDefinition(view).nodes].filter(isDistinctCall)
+/** Returns the sorted calls in the order of `ViewGroups.distinct`. REQUIRES: the view has groups. */
+export function sortedCalls(view: TableSchema): SortedCall[] {
+  return [...groupsDefinition(view).nodes].filter(isSortedCall)
 }
 
 /** A constant would take its type from the expression that a query puts around it, so it is cast to that of its column. */
@@ -126,7 +134,7 @@ function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): 
 
 /**
  * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
- * Accumulators. Distinct counts are left to the parts that are sorted for them. REQUIRES: the view has groups.
+ * Accumulators. Sorted calls are left to their parts, and `collectsRows` calls to the coordinator. REQUIRES: the view has groups.
  */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   const context = {
@@ -144,7 +152,15 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
   if (view.view?.groups?.isSorted === true) return compileSelection(view, statement, { ...context, viewNodes: nodes })
   const selection = compileSelection(view, statement, context, operands)
-  return { ...selection, aggregates: selection.aggregates.filter(({ node }) => !isDistinctCall(node)) }
+  return {
+    ...selection,
+    aggregates: selection.aggregates.filter(({ node }) => !isSortedCall(node) && !collectsRows(node)),
+  }
+}
+
+/** Whether the node is an aggregate whose result is as large as its group, so that caching it would save nothing. */
+export function collectsRows(node: Selectable): boolean {
+  return isListCall(node) && !("isDistinct" in node)
 }
 
 /** Returns false if partial aggregates would be wrong, or no faster than reading rows. REQUIRES: the view has groups. */
@@ -159,7 +175,7 @@ export function hasPartialAggregates(view: TableSchema): boolean {
 }
 
 /**
- * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`, or -1 for a distinct count.
+ * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`, or -1 for a sorted call.
  * Returns null if partial aggregates cannot serve the query. REQUIRES: the view has groups.
  */
 export function aggregateIndexes(
@@ -182,5 +198,5 @@ export function aggregateIndexes(
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
   if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
   const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
-  return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isDistinctCall(node)) ? null : indexes
+  return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isSortedCall(node)) ? null : indexes
 }

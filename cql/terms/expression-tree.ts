@@ -2,7 +2,8 @@
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { toleratesNull } from "../functions/view-function-names.ts"
 import type { Selector } from "../language/ast-dml.ts"
-import type { Selectable, Window } from "../language/ast-terms.ts"
+import type { FunctionNode, Selectable, Window } from "../language/ast-terms.ts"
+import { isOrderedSetCall } from "../language/parse-aggregate-calls.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { WORDS_AFTER_OPERANDS } from "../language/reserved-words.ts"
@@ -177,7 +178,7 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "udt":
       return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${text(value)}`).join(", ")}}`
     case "function":
-      return `${functionNameCql(node.name)}(${node.isDistinct === true ? "DISTINCT " : ""}${list(node.arguments)})${filterText(node.filter)}${windowText(node.over)}`
+      return `${functionNameCql(node.name)}(${node.isDistinct === true ? "DISTINCT " : ""}${list(node.arguments)}${orderText(node)})${filterText(node.filter)}${windowText(node.over)}`
     case "typeHint":
       return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":
@@ -187,6 +188,16 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "negation":
       return negatedCql(tight(node.operand))
   }
+}
+
+/** Continues the text of a call after its arguments, up to the last ")". */
+function orderText(call: FunctionNode<Selectable>): string {
+  if (call.orderBy === undefined) return ""
+  const keys = call.orderBy.map(({ expression, descending, nullsFirst }) => {
+    const nulls = nullsFirst === descending ? "" : ` NULLS ${nullsFirst ? "FIRST" : "LAST"}`
+    return `${printed(expression, true)}${descending ? " DESC" : ""}${nulls}`
+  })
+  return `${isOrderedSetCall(call) ? ") WITHIN GROUP (" : " "}ORDER BY ${keys.join(", ")}`
 }
 
 function filterText(filter: Selectable | undefined): string {

@@ -5,13 +5,14 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, type ValueComparator, compareEmpty, int32At } from "./operations.ts"
 
 /** Builds a collection value from serialized elements (for a map: key, value, key, value, ...). */
-export function packCollection(count: number, parts: readonly Uint8Array[]): Buffer {
+export function packCollection(count: number, parts: readonly (Uint8Array | null)[]): Buffer {
   let size = 4
-  for (const part of parts) size += 4 + part.length
+  for (const part of parts) size += 4 + (part?.length ?? 0)
   const bytes = Buffer.allocUnsafe(size)
   let at = bytes.writeInt32BE(count, 0)
   for (const part of parts) {
-    at = bytes.writeInt32BE(part.length, at)
+    at = bytes.writeInt32BE(part?.length ?? -1, at)
+    if (part === null) continue
     bytes.set(part, at)
     at += part.length
   }
@@ -20,13 +21,13 @@ export function packCollection(count: number, parts: readonly Uint8Array[]): Buf
 
 /**
  * Splits a valid collection value into its serialized elements, without copying them (for a map: key, value, key,
- * value, ...).
+ * value, ...). A null (see `unpackNullable`) becomes an empty value.
  */
 export function unpackCollection(bytes: Buffer): Buffer[] {
   const parts: Buffer[] = []
   let at = 4
   while (at < bytes.length) {
-    const size = bytes.readInt32BE(at)
+    const size = Math.max(0, bytes.readInt32BE(at))
     parts.push(bytes.subarray(at + 4, at + 4 + size))
     at += 4 + size
   }
@@ -34,8 +35,8 @@ export function unpackCollection(bytes: Buffer): Buffer[] {
 }
 
 /**
- * Like `unpackCollection`, but allows null elements. Stored lists have none, but the lists that ttl() and writetime()
- * return do.
+ * Like `unpackCollection`, but keeps null elements. The lists that clients write have none, but those that ttl(),
+ * writetime() and array_agg return do.
  */
 export function unpackNullable(bytes: Buffer): (Buffer | null)[] {
   const parts: (Buffer | null)[] = []

@@ -194,7 +194,7 @@ export class AggregateCache {
         if (added !== null) aggregate.merge(added, 1)
         return removed === null || aggregate.merge(removed, -1)
       },
-      after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES,
+      aggregator.hasLists || (after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES),
     )
   }
 

@@ -13,8 +13,10 @@
 //
 // The total is a sum of disjoint parts, each read at the consistency level. No part is corrected afterwards, so writes
 // that arrive between the rounds do no harm.
+//
+// A command with a lower level starts there, covers only its slice, and gets the parts instead of their total.
 import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
-import type { AggregatesSink } from "../../../cql/select/view-aggregates.ts"
+import type { AggregatesSink, GroupAggregates } from "../../../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
@@ -34,9 +36,9 @@ import type { Completion } from "../../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import type { Trace } from "../../requests/trace.ts"
 import { type SentSpan, type EntryRange, liveRows, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
-import { EntryAggregator, FINGERPRINT_BYTES, type PartialAggregate } from "./partial-aggregate.ts"
+import { EntryAggregator, FINGERPRINT_BYTES } from "./partial-aggregate.ts"
 import { SpanTotal } from "./span-total.ts"
-import { type Boundary, compareEnds } from "./spans.ts"
+import { type Boundary, type Span, compareEnds } from "./spans.ts"
 
 /** The pseudo-level below level 0, at which entries are read instead of spans. */
 const ENTRIES = -1
@@ -62,6 +64,8 @@ export class GroupRead {
   readonly #aggregator: EntryAggregator
   readonly #trace: Trace | null
   readonly #total: SpanTotal
+  /** Takes the place of `#total` if the command asks for spans. */
+  readonly #spans: Span[] | null
   /**
    * The ranges that are still to be requested. INVARIANT: these, the requests in flight and the ranges already added to
    * `#total` cover the whole group and do not overlap.
@@ -69,7 +73,7 @@ export class GroupRead {
   readonly #pendingRanges: SpanRequest[]
 
   /**
-   * REQUIRES: the command asks for the aggregates of a whole group. Throws InvalidRequestError if the consistency level
+   * REQUIRES: the command asks for aggregates within one group. Throws InvalidRequestError if the consistency level
    * is not valid for reads.
    */
   constructor(
@@ -85,7 +89,9 @@ export class GroupRead {
     this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
     this.#trace = trace
     this.#total = new SpanTotal(command.table)
-    this.#pendingRanges = [{ ...entryRangeOf(command), level: GROUP_LEVEL }]
+    const level = command.aggregateLevel ?? GROUP_LEVEL
+    this.#spans = level < GROUP_LEVEL ? [] : null
+    this.#pendingRanges = [{ ...entryRangeOf(command), level }]
   }
 
   start(sink: AggregatesSink, completion: Completion): void {
@@ -102,7 +108,7 @@ export class GroupRead {
    * The caller must then read the group's rows, which gives the client the same result or error as a read without
    * partial aggregates.
    */
-  async read(): Promise<PartialAggregate | null> {
+  async read(): Promise<GroupAggregates | null> {
     try {
       while (this.#pendingRanges.length > 0) {
         const requests = this.#pendingRanges.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
@@ -117,12 +123,27 @@ export class GroupRead {
       if (error instanceof ReadFailureError) return null
       throw error
     }
+    if (this.#spans !== null) return this.#listed(this.#spans)
     const total = this.#total.finish()
     return total.failures === 0 ? total : null
   }
 
+  #listed(found: Span[]): GroupAggregates | null {
+    if (found.some(({ aggregate }) => aggregate.failures > 0)) return null
+    const range = entryRangeOf(this.#command)
+    const spans = found
+      .sort((a, b) => compareEnds(this.#command.table, a.end, b.end))
+      .map(({ start, end, aggregate: { states } }) => ({ slice: sliceOf({ ...range, start, end }), states }))
+    return { rows: found.reduce((sum, { aggregate }) => sum + aggregate.rows, 0), states: [], spans }
+  }
+
+  #add(span: Span): void {
+    if (this.#spans === null) this.#total.add(span)
+    else this.#spans.push(span)
+  }
+
   /** Like `read`, but without comparing spans first. It suits a small group in which the replicas are known to differ. */
-  mergeEntries(): Promise<PartialAggregate | null> {
+  mergeEntries(): Promise<GroupAggregates | null> {
     this.#pendingRanges[0] = { ...entryRangeOf(this.#command), level: ENTRIES }
     return this.read()
   }
@@ -133,7 +154,7 @@ export class GroupRead {
     let { start } = request
     for (const { end, aggregate } of align(table, await this.#requestSpans(request))) {
       if (aggregate === null) this.#pendingRanges.push({ ...request, start, end, level: request.level - 1 })
-      else this.#total.add({ start, end, aggregate: this.#aggregator.read(aggregate) })
+      else this.#add({ start, end, aggregate: this.#aggregator.read(aggregate) })
       start = end
     }
     if (compareEnds(table, start, request.end) < 0) this.#pendingRanges.push({ ...request, start })
@@ -171,7 +192,7 @@ export class GroupRead {
           : reads.readFrom(this.#commandFor(request), nodes, sink, completion),
       )
     })
-    this.#total.add({ start: request.start, end, aggregate })
+    this.#add({ start: request.start, end, aggregate })
     if (compareEnds(this.#command.table, end, request.end) < 0) this.#pendingRanges.push({ ...request, start: end })
   }
 

@@ -8,6 +8,7 @@
 // (what remains without dead cells) merge to that part. So if replicas have equal fingerprints, the partial aggregate
 // of any of them equals that of their merged entries.
 import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
+import { isListCall } from "../../../cql/language/parse-aggregate-calls.ts"
 import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
 import { RowReader } from "../../../cql/select/select-row-reader.ts"
 import { bindTerms } from "../../../cql/select/selection.ts"
@@ -118,6 +119,8 @@ export class EntryAggregator {
   readonly view: TableSchema
   /** False if the aggregates depend on the order of entries, so that no single entry can be added or removed later. */
   readonly isIncremental: boolean
+  /** True if any entry can make a state grow. */
+  readonly hasLists: boolean
   readonly #calls: readonly AggregateCall[]
   readonly #reader: RowReader
   readonly #scope: Scope
@@ -143,14 +146,12 @@ export class EntryAggregator {
     this.view = view
     this.isIncremental = view.view?.groups?.isSorted !== true
     this.#calls = selection.aggregates
-    const texts = this.#calls.map(({ node }) =>
-      node.kind === "function"
-        ? node.arguments
-            .concat(node.filter ?? [])
-            .map(expressionCql)
-            .join()
-        : "",
-    )
+    this.hasLists = this.#calls.some(({ node }) => isListCall(node))
+    const texts = this.#calls.map(({ node }) => {
+      if (node.kind !== "function") return ""
+      if (node.orderBy !== undefined || isListCall(node)) return expressionCql(node)
+      return [...node.arguments, ...(node.filter === undefined ? [] : [node.filter])].map(expressionCql).join()
+    })
     this.#sameAs = texts.map((text, index) =>
       this.#calls[index]?.arguments.every(({ term }) => term === undefined) === true ? texts.indexOf(text) : index,
     )

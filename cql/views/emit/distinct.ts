@@ -1,16 +1,19 @@
-// Emits the parts of an aggregate view with count(DISTINCT).
+// Emits the parts of an aggregate view with sorted calls (cql/select/sorted-calls.ts), such as count(DISTINCT).
 //
 // Each different argument gets a hidden part: an aggregate view with the same WHERE and groups, whose rows are sorted by
-// the argument within each group. Counting them needs constant memory (cql/functions/distinct-count.ts). Counts that
-// differ only in their FILTER share a part. The view itself cannot serve as one, because a part lacks the rows whose
+// the argument within each group. Aggregating them needs constant memory. All calls with the same argument share a
+// part. The view itself cannot serve as one, because a part lacks the rows whose
 // argument is null.
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
+import { SORTED_VALUES } from "../../functions/percentiles.ts"
+import { DURATION_LENGTH, isDuration } from "../../functions/sort-order.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
-import type { DistinctCall } from "../../select/distinct-calls.ts"
-import { distinctCalls } from "../../select/view-aggregates.ts"
+import { checkedType } from "../../select/computation.ts"
+import { type SortedCall, splitCall, withSortedArgument } from "../../select/sorted-calls.ts"
+import { sortedCalls } from "../../select/view-aggregates.ts"
 import {
   asOperand,
   callNode,
@@ -36,27 +39,36 @@ export interface DistinctInput {
   build(rows: Omit<Rows, "where">, offset: number): TableDescriptor
 }
 
-interface Counted {
-  readonly argument: Selectable
-  /** The conditions of each count. */
-  readonly filters: Selectable[][]
+interface Use {
+  readonly call: SortedCall
+  readonly conditions: readonly Selectable[]
 }
 
-/** Returns the aggregate view, followed by the parts for its distinct counts. Throws InvalidRequestError. */
+interface Sorted {
+  /** The argument over the source, and over the stored rows. */
+  readonly argument: Selectable
+  readonly value: Selectable
+  /** One for each aggregate of the part. */
+  readonly uses: Use[]
+}
+
+/** Returns the aggregate view, followed by the parts for its sorted calls. Throws InvalidRequestError. */
 export function withDistinctParts(table: TableDescriptor, input: DistinctInput): TableDescriptor[] {
   const { keys } = input.groups
-  const counted: Counted[] = []
-  const distinct = distinctCalls(resolveTable(table)).map((call) => {
+  const counted: Sorted[] = []
+  const distinct = sortedCalls(resolveTable(table)).map((call) => {
     const { value, conditions } = splitCall(call)
     const argument = withoutParentheses(replaceColumns(value, (name) => asOperand(keys.get(name) ?? columnNode(name))))
-    const part = indexIn(counted, { argument, filters: [] }, (each) => expressionCql(each.argument))
-    const aggregate = indexIn((counted[part] as Counted).filters, conditions, (each) => each.map(expressionCql).join())
+    const part = indexIn(counted, { argument, value, uses: [] }, (each) => expressionCql(each.argument))
+    const aggregate = indexIn((counted[part] as Sorted).uses, { call, conditions }, (use) =>
+      expressionCql(partCall(use.call, use.conditions, argument)),
+    )
     return { part, aggregate }
   })
   if (counted.length === 0) return [table]
   if (counted.length > MAX_ARGUMENTS)
     throw new InvalidRequestError(
-      `A materialized view can have at most ${MAX_ARGUMENTS} different arguments of count(DISTINCT): create several views`,
+      `A materialized view can have at most ${MAX_ARGUMENTS} different arguments of DISTINCT aggregates, percentiles and mode(): create several views`,
     )
   const hidden = counted.map((each, at) => asPart(partFor(each, at + 1, input), table, `distinct${at + 1}`))
   const view = table.view as ViewDescriptor
@@ -64,39 +76,43 @@ export function withDistinctParts(table: TableDescriptor, input: DistinctInput):
   return [withGroupsChanged({ ...table, view: { ...view, parts } }, { distinct }), ...hidden]
 }
 
-/** `CASE WHEN c THEN x END` counts as x with the filter c. Unlike a key, a filter may test for nulls. */
-function splitCall(call: DistinctCall): { value: Selectable; conditions: Selectable[] } {
-  const value = withoutParentheses(call.arguments[0] as Selectable)
-  const conditions = call.filter === undefined ? [] : [call.filter]
-  if (value.kind !== "sql" || value.operator !== "case") return { value, conditions }
-  const [condition, result, ...rest] = value.operands as [Selectable, Selectable, ...Selectable[]]
-  if (rest.some(({ kind }) => kind !== "null")) return { value, conditions }
-  return { value: result, conditions: [...conditions, condition] }
+/** All percentiles with the same filter share the count of their values. */
+function partCall(call: SortedCall, conditions: readonly Selectable[], argument: Selectable): Selectable {
+  const filter = conditions.length === 0 ? {} : { filter: allOf(conditions) }
+  const { name } = call.name
+  if (call.orderBy === undefined) return { ...callNode(name, [argument]), isDistinct: true, ...filter }
+  const descending = name === "mode" && call.orderBy[0]?.descending === true
+  const orderBy = [{ expression: argument, descending, nullsFirst: descending }]
+  return { ...callNode(name === "mode" ? name : SORTED_VALUES, []), orderBy, ...filter }
 }
 
-function partFor({ argument, filters }: Counted, offset: number, input: DistinctInput): TableDescriptor {
+function partFor({ argument, value, uses }: Sorted, offset: number, input: DistinctInput): TableDescriptor {
   const { from, schema, groups } = input
   const keys = groups.isWhole ? [] : [...groups.keys]
   const taken = new Set([...from.columnByName.keys(), ...groups.keys.keys()])
-  const text = expressionCql(argument)
-  const asKey = keys.find(([, node]) => expressionCql(node) === text)?.[0]
-  const name = asKey ?? (argument.kind === "column" ? argument.name : takeName(text, "distinct", taken))
-  const names = filters.map((_filter, at) => takeName(`count ${at + 1}`, "distinct", taken))
-  const selecting = (call: DistinctCall | { kind: "countRows" }): Groups => ({
-    ...groups,
-    values: filters.map((each, at) =>
-      selectorOf(each.length === 0 ? call : { ...call, filter: allOf(each) }, names[at] as string),
-    ),
-    having: [],
-  })
   try {
-    const sortedBy = new Map(asKey === undefined ? [[name, argument]] : [])
-    const rows = input.build(rowsOfGroups(selecting({ kind: "countRows" }), from, sortedBy), offset)
-    const counts = selecting({ ...callNode("count", [columnNode(name)]), isDistinct: true })
-    return withGroupsChanged(withGroups(rows, counts, schema), { isSorted: true })
+    // A duration cannot be in a key, so the part has its length there, and computes the duration from other columns.
+    const isKey = !isDuration(checkedType(argument, from, []))
+    const key = isKey ? argument : callNode(DURATION_LENGTH, [argument])
+    const text = expressionCql(key)
+    const asKey = keys.find(([, node]) => expressionCql(node) === text)?.[0]
+    const name = asKey ?? (key.kind === "column" ? key.name : takeName(text, "distinct", taken))
+    const names = uses.map((_use, at) => takeName(`count ${at + 1}`, "distinct", taken))
+    const selecting = (nodeOf: (use: Use) => Selectable): Groups => ({
+      ...groups,
+      values: uses.map((use, at) => selectorOf(nodeOf(use), names[at] as string)),
+      having: [],
+    })
+    // These aggregates only name the columns that the rows need.
+    const reading = selecting(({ conditions }) => callNode("count", isKey ? conditions : [...conditions, value]))
+    const rows = input.build(rowsOfGroups(reading, from, new Map(asKey === undefined ? [[name, key]] : [])), offset)
+    const calls = selecting(({ call, conditions }) => partCall(call, conditions, isKey ? columnNode(name) : value))
+    return withGroupsChanged(withGroups(rows, calls, schema), { isSorted: true })
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
-    throw new InvalidRequestError(`count(DISTINCT ${text}) makes its argument part of a view's key. ${error.message}`)
+    const { filter: _filter, ...call } = (uses[0] as Use).call
+    const text = expressionCql(withSortedArgument(call, argument))
+    throw new InvalidRequestError(`${text} makes its argument part of a view's key. ${error.message}`)
   }
 }
 

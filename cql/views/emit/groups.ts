@@ -6,6 +6,7 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 
 import { isAddition } from "../../functions/registry.ts"
+import { isDuration } from "../../functions/sort-order.ts"
 
 import { DETERMINISTIC_CONTEXT } from "../../select/computation.ts"
 import { compileHaving } from "../../select/select-having.ts"
@@ -57,12 +58,16 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
     .flatMap((node) => (node.kind === "function" && isAddition(node.name) ? [node.name.name] : []))
   // Earlier releases would call the user-defined function.
   const needsSqlViews = isSqlTyped || additions.some((name) => userFunctions.includes(name))
+  const sumsDurations = compiler.aggregates.some(
+    ({ function: { name, argumentTypes } }) => /^(sum|avg)\b/.test(name) && argumentTypes.some(isDuration),
+  )
   const groups: ViewGroups = {
     columns,
     selectors: [...key.map(({ name }) => quoteIdentifier(name)), ...values.map(({ text }) => text)],
     ...(having.length === 0 ? {} : { having: layout.having.join(" AND ") }),
     ...(layout.isWhole ? { isWhole: true } : {}),
     ...(additions.length === 0 ? {} : { callsNative: true }),
+    ...(sumsDurations ? { sumsDurations } : {}),
   }
   return { ...rows, view: { ...(rows.view as ViewDescriptor), groups, ...(needsSqlViews ? { needsSqlViews } : {}) } }
 }

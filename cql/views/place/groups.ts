@@ -9,7 +9,7 @@ import { withoutParentheses } from "../../language/conditions.ts"
 import { parseHaving } from "../../language/parse-select.ts"
 import { parseCqlOrSql } from "../../language/sql-fallback.ts"
 import { checkedType, rejectionOf } from "../../select/computation.ts"
-import { isDistinctCall } from "../../select/distinct-calls.ts"
+import { isSortedCall } from "../../select/sorted-calls.ts"
 import { bareColumns, havingOf, isNativeAggregate } from "../../select/select-having.ts"
 import {
   columnNode,
@@ -35,7 +35,7 @@ import { type Groups, type Layout, type Misfit, type Rows, relationsIn } from ".
 /** Throws InvalidRequestError. */
 export function groupsLayout(aggregate: Aggregate, source: Scan | Unnest, given: Key, view: string): Layout | Misfit {
   const { table } = source
-  if (scanOf(source).branches.length > 0 && aggregate.expressions.flatMap(nodesIn).some(isDistinctCall))
+  if (scanOf(source).branches.length > 0 && aggregate.expressions.flatMap(nodesIn).some(isSortedCall))
     return "A materialized view counts distinct values of UNION ALL from its stored rows: group by the argument too, and count the groups when reading"
   const keys = new Map(aggregate.keys.map(({ name, node }) => [name, node]))
   const isWhole = keys.size === 0

@@ -5,7 +5,7 @@ import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
-import { isDistinctCall } from "../../select/distinct-calls.ts"
+import { isSortedCall } from "../../select/sorted-calls.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
 import { columnNode, expressionCql, nodesIn, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
@@ -20,7 +20,7 @@ import { type Layout, type Misfit, relationsIn } from "./layout.ts"
 
 /** Throws InvalidRequestError. REQUIRES: the tables have a common key. */
 export function joinGroupsLayout(aggregate: Aggregate, join: Join, written: Key, view: string): Layout | Misfit {
-  const distinct = aggregate.expressions.flatMap(nodesIn).find(isDistinctCall)
+  const distinct = aggregate.expressions.flatMap(nodesIn).find(isSortedCall)
   // The rows of a join are not stored, so they cannot be sorted by an argument.
   if (distinct !== undefined)
     return `A materialized view cannot compute ${qualifiedCql(distinct)} over a join: compute it in a view of the argument's table, grouped by the joined column`

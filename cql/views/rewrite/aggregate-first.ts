@@ -9,6 +9,7 @@ import { typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { checkedType } from "../../select/computation.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
 import {
@@ -36,7 +37,7 @@ type Store = (facts: Aggregate) => Scan
 
 const COUNT_ROWS: Call = { kind: "countRows" }
 const EXACT_TYPES = ["tinyint", "smallint", "int", "bigint", "varint", "decimal"]
-const EXTREMES = ["min", "max", "min_by", "max_by"]
+const EXTREMES = ["min", "max", "min_by", "max_by", "bool_and", "bool_or", "every"]
 
 /** Returns `aggregate` itself if no table can be aggregated first. REQUIRES: its source is a Join. */
 export function aggregatedFirst(aggregate: Aggregate, store: Store): Aggregate {
@@ -120,6 +121,7 @@ class Facts {
 
   #final(call: Call): Selectable {
     const [name, args] = call.kind === "function" ? [call.name.name, call.arguments] : ["count", []]
+    onlyIf(call.kind === "countRows" || (call.orderBy === undefined && !isListCall(call)))
     const conditions = call.filter === undefined ? [] : conjunctsOf(call.filter)
     for (const node of [...args, ...conditions]) checkedType(node, this.#join.table, [])
     onlyIf(call.kind === "countRows" || args.length === (name.endsWith("_by") ? 2 : 1))

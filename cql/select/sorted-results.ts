@@ -1,19 +1,20 @@
-// The row source (row-source.ts) of a SELECT that needs a view's distinct counts. They come from hidden parts: views
-// that are sorted by the counted values (cql/views/emit/distinct.ts).
+// The row source (row-source.ts) of a SELECT with sorted calls, such as distinct counts and percentiles. Their results
+// come from hidden parts: views that are sorted by the arguments (cql/views/emit/distinct.ts).
 //
 // The view's own rows decide which groups exist. The SELECT evaluates HAVING and LIMIT as each group passes, so this
-// source holds back a page of its input, reads the counts of its groups, and then passes both on.
+// source holds back a page of its input, reads the results of its groups, and then passes both on.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareTokens } from "../../data/token.ts"
 import { groupDepth } from "../../data/view-groups.ts"
-import { Buffer, assert } from "../../runtime/pure.ts"
-import { NO_VALUES } from "../terms/bind-variables.ts"
+import { assert } from "../../runtime/pure.ts"
+import { SortedValues } from "../functions/percentiles.ts"
 import { CachedGroups } from "./cached-groups.ts"
-import type { DistinctPart } from "./distinct-plan.ts"
-import { ReadCondition } from "./read-condition.ts"
+import { type SortedPart, rowScopes } from "./sorted-plan.ts"
+import { isEvaluationFailure } from "./failing-expressions.ts"
+import { PercentileSearch } from "./percentile-search.ts"
 import {
   type Reads,
   type RowSource,
@@ -24,41 +25,39 @@ import {
   type WholeGroup,
 } from "./row-source.ts"
 import { prefixOf } from "./select-groups.ts"
-import { RowReader } from "./select-row-reader.ts"
-import { bindTerms } from "./selection.ts"
 import { LimitedOutput, type SourceRow, clusteringOf, readPage } from "./source-pages.ts"
 import { type AggregateResult, type Group, aggregateCommand } from "./view-aggregates.ts"
 
 interface CountedGroup extends Group {
-  /** The distinct counts, by their indexes among the aggregates of the SELECT. */
+  /** The results of the sorted calls, by their indexes among the aggregates of the SELECT. */
   readonly results: (AggregateResult | undefined)[]
 }
 
-/** Computes a part's counts from the rows of one group. */
+/** Computes a part's aggregates from the rows of one group. */
 interface RowCounter extends Supplied {
   reset(): void
   add(row: SourceRow): void
 }
 
-const ZERO = resultOf(Buffer.alloc(8))
 /** The number of groups that a command asks for is an estimate, which filters may show to be too low. */
 const GROWTH = 4
 
-export class DistinctCounts implements RowSource {
-  readonly #parts: readonly DistinctPart[]
+export class SortedResults implements RowSource {
+  readonly #parts: readonly SortedPart[]
   readonly #input: RowSource
   readonly #sizes: InternalSizes
-  /** The counts of a group that the parts lack. */
+  /** The results of a group that the parts lack. */
   readonly #zeros: CountedGroup["results"] = []
   /** The most recent group, whose rows may continue in the next page of the input. */
   #last: CountedGroup | null = null
   #scale = 1
 
-  constructor(parts: readonly DistinctPart[], input: RowSource, sizes: InternalSizes) {
+  constructor(parts: readonly SortedPart[], input: RowSource, sizes: InternalSizes) {
     this.#parts = parts
     this.#input = input
     this.#sizes = sizes
-    for (const { indexes } of parts) indexes.forEach((index, at) => (this.#zeros[at] ??= index < 0 ? undefined : ZERO))
+    for (const { indexes, calls } of parts)
+      indexes.forEach((index, at) => (this.#zeros[at] ??= index < 0 ? undefined : calls[at]?.function.newState()))
   }
 
   *read(command: SourceCommand, sink: SourceSink): Reads<boolean> {
@@ -88,7 +87,7 @@ export class DistinctCounts implements RowSource {
     return hasMore || output.wanted === 0
   }
 
-  /** Returns the groups, which may repeat, with their counts. */
+  /** Returns the groups, which may repeat, with their results. */
   *#count(groups: readonly Group[], command: ReadCommand): Reads<CountedGroup[]> {
     const { table, slices, target, reversed } = command
     // Each run of groups takes one read of each part. The first partition has its own, as it may begin in the middle.
@@ -116,14 +115,16 @@ export class DistinctCounts implements RowSource {
       for (const part of this.#parts) {
         const read = { ...aggregateCommand(part.table, first, command.nowSeconds), aggregateLevel: undefined }
         yield* countFrom(part, run, { ...read, ...extent }, this.#sizes)
+        if (part.calls.every(({ percentile }) => percentile === undefined)) continue
+        for (const group of run) yield* findPercentiles(part, group, command.nowSeconds, this.#sizes)
       }
     }
     return counted
   }
 }
 
-/** Sets the counts that one part has for the groups. REQUIRES: they ascend, and the command covers them. */
-function* countFrom(part: DistinctPart, wanted: CountedGroup[], command: ReadCommand, sizes: InternalSizes): Reads {
+/** Sets the results that one part has for the groups. REQUIRES: they ascend, and the command covers them. */
+function* countFrom(part: SortedPart, wanted: CountedGroup[], command: ReadCommand, sizes: InternalSizes): Reads {
   const { table, indexes } = part
   const cache = { indexes, firstRows: sizes.groupFirstRows, needsFirstRow: false, hasCondition: false }
   const source = part.isCached ? new CachedGroups(cache) : STORED_ROWS
@@ -137,7 +138,7 @@ function* countFrom(part: DistinctPart, wanted: CountedGroup[], command: ReadCom
       if (order > 0) return
       if (order < 0) continue
       results.forEach((result, at) => {
-        if (result !== undefined) group.results[at] = resultOf(result.compute())
+        if (result !== undefined) group.results[at] = resultOf(() => result.compute())
       })
     }
   }
@@ -173,25 +174,48 @@ function* countFrom(part: DistinctPart, wanted: CountedGroup[], command: ReadCom
   if (open !== null) found(open, (counter as RowCounter).results)
 }
 
-function rowCounter({ table, selection, indexes }: DistinctPart, nowSeconds: number): RowCounter {
-  const condition = ReadCondition.of(table)
-  const states = selection.aggregates.map((call) => call.function.newState())
-  const reader = new RowReader(table, selection.fetched, selection.needsCells)
-  const scope = { row: reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds }
+/** Replaces the counts of values that a part has for the group with the percentiles of those values. */
+function* findPercentiles(part: SortedPart, group: CountedGroup, nowSeconds: number, sizes: InternalSizes): Reads {
+  const wanted = part.calls.flatMap(({ percentile }, at) =>
+    percentile === undefined || part.indexes[at] === -1 ? [] : { percentile, at },
+  )
+  for (const [aggregate, calls] of Map.groupBy(wanted, ({ at }) => part.indexes[at] as number)) {
+    const all = SortedValues.of(group.results[calls[0]?.at as number]?.compute() ?? null)
+    const percentiles = calls.map(({ percentile }) => percentile)
+    const valueAt = yield* new PercentileSearch(part, aggregate, group, nowSeconds, sizes).values(all, percentiles)
+    for (const { percentile, at } of calls)
+      group.results[at] = resultOf(() => valueAt && percentile.result(all.count, valueAt))
+  }
+}
+
+function rowCounter(part: SortedPart, nowSeconds: number): RowCounter {
+  const { aggregates } = part.selection
+  const states = aggregates.map((call) => call.function.newState())
+  const scopeOf = rowScopes(part, nowSeconds)
   return {
-    results: indexes.map((index) => states[index]),
+    results: part.indexes.map((index) => states[index]),
     reset: () => states.forEach((state) => state.reset()),
-    add({ partition: { key }, bytes }) {
-      if (condition?.holds(key, bytes, 0, nowSeconds) === false) return
-      reader.partition(key)
-      reader.row(bytes, 0, nowSeconds)
-      selection.aggregates.forEach((call, at) => states[at]?.add(call.arguments.map((each) => each.evaluate(scope))))
+    add(row) {
+      const scope = scopeOf(row)
+      if (scope === null) return
+      aggregates.forEach((call, at) => states[at]?.add(call.arguments.map((each) => each.evaluate(scope))))
     },
   }
 }
 
-function resultOf(value: Uint8Array | null): AggregateResult {
-  return { compute: () => value }
+/** Computes a result now, but leaves its failure to the expression that uses it. */
+function resultOf(compute: AggregateResult["compute"]): AggregateResult {
+  try {
+    const value = compute()
+    return { compute: () => value }
+  } catch (error) {
+    if (!isEvaluationFailure(error)) throw error
+    return {
+      compute() {
+        throw error
+      },
+    }
+  }
 }
 
 function groupOf({ partition: { token, key }, bytes }: SourceRow, depth: number): Group {
