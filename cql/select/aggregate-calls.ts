@@ -8,12 +8,11 @@ import { modeOf, overDistinct } from "../functions/sorted-aggregates.ts"
 import type { FunctionNode, Selectable } from "../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../language/conditions.ts"
 import { isListCall } from "../language/parse-aggregate-calls.ts"
-import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
+import { expressionCql, nodesIn } from "../terms/expression-tree.ts"
 import type { TermContext } from "../terms/term.ts"
 import { functionSite } from "../terms/test-assignment.ts"
 import { decodeAsNumber, numericName } from "../values/numbers.ts"
 import type { AggregateCall, Expression } from "./select-expression.ts"
-import { hasAggregate } from "./select-having.ts"
 import { type SortedCall, isSortedCall, sortedArgument } from "./sorted-calls.ts"
 import { withoutFilter } from "./sql-expressions.ts"
 import { isTrue } from "./sql-logic.ts"
@@ -73,7 +72,7 @@ function orderedSetCall(node: SortedCall, compiler: CallCompiler): AggregateCall
 
 function fractionsOf(name: string, written: Selectable, compiler: CallCompiler): number | number[] {
   const fractionOf = (node: Selectable): number => {
-    const isConstant = columnsIn(node).length === 0 && !hasAggregate(node) && node.kind !== "null"
+    const isConstant = nodesIn(node).every(({ kind }) => kind !== "column" && kind !== "null")
     const { type, value } = isConstant ? compiler.constant(node) : { type: null, value: null }
     const number = type && numericName(type)
     if (number !== null && value !== null) return decodeAsNumber(number, value)
