@@ -115,6 +115,7 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   if (stream.isSymbol("*")) throw stream.mismatch("')'")
   if (!stream.isSql) return { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) }
   const isDistinct = takeDistinct(stream)
+  if (name.name.startsWith("percentile_") && stream.isSymbol("[", 1)) stream.takeWord("array")
   const args = stream.isSymbol(")") ? [] : stream.list(parseSelectable)
   return finishCall(stream, { kind: "function", name, arguments: args }, isDistinct, parseSelectable)
 }

@@ -2,7 +2,7 @@
 import type { WireType } from "../../cql/protocol/client-results.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import type { NativeTypeName } from "../../data/cql-type.ts"
-import { unpackCollection } from "../../data/types/collections.ts"
+import { unpackCollection, unpackNullable } from "../../data/types/collections.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
 import { validate } from "../../data/types/type-operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -47,7 +47,7 @@ function valueText(type: WireType, bytes: Buffer): string {
   if (bytes.length === 0) return "empty"
   switch (type.kind) {
     case "list":
-      return `[${unpackCollection(bytes)
+      return `[${unpackNullable(bytes)
         .map((element) => wireValueText(type.element, element))
         .join(", ")}]`
     case "set":

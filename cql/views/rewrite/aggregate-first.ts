@@ -144,7 +144,7 @@ class Facts {
     const type = typeName(checkedType(value, this.#join.table, []))
     const isExactSum = name === "sum" && EXACT_TYPES.includes(type)
     if (isOwn && (isExactSum || EXTREMES.includes(name))) return final(name, [partial(name, args)])
-    if (isOwn) return final(`${name}$merge`, [partial(`${name}$state`, args), parseExpression(`(${type}) 0`)])
+    if (isOwn) return final(`${name}$merge`, [partial(`${name}$state`, args), parseExpression(`(${type}) ${type === "duration" ? "0s" : 0}`)])
     // sum(fact * other) is the sum of sum(fact) * other, also where integers wrap, if both use the product's type.
     const factors = value.kind === "arithmetic" && value.operator === "*" ? [value.left, value.right] : []
     const own = factors.find((node) => this.#isOwn(node))
