@@ -145,6 +145,9 @@ abstract class Sum implements Accumulator {
   constructor(isAverage: boolean) {
     this.#isAverage = isAverage
   }
+  get count(): number {
+    return this.#count
+  }
   /** The divisor of the final sum: the number of values for AVG, and 1 for SUM. */
   protected get divisor(): number {
     return this.#isAverage ? Math.max(this.#count, 1) : 1
@@ -260,15 +263,21 @@ export class FloatingSum extends Sum {
     this.#below += sign * other.#below
     return super.merge(other, sign)
   }
-  compute(): Uint8Array {
-    if (this.#above > 0) return encodeFloating(this.#name, this.#below > 0 ? Number.NaN : Infinity)
-    if (this.#below > 0) return encodeFloating(this.#name, -Infinity)
+  get areAllFinite(): boolean {
+    return this.#above === 0 && this.#below === 0
+  }
+  /** The result as a double. */
+  get value(): number {
+    if (this.#above > 0) return this.#below > 0 ? Number.NaN : Infinity
+    if (this.#below > 0) return -Infinity
     const sum = nearestDouble(this.#digits, this.#exponent)
     // The average may fit in a double even though the sum overflows. In that case, divide before rounding.
-    return encodeFloating(
-      this.#name,
-      Number.isFinite(sum) ? sum / this.divisor : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent),
-    )
+    return Number.isFinite(sum)
+      ? sum / this.divisor
+      : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent)
+  }
+  compute(): Uint8Array {
+    return encodeFloating(this.#name, this.value)
   }
   override reset(): void {
     super.reset()

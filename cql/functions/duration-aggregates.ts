@@ -3,13 +3,11 @@
 import { type ByteReader, type ByteWriter, asBuffer } from "../../data/bytes.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
-import { DURATION } from "../../data/types/times.ts"
-import { InvalidRequestError } from "../errors.ts"
 import { type Accumulator, type Sign, readSized, signed, writeSized } from "./accumulators.ts"
 import type { AggregateFunction, FunctionArgument, FunctionName } from "./function.ts"
+import { addIntervals, encodeInterval, scaleInterval, withOneSign } from "./intervals.ts"
 import { isDuration } from "./sort-order.ts"
-
-const DAY_NS = 86_400_000_000_000n
+import { decodeDuration } from "./time-functions.ts"
 
 /** Returns null unless the call is sum or avg of a duration. */
 export function durationAggregate(
@@ -22,12 +20,12 @@ export function durationAggregate(
   return { kind: "aggregate", name, argumentTypes: [type], returnType: type, newState: () => new DurationSum(name) }
 }
 
-export function interpolateDurations(from: Uint8Array, to: Uint8Array, share: number): Uint8Array {
+export function interpolateDurations(from: Uint8Array, to: Uint8Array, fraction: number): Uint8Array {
   const a = decode(from)
   return encode(
-    add(
+    addIntervals(
       a,
-      scaled(add(decode(to), a, -1), (part) => part * share),
+      scaleInterval(addIntervals(decode(to), a, -1), (part) => part * fraction),
       1,
     ),
   )
@@ -57,7 +55,7 @@ class DurationSum implements Accumulator {
     const [count, months, days, nanoseconds] = this.#sums as [bigint, bigint, bigint, bigint]
     if (count === 0n) return null
     const sum = { months: Number(months), days: Number(days), nanoseconds }
-    return encode(this.#name === "sum" ? sum : scaled(sum, (part) => part / Number(count)))
+    return encode(this.#name === "sum" ? sum : scaleInterval(sum, (part) => part / Number(count)))
   }
   reset(): void {
     this.#sums = [0n, 0n, 0n, 0n]
@@ -71,36 +69,9 @@ class DurationSum implements Accumulator {
 }
 
 function decode(bytes: Uint8Array): DurationValue {
-  return DURATION.decode(asBuffer(bytes)) as DurationValue
+  return decodeDuration(asBuffer(bytes))
 }
-function add(a: DurationValue, b: DurationValue, sign: Sign): DurationValue {
-  return {
-    months: a.months + sign * b.months,
-    days: a.days + sign * b.days,
-    nanoseconds: a.nanoseconds + signed(b.nanoseconds, sign),
-  }
-}
-function scaled({ months, days, nanoseconds }: DurationValue, scale: (part: number) => number): DurationValue {
-  const micro = (value: number): number => Math.round(value * 1e6) / 1e6
-  const monthDays = micro((scale(months) % 1) * 30)
-  const seconds = micro(((scale(days) % 1) + (monthDays % 1)) * 86_400)
-  return {
-    months: Math.trunc(scale(months)),
-    days: Math.trunc(scale(days)) + Math.trunc(monthDays) + Math.trunc(seconds / 86_400),
-    nanoseconds: BigInt(Math.round(scale(Number(nanoseconds) / 1000) + (seconds % 86_400) * 1e6)) * 1000n,
-  }
-}
+
 function encode(value: DurationValue): Uint8Array {
-  const { months, days, nanoseconds } = value
-  const total = BigInt(30 * months + days) * DAY_NS + nanoseconds
-  const isMixed =
-    [months, days, nanoseconds].some((part) => part < 0) && [months, days, nanoseconds].some((part) => part > 0)
-  const even = isMixed ? { months: 0, days: Number(total / DAY_NS), nanoseconds: total % DAY_NS } : value
-  if (
-    even.months !== (even.months | 0) ||
-    even.days !== (even.days | 0) ||
-    BigInt.asIntN(64, even.nanoseconds) !== even.nanoseconds
-  )
-    throw new InvalidRequestError("interval out of range")
-  return DURATION.encode(even)
+  return withOneSign(encodeInterval(value))
 }

@@ -59,8 +59,8 @@ export function listAggregate(
 ): AggregateFunction {
   const type = argumentTypes[0] as CqlType
   const orders = keys.map((key, at) => keyOrder(key, argumentTypes.length + at))
-  if (isDistinct)
-    orders.push(...argumentTypes.map((each, at) => keyOrder({ type: each, descending: false, nullsFirst: false }, at)))
+  for (const [at, each] of isDistinct ? argumentTypes.entries() : [])
+    orders.push(keyOrder({ type: each, descending: false, nullsFirst: false }, at))
   const form: ListForm = {
     name,
     isDistinct,

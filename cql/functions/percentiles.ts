@@ -68,10 +68,10 @@ export function percentileOf(
   }
 }
 
-function interpolate(type: CqlType, from: Uint8Array, to: Uint8Array, share: number): Uint8Array {
-  if (isDuration(type)) return share === 0 ? from : interpolateDurations(from, to, share)
+function interpolate(type: CqlType, from: Uint8Array, to: Uint8Array, fraction: number): Uint8Array {
+  if (isDuration(type)) return fraction === 0 ? from : interpolateDurations(from, to, fraction)
   const [a, b] = [from, to].map((value) => decodeAsNumber(numericName(type) as NumericName, value)) as [number, number]
-  return encodeFloating("double", share === 0 ? a : a + share * (b - a))
+  return encodeFloating("double", fraction === 0 ? a : a + fraction * (b - a))
 }
 
 export class SortedValues implements Accumulator {

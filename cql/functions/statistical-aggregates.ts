@@ -7,16 +7,11 @@ import { arrayAgg, stringAgg } from "./list-aggregates.ts"
 import { SORTED_VALUES } from "./percentiles.ts"
 import { ExtremeBy } from "./extreme-by.ts"
 import { type AggregateFunction, native } from "./function.ts"
-import { Variance, type VarianceForm } from "./variance.ts"
+import { VARIANCE_FORMS, Variance, type VarianceForm } from "./variance.ts"
 import { type Call, INT, type ViewFunction, numberParameter, wrongArgument } from "./view-function-call.ts"
 
 export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map<string, ViewFunction>([
-  ["variance", variance({ isSample: true, isRoot: false })],
-  ["var_samp", variance({ isSample: true, isRoot: false })],
-  ["var_pop", variance({ isSample: false, isRoot: false })],
-  ["stddev", variance({ isSample: true, isRoot: true })],
-  ["stddev_samp", variance({ isSample: true, isRoot: true })],
-  ["stddev_pop", variance({ isSample: false, isRoot: true })],
+  ...[...VARIANCE_FORMS].map(([name, form]): [string, ViewFunction] => [name, variance(form)]),
   ["min_by", (call) => extremeBy(call, "min")],
   ["max_by", (call) => extremeBy(call, "max")],
   ["bool_and", booleanAggregate("all")],

@@ -28,6 +28,15 @@ export interface VarianceForm {
   readonly isRoot: boolean
 }
 
+export const VARIANCE_FORMS: ReadonlyMap<string, VarianceForm> = new Map([
+  ["variance", { isSample: true, isRoot: false }],
+  ["var_samp", { isSample: true, isRoot: false }],
+  ["var_pop", { isSample: false, isRoot: false }],
+  ["stddev", { isSample: true, isRoot: true }],
+  ["stddev_samp", { isSample: true, isRoot: true }],
+  ["stddev_pop", { isSample: false, isRoot: true }],
+])
+
 interface Sums {
   count: number
   sum: bigint
@@ -96,6 +105,15 @@ export class Variance implements Accumulator {
 
   /** Throws InvalidRequestError for decimals whose scales are too large to calculate with. */
   compute(): Uint8Array | null {
+    const exact = this.fraction()
+    if (exact === null) return null
+    if (this.#nonFinite > 0) return encodeFloating("double", Number.NaN)
+    const denominator = exact.divisor * this.#power(exact.scale / 2) ** 2n
+    return encodeFloating("double", nearestQuotient(exact.numerator, denominator, this.#form.isRoot))
+  }
+
+  /** The variance is `numerator` × radix^-`scale` / `divisor`. Returns null if there are too few values. */
+  fraction(): { readonly numerator: bigint; readonly scale: number; readonly divisor: bigint } | null {
     let count = this.#nonFinite
     let finest = 0
     for (const [scale, sums] of this.#byScale) {
@@ -104,7 +122,6 @@ export class Variance implements Accumulator {
     }
     const divisor = this.#form.isSample ? count - 1 : count
     if (divisor <= 0) return null
-    if (this.#nonFinite > 0) return encodeFloating("double", Number.NaN)
     let sum = 0n
     let squares = 0n
     for (const [scale, sums] of this.#byScale) {
@@ -113,8 +130,7 @@ export class Variance implements Accumulator {
       squares += sums.squares * factor * factor
     }
     const numerator = BigInt(count) * squares - sum * sum
-    const denominator = BigInt(count) * BigInt(divisor) * this.#power(finest) ** 2n
-    return encodeFloating("double", nearestQuotient(numerator, denominator, this.#form.isRoot))
+    return { numerator, scale: 2 * finest, divisor: BigInt(count) * BigInt(divisor) }
   }
 
   #power(exponent: number): bigint {
@@ -163,12 +179,12 @@ function nearestQuotient(numerator: bigint, denominator: bigint, isRoot: boolean
   return Number(roundsUp ? kept + 1n : kept) * 2 ** (exponent + Number(cut))
 }
 
-/** Returns the square root, rounded down. REQUIRES: the value is positive and has at most about 130 bits. */
-function integerRoot(value: bigint): bigint {
-  const estimate = BigInt(Math.ceil(Math.sqrt(Number(value))))
-  // One step of Newton's method doubles the 52 correct bits, and never ends below the root.
-  const root = (estimate + value / estimate) >> 1n
-  return root * root > value ? root - 1n : root
+/** Returns the square root, rounded down. REQUIRES: the value is not negative. */
+export function integerRoot(value: bigint): bigint {
+  // Newton's method descends to the root from any estimate above it.
+  let root = 1n << BigInt(Math.ceil(bitLength(value) / 2))
+  while (root * root > value) root = (root + value / root) >> 1n
+  return root
 }
 
 function bitLength(value: bigint): number {

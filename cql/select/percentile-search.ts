@@ -7,6 +7,7 @@ import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import { GROUP_LEVEL, groupDepth } from "../../data/view-groups.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { unpooledCopy } from "../../data/bytes.ts"
 import { type Percentile, SortedValues } from "../functions/percentiles.ts"
 import { minLengthOf } from "../functions/view-function-call.ts"
@@ -75,7 +76,7 @@ export class PercentileSearch {
       if (own.length === 0) continue
       const found = yield* this.#within((spans[at] as SpanAggregates).slice, span, level - 1, own)
       if (found === null) return null
-      values.push(...found)
+      pushAll(values, found)
     }
     return values
   }

@@ -1,6 +1,7 @@
 // The functions that differ from CQL's under the semantics 'sql', by name. The registry tries them before any other.
 import type { CqlFunction } from "../function.ts"
 import type { Call } from "../view-function-call.ts"
+import { SQL_AGGREGATES } from "./aggregates.ts"
 
 /**
  * Returns the function for a call, or null to leave the call to CQL's function of that name. It must return null wherever
@@ -9,4 +10,4 @@ import type { Call } from "../view-function-call.ts"
 export type SqlOverload = (call: Call) => CqlFunction | null
 
 /** Scalar and aggregate functions. */
-export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([])
+export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>(SQL_AGGREGATES)

@@ -49,6 +49,7 @@ export function overflowWarnings(
   schema: Schema,
   textOf: typeof expressionCql,
 ): string[] {
+  if (view.semantics === "sql") return []
   const isNarrow = (node: Selectable): boolean => NARROW_INTEGERS.has(typeOf(node, view, schema))
   return nodes.flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "sum" || !isNativeAggregate(node)) return []
