@@ -25,6 +25,7 @@ function stableRows(client: Client): Promise<string[][]> {
     "* FROM wide.sums",
     "* FROM wide.named",
     "* FROM wide.staged",
+    "* FROM wide.timed",
     "* FROM wide.n",
     "* FROM system_schema.tables WHERE keyspace_name = 'wide'",
   ]
@@ -52,7 +53,9 @@ test("backup and restore", async () => {
     "INSERT INTO wide.names (id, name) VALUES (2, 'two')",
     "CREATE MATERIALIZED VIEW wide.named AS SELECT t.k, t.c, n.name FROM wide.t t JOIN wide.names n ON t.v = n.id PRIMARY KEY (t.v, t.k, t.c)",
     "CREATE MATERIALIZED VIEW wide.staged AS SELECT name, count(*) AS n FROM wide.named GROUP BY name",
+    "CREATE MATERIALIZED VIEW wide.timed AS SELECT id, now() > '2020-01-01' AS is_due FROM wide.names",
     "WAIT FOR VIEW wide.staged",
+    "WAIT FOR VIEW wide.timed",
   ])
     await client.execute(statement)
   await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)

@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
+import { SubscriberCopy } from "./subscriber-copy.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "./view-session.ts"
 
 const HOUR = 3_600_000
@@ -142,6 +143,12 @@ test("the clock applies to groups, joins, rankings, subqueries and unions", asyn
       "0,1,2,3",
       "3",
     ],
+    [
+      `SELECT e.id, ${recent} AS a, greatest(e.at, p.since) > now() - 1h AS b FROM k.events e JOIN k.pages p ON e.page = p.id WHERE e.id > 2`,
+      "id, a, b",
+      "3 true true,4 false true",
+      "3 true false,4 false false",
+    ],
     [`SELECT id FROM k.events WHERE ${recent} ORDER BY id LIMIT 2`, "id", "0,1", "3"],
     [`WITH e AS (SELECT id, at FROM k.events WHERE id > 0) SELECT id FROM e WHERE ${recent}`, "id", "1,2,3", "3"],
     [`SELECT page FROM (SELECT page, min(at) AS at FROM k.events GROUP BY page) s WHERE ${recent}`, "page", "0,2", ""],
@@ -193,6 +200,23 @@ test("a window survives restarts and wrong clocks, and a wait covers the current
   await cluster.sleep(3000)
   expect(await events.read("v", "id", false)).toEqual(["0"])
   expect(await scrub(cluster, "v", false)).toMatchObject(NOTHING_FOUND)
+})
+
+test("a subscriber sees a row leave", async () => {
+  const events = await Events.start()
+  const { session } = events
+  await events.add([events.now - DAY + 5000, events.now])
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT page, count(*) FROM k.events WHERE at > now() - 1d GROUP BY 1",
+  )
+  await session.run("WAIT FOR VIEW k.v")
+  const copy = new SubscriberCopy()
+  const next = async (): Promise<string[]> =>
+    copy.apply(await session.run("SUBSCRIBE TO (SELECT * FROM k.v)", { pageSize: 10, pagingState: copy.pagingState }))
+  expect(await next()).toEqual(["reset", "upsert", "upsert"])
+  const changes: string[] = []
+  for (let pages = 0; pages < 20 && changes.length === 0; pages++) changes.push(...(await next()))
+  expect([changes, copy.rows.map(({ page }) => Number(page))]).toEqual([["delete"], [1]])
 })
 
 test("time costs the rows that change, although few timers fit in memory", async () => {

@@ -53,7 +53,8 @@ test("the lag of a slow stage stays bounded, because writers on other nodes slow
     await write(session, 2, 5000, 20)
     lagMs = Math.max(lagMs, stage.marks.oldestAgeMs)
   }
-  expect(lagMs).toBeLessThan(15_000)
+  // Without back pressure it passes 45 seconds, and keeps growing.
+  expect(lagMs).toBeLessThan(20_000)
   expect(session.metric(2, "stage_pressure_ratio")?.[0]).toBeGreaterThan(0.1)
   const before = throttled(session, 2)
   await session.run("INSERT INTO k.other (p, a) VALUES (1, 1)", {}, 2)

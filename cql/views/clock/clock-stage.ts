@@ -25,11 +25,14 @@ export type StoreTimed = (plan: Operator, stage: ClockStage) => Scan
 export class ClockStage {
   readonly conditions: Selectable[] = []
   readonly #columns = new Map<string, Selectable>()
+  readonly #prefix: string
   readonly #reserved: ReadonlySet<string>
   /** The key that the source would have if `spread` had not changed it. */
   #plainKey: Key | null = null
 
-  constructor(reserved: Iterable<string>) {
+  /** The added columns are numbered after `prefix`, and avoid the `reserved` names. */
+  constructor(prefix: string, reserved: Iterable<string>) {
+    this.#prefix = prefix
     this.#reserved = new Set(reserved)
   }
 
@@ -46,9 +49,9 @@ export class ClockStage {
     const text = expressionCql(term)
     for (const [name, node] of this.#columns) if (expressionCql(node) === text) return name
     let number = this.#columns.size + 1
-    while (this.#reserved.has(`$clock${number}`) || this.has(`$clock${number}`)) number++
-    this.#columns.set(`$clock${number}`, term)
-    return `$clock${number}`
+    while (this.#reserved.has(this.#prefix + number) || this.has(this.#prefix + number)) number++
+    this.#columns.set(this.#prefix + number, term)
+    return this.#prefix + number
   }
 
   /**

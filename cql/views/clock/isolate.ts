@@ -43,7 +43,7 @@ export function withoutClock(block: Block, store: StoreTimed): Block {
 function overTimedSides(block: Block, terms: ClockTerms, store: StoreTimed): Block | null {
   const join = sourceOf(block)
   if (!(join instanceof Join)) return null
-  const stages = join.inputs.map(({ names }) => new ClockStage(names))
+  const stages = join.inputs.map(({ names }) => new ClockStage("$side", names))
   /** A column of a stage is null in unmatched rows, which a table's own ON (that of `own`) never sees. */
   const sideOf = (term: Selectable, own: number): number | null => {
     const [side = own, other] = join.sidesOf(term)
@@ -92,7 +92,7 @@ function overTimedRows(block: Block, terms: ClockTerms, store: StoreTimed): Bloc
   const source = sourceOf(block)
   const named = block.outputs.filter(({ node }) => node.kind === "column")
   const rows = new Selection(source, named, [...block.names, "scope"])
-  const stage = new ClockStage([...source.names, ...block.names])
+  const stage = new ClockStage("$clock", [...source.names, ...block.names])
   const fixed = whereOf(block).filter((node) => !readsClock(node))
   // Groups are stored in any case, so a SELECT of their columns would add a stage.
   const isWhole = source instanceof Aggregate && fixed.length === 0
