@@ -70,6 +70,11 @@ export interface ComputedColumn extends Computation {
   /** An id of at least FIRST_COMPUTED_ID, which is used wherever the id of a base column would be. */
   readonly id: ColumnId
   readonly type: CqlType
+  /**
+   * Set if it calls a function whose faults views have corrected since release 0.3.0, such as round(). Without it the
+   * function has its earlier results, under which rows are stored.
+   */
+  readonly isCorrected?: true
 }
 
 /** A column mask (dynamic data masking): the function that is applied to the column's value. */

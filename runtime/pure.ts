@@ -191,6 +191,15 @@ function largeLz4DecompressInto(
 export interface LinearPattern {
   testExact(text: string): boolean
   programSize(): number
+  matcher(text: string): LinearMatcher
+}
+/** Finds successive matches. The other methods describe the latest one, in which group 0 is the whole match. */
+interface LinearMatcher {
+  find(): boolean
+  start(): number
+  end(): number
+  group(index: number): string | null
+  groupCount(): number
 }
 interface Re2 {
   RE2JS: { compile(pattern: string): LinearPattern }

@@ -26,6 +26,7 @@ import { checkedFloating, checkedInteger, numericOf } from "./sql/numeric.ts"
 import { intervalText } from "./sql/value-text.ts"
 import { decodeMs, encodeMs } from "./time-functions.ts"
 import { strict } from "./view-function-call.ts"
+import { daysFromDate } from "../values/civil-days.ts"
 
 /** Returns null if the text is not a value of the type. */
 type Parse = (text: string) => Buffer | null
@@ -109,7 +110,11 @@ function parseNumber(name: NumericName, text: string): Buffer | null {
 function parseTimestamp(text: string): Buffer | null {
   const [, date, time = "00:00", hours = "+00", minutes = "00"] = TIMESTAMP.exec(text) ?? []
   const toMs = time.replace(/(\.\d{3})\d+/, "$1")
-  return date === undefined ? null : literal("string", `${date} ${toMs}${hours}${minutes}`, "timestamp")
+  // CQL's timestamps accept a day such as 30 February.
+  const [year = 0, month = 0, day = 0] = date?.split("-").map(Number) ?? []
+  return daysFromDate(year, month, day) === null
+    ? null
+    : literal("string", `${date} ${toMs}${hours}${minutes}`, "timestamp")
 }
 
 function literal(type: ConstantType, text: string, name: NativeTypeName): Buffer | null {

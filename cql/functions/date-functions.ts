@@ -23,7 +23,7 @@ type Truncation = (instant: Instant) => Instant
 const TIMESTAMP = native("timestamp")
 const MS_PER_DAY = 86_400_000
 
-const TIME_FIELDS: Readonly<Record<string, Field>> = {
+export const TIME_FIELDS: Readonly<Record<string, Field>> = {
   hour: calendar.hour,
   minute: calendar.minute,
   second: ({ restMs }) => (restMs % 60_000) / 1000,
@@ -31,7 +31,7 @@ const TIME_FIELDS: Readonly<Record<string, Field>> = {
   epoch: ({ days, restMs }) => (days * MS_PER_DAY + restMs) / 1000,
 }
 
-const FIELDS: Readonly<Record<string, Field>> = {
+export const FIELDS: Readonly<Record<string, Field>> = {
   year: calendar.year,
   quarter: calendar.quarter,
   month: calendar.month,
@@ -98,7 +98,7 @@ function wholeField(call: Call, field: Field): ScalarFunction {
   return strict(call, [type], INT, (time) => encodeInt(field(instantOf(time))))
 }
 
-function timeParameter({ args }: Call, index: number, takesTimeOfDay: boolean): TimeParameter {
+export function timeParameter({ args }: Call, index: number, takesTimeOfDay: boolean): TimeParameter {
   const type = args[index]?.type ?? TIMESTAMP
   const name = typeName(type)
   if (name === "date") return { type, instantOf: (date) => splitDays(decodeDateMs(date)) }
@@ -109,7 +109,7 @@ function timeParameter({ args }: Call, index: number, takesTimeOfDay: boolean): 
 }
 
 /** Looks up a unit, which may be in the plural and in any case. Throws InvalidRequestError. */
-function unitIn<T>(units: Readonly<Record<string, T>>, written: string, { name }: Call): T {
+export function unitIn<T>(units: Readonly<Record<string, T>>, written: string, { name }: Call): T {
   const unit = /^([a-z]{1,20}?)s?$/i.exec(written)?.[1]?.toLowerCase() ?? ""
   if (Object.hasOwn(units, unit)) return units[unit] as T
   throw new InvalidRequestError(
@@ -118,7 +118,7 @@ function unitIn<T>(units: Readonly<Record<string, T>>, written: string, { name }
 }
 
 /** A unit or format is nearly always a constant, so it is parsed again only when it changes. */
-function cachingLast<T>(parse: (text: string) => T): (text: Buffer) => T {
+export function cachingLast<T>(parse: (text: string) => T): (text: Buffer) => T {
   let last: { readonly text: string; readonly parsed: T } | null = null
   return (bytes) => {
     const text = bytes.toString()

@@ -19,7 +19,6 @@ import {
   isInteger,
   numericName,
   parseDecimal,
-  powerOfTen,
   rescale,
 } from "../values/numbers.ts"
 import { referencesDuration } from "../values/types.ts"
@@ -40,6 +39,7 @@ import {
   strict,
   wrongArgument,
 } from "./view-function-call.ts"
+import { roundNumeric } from "./sql/numeric.ts"
 
 const MAX_ROUNDED_DIGITS = 1000
 
@@ -62,12 +62,15 @@ function wholeNumber(call: Call, direction: Direction): ScalarFunction {
     if (isInteger(type)) return bytes
     if (type !== "decimal")
       return encodeFloating(type, direction * Math.ceil(direction * decodeFloating(type, bytes)) + 0)
-    const value = decodeDecimal(bytes)
-    const whole = rescale(value, 0)
-    const fraction = value.unscaled - rescale({ unscaled: whole, scale: 0 }, value.scale)
-    const step = BigInt(direction)
-    return encodeDecimal({ unscaled: fraction * step > 0n ? whole + step : whole, scale: 0 })
+    return encodeDecimal(wholeDecimal(decodeDecimal(bytes), direction))
   })
+}
+
+export function wholeDecimal(value: Decimal, direction: Direction): Decimal {
+  const whole = rescale(value, 0)
+  const fraction = value.unscaled - rescale({ unscaled: whole, scale: 0 }, value.scale)
+  const step = BigInt(direction)
+  return { unscaled: fraction * step > 0n ? whole + step : whole, scale: 0 }
 }
 
 function round(call: Call): ScalarFunction {
@@ -76,7 +79,7 @@ function round(call: Call): ScalarFunction {
   return checking(1, digitsOf, strict(call, [native(type), integerParameter(call, 1)], native(type), body))
 }
 
-function digitsOf(bytes: Buffer): number {
+export function digitsOf(bytes: Buffer): number {
   const digits = integerOf(bytes)
   if (Math.abs(digits) <= MAX_ROUNDED_DIGITS) return digits
   throw new InvalidRequestError(`Function round takes between -${MAX_ROUNDED_DIGITS} and ${MAX_ROUNDED_DIGITS} digits`)
@@ -88,20 +91,13 @@ function roundNumber(type: NumericName, bytes: Buffer, digits: number): Buffer {
     if (!Number.isFinite(value)) return encodeFloating(type, value)
     // Round the number as it is printed, so that 2.675 gives 2.68 although its binary value is slightly less.
     const printed = parseDecimal(javaNumber(value, type === "float"))
-    return encodeFloating(type, Number(decimalText(roundDecimal(printed, digits))))
+    return encodeFloating(type, Number(decimalText(roundNumeric(printed, digits))))
   }
-  if (type === "decimal") return encodeDecimal(roundDecimal(decodeDecimal(bytes), digits))
-  const { unscaled } = roundDecimal(decodeAsDecimal(type, bytes), Math.min(digits, 0))
+  if (type === "decimal") return encodeDecimal(roundNumeric(decodeDecimal(bytes), digits))
+  const { unscaled } = roundNumeric(decodeAsDecimal(type, bytes), Math.min(digits, 0))
   const rounded = encodeInteger(type, unscaled)
   if (decodeInteger(rounded) === unscaled) return rounded
   throw new InvalidRequestError(`The result of round, ${unscaled}, is out of range for type ${type}`)
-}
-
-/** Rounds half away from zero. The result's scale is not negative. */
-function roundDecimal(value: Decimal, digits: number): Decimal {
-  const tenths = rescale(value, digits + 1)
-  const unscaled = (tenths + (tenths < 0n ? -5n : 5n)) / 10n
-  return digits >= 0 ? { unscaled, scale: digits } : { unscaled: unscaled * powerOfTen(-digits), scale: 0 }
 }
 
 function mod(call: Call): ScalarFunction {
@@ -111,11 +107,20 @@ function mod(call: Call): ScalarFunction {
   return strict(call, [native(left), native(right)], type, (a, b) => calculate("%", a, left, b, right))
 }
 
-/** Defines least or greatest. They skip nulls, and return the first of equal values. */
 function extreme(call: Call, direction: Direction): ScalarFunction {
   checkArgumentCount(call, 1)
   const returnType = commonType(call)
   if (referencesDuration(returnType)) throw wrongArgument(call, 0, "of a type that has an order")
+  return extremeOf(call, direction, returnType)
+}
+
+/** Defines least or greatest. They skip nulls, and return the first of equal values. */
+export function extremeOf(
+  call: Call,
+  direction: Direction,
+  returnType: CqlType,
+  order?: (a: Uint8Array, b: Uint8Array) => number,
+): ScalarFunction {
   const isNumber = (type: CqlType | null): type is CqlType => type !== null && numericName(type) !== null
   const argumentTypes = call.args.map(({ type }) => (isNumber(returnType) && isNumber(type) ? type : returnType))
   const casts = argumentTypes.map((type) => castFunction(type, returnType, call.name))
@@ -125,7 +130,10 @@ function extreme(call: Call, direction: Direction): ScalarFunction {
     casts.reduce<Uint8Array | null>((best, cast, index) => {
       const value = cast.execute([values[index] ?? null], context)
       if (value === null || value.length < minLength) return best
-      return best === null || direction * compare(value, 0, value.length, best, 0, best.length) > 0 ? value : best
+      if (best === null) return value
+      return direction * (order?.(value, best) ?? compare(value, 0, value.length, best, 0, best.length)) > 0
+        ? value
+        : best
     }, null)
   return { kind: "scalar", name: call.name, argumentTypes, returnType, deterministic: true, execute }
 }

@@ -32,8 +32,9 @@ import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction, stateFunction } from "./partial-states.ts"
 import { formatFunctions } from "./format-functions.ts"
 import { lengthFunctions } from "./length-functions.ts"
-import { underSql } from "./semantics.ts"
+import { inViews, underSql, withoutFault } from "./semantics.ts"
 import { SQL_OVERLOADS } from "./sql/overloads.ts"
+import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -179,10 +180,10 @@ export function resolveFunction(
       }) as AggregateFunction
     return stateFunction(name.name, args, whole)
   }
-  const ofSql = underSql(site, `${name.name}()`, () => sqlOverload(name, args, site))
-  if (ofSql !== null) {
-    checkArguments(ofSql, args)
-    return ofSql
+  const ofViews = viewOverload(name, args, site)
+  if (ofViews !== null) {
+    checkArguments(ofViews, args)
+    return ofViews
   }
   const ofDurations = (name.view ?? site.view) === undefined ? null : durationAggregate(name, args)
   if (ofDurations !== null && (isInDefinition(name, site) || (site.userFunctions?.(name) ?? []).length === 0))
@@ -219,13 +220,22 @@ export function resolveFunction(
   return choose(printed, [...new Set([...userDefined, ...candidates])], args, { ...site, receiver: null })
 }
 
-/** In a query, a user-defined function comes first unless Cassandra has a function of that name. */
-function sqlOverload(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
-  const overload = (name.keyspace ?? "system") === "system" ? SQL_OVERLOADS.get(name.name) : undefined
-  if (overload === undefined) return null
-  const meansNative =
-    isInDefinition(name, site) || isFunctionName(name) || (site.userFunctions?.(name) ?? []).length === 0
-  return meansNative ? overload({ name: name.name, args, isQualified: name.keyspace !== null }) : null
+/** Returns the overload that replaces or extends CQL's. In a query, a user-defined function comes first. */
+function viewOverload(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
+  if ((site.allowsSql !== true && site.semantics !== "sql") || (name.keyspace ?? "system") !== "system") return null
+  const among = (overloads: typeof SQL_OVERLOADS) => (): CqlFunction | null => {
+    const overload = overloads.get(name.name)
+    if (overload === undefined) return null
+    const isOfUser = (each: CqlFunction): boolean => !isFunctionName(name) || matchArguments(each, args) !== "none"
+    if (!isInDefinition(name, site) && (site.userFunctions?.(name) ?? []).some(isOfUser)) return null
+    return overload({ name: name.name, args, isQualified: name.keyspace !== null })
+  }
+  const construct = `${name.name}(${args.map(({ type }) => (type === null ? "?" : typeName(type))).join(", ")})`
+  return (
+    underSql(site, construct, among(SQL_OVERLOADS)) ??
+    inViews(site, construct, among(ADDED_OVERLOADS)) ??
+    withoutFault(site, construct, among(CORRECTED_OVERLOADS))
+  )
 }
 
 function choose(

@@ -9,11 +9,33 @@ export interface SemanticRules {
   readonly semantics?: ViewSemantics | undefined
   /** If present, collects the names of the constructs that get another meaning than in CQL. */
   readonly differences?: Set<string> | undefined
+  /** True where views extend CQL. */
+  readonly allowsSql?: boolean | undefined
+  /** If present, collects the names of the overloads that views add to CQL's operators, casts and functions. */
+  readonly additions?: Set<string> | undefined
+  /** True where results must be Cassandra's, even if they are wrong (added-overloads.ts). */
+  readonly keepsFaults?: boolean | undefined
+  /** If present, collects the names of the functions that would have such a fault. */
+  readonly corrections?: Set<string> | undefined
 }
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
 export function underSql<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
   const found = rules.semantics === "sql" ? find() : null
   if (found !== null) rules.differences?.add(construct)
+  return found
+}
+
+/** Returns the result of `find` where views extend CQL, and otherwise null. */
+export function inViews<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
+  const found = rules.allowsSql === true ? find() : null
+  if (found !== null) rules.additions?.add(construct)
+  return found
+}
+
+/** Returns the result of `find` where views correct Cassandra's faults, and otherwise null. */
+export function withoutFault<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
+  const found = rules.allowsSql === true && rules.keepsFaults !== true ? find() : null
+  if (found !== null) rules.corrections?.add(construct)
   return found
 }

@@ -18,6 +18,7 @@ import {
   integerParameter,
   strict,
 } from "./view-function-call.ts"
+import type { CqlType } from "../../data/cql-type.ts"
 
 /** No result is longer than both this and its longest argument. Nested calls could otherwise grow exponentially. */
 const MAX_GROWN_BYTES = 1024 * 1024
@@ -52,7 +53,7 @@ function isOfBlob({ args }: Call): boolean {
   return typeName(args[0]?.type ?? TEXT) === "blob"
 }
 
-function charLength(call: Call): ScalarFunction {
+export function charLength(call: Call): ScalarFunction {
   return strict(call, [TEXT], INT, (text) => encodeInt(codePointCount(text)))
 }
 
@@ -153,10 +154,15 @@ function startsWith(text: Buffer, prefix: Buffer): Buffer {
   return Buffer.from([Number(prefix.equals(text.subarray(0, prefix.length)))])
 }
 
-function concat(call: Call, hasSeparator: boolean): ScalarFunction {
+/** `printer` returns the function that converts an argument to text. */
+export function concat(
+  call: Call,
+  hasSeparator: boolean,
+  printer = (type: CqlType, text: string): ScalarFunction => castFunction(type, TEXT, text),
+): ScalarFunction {
   const { name, args } = call
   checkArgumentCount(call, hasSeparator ? 2 : 1)
-  const casts = args.map(({ type, text }) => castFunction(type ?? TEXT, TEXT, text))
+  const casts = args.map(({ type, text }) => printer(type ?? TEXT, text))
   const execute: ScalarFunction["execute"] = (values, context) => {
     const texts = casts.map((cast, index) => cast.execute([values[index] ?? null], context))
     const separator = hasSeparator ? (texts.shift() ?? null) : EMPTY
@@ -170,7 +176,7 @@ function concat(call: Call, hasSeparator: boolean): ScalarFunction {
   return { kind: "scalar", name, argumentTypes, returnType: TEXT, deterministic: true, execute }
 }
 
-function checkSize(name: string, size: number, inputs: readonly Uint8Array[]): void {
+export function checkSize(name: string, size: number, inputs: readonly Uint8Array[]): void {
   if (size <= MAX_GROWN_BYTES || inputs.some(({ length }) => size <= length)) return
   throw new InvalidRequestError(`Function ${name} cannot lengthen a text to more than ${MAX_GROWN_BYTES} bytes`)
 }

@@ -25,20 +25,20 @@ export const TEXT = native("text")
 export const INT = native("int")
 
 /**
- * Defines a function of up to three arguments that returns null if any is null. An empty value counts as null, unless it
+ * Defines a function of up to four arguments that returns null if any is null. An empty value counts as null, unless it
  * is a text or a blob.
  */
 export function strict(
   { name }: Call,
   argumentTypes: readonly CqlType[],
   returnType: CqlType,
-  body: (first: Buffer, second: Buffer, third: Buffer) => Uint8Array | null,
+  body: (first: Buffer, second: Buffer, third: Buffer, fourth: Buffer) => Uint8Array | null,
 ): ScalarFunction {
   const minLengths = argumentTypes.map(minLengthOf)
   const execute: ScalarFunction["execute"] = (args) => {
     if (args.some((arg, index) => arg === null || arg.length < (minLengths[index] as number))) return null
-    const [first, second, third] = (args as Uint8Array[]).map(asBuffer) as [Buffer, Buffer, Buffer]
-    return body(first, second, third)
+    const [first, second, third, fourth] = (args as Uint8Array[]).map(asBuffer) as [Buffer, Buffer, Buffer, Buffer]
+    return body(first, second, third, fourth)
   }
   return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
 }
@@ -53,6 +53,7 @@ export function checking(index: number, check: (value: Buffer) => unknown, found
   return {
     ...found,
     checkArgument(at, value) {
+      found.checkArgument?.(at, value)
       if (at === index && value !== null && value.length >= minLengthOf(found.argumentTypes[at] as CqlType))
         check(asBuffer(value))
     },

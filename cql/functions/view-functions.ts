@@ -11,12 +11,20 @@ import { DURATION_LENGTH, durationLength } from "./sort-order.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { STRING_FUNCTIONS } from "./string-functions.ts"
 import type { ViewFunction } from "./view-function-call.ts"
+import { ADDED_NUMBER_FUNCTIONS } from "./sql/number-functions.ts"
+import { REGEXP_FUNCTIONS } from "./sql/regular-expressions.ts"
+import { ADDED_TEXT_FUNCTIONS } from "./sql/text-functions.ts"
+import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
   ...STRING_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
   ...DATE_FUNCTIONS,
+  ...ADDED_NUMBER_FUNCTIONS,
+  ...ADDED_TEXT_FUNCTIONS,
+  ...ADDED_TIME_FUNCTIONS,
+  ...REGEXP_FUNCTIONS,
   ...KEY_FUNCTIONS,
   ...STATISTICAL_AGGREGATES,
 ])

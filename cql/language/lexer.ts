@@ -45,6 +45,8 @@ function classOf(code: number): number {
 const SYMBOLS: string[] = Array.from({ length: 128 }, (_, code) =>
   "()[]{},;:?.=<>+-*/%".includes(String.fromCharCode(code)) ? String.fromCharCode(code) : "",
 )
+/** A symbol precedes those that are a prefix of it. */
+const SQL_SYMBOLS = ["||", "<>", "!~*", "!~", "~*", "~", "^", "@>", "&&"]
 const TWO_CHARACTERS = new Set(["<=", ">=", "!=", "+=", "-=", ".."])
 
 /**
@@ -71,7 +73,7 @@ export function tokenize(source: string, isSql = false): Tokens {
 class Lexer {
   readonly #source: string
   readonly #list: Token[] = []
-  /** Whether `||` and `<>` are symbols. */
+  /** Whether SQL_SYMBOLS are symbols. */
   readonly #isSql: boolean
 
   constructor(source: string, isSql: boolean) {
@@ -226,8 +228,8 @@ class Lexer {
       const pair = source.slice(start, start + 2)
       if (TWO_CHARACTERS.has(pair)) return this.#push(TOKEN.symbol, pair, start, start + 2)
     }
-    if (this.#isSql && (source.startsWith("||", start) || source.startsWith("<>", start)))
-      return this.#push(TOKEN.symbol, source.slice(start, start + 2), start, start + 2)
+    const ofSql = this.#isSql ? SQL_SYMBOLS.find((each) => source.startsWith(each, start)) : undefined
+    if (ofSql !== undefined) return this.#push(TOKEN.symbol, ofSql, start, start + ofSql.length)
     const symbol = code < 128 ? (SYMBOLS[code] as string) : ""
     if (symbol === "")
       throw new SyntaxError(

@@ -1,7 +1,8 @@
 // Parses the arithmetic of terms and selectors, which differ only in their operands.
 //
 //   sum     = product { ("+" | "-") product }
-//   product = factor { ("*" | "/" | "%") factor }
+//   product = power { ("*" | "/" | "%") power }
+//   power   = factor { "^" factor }, only in SQL
 //   factor  = "-" factor | operand
 //
 // `stream.enter` and `stream.link` count nesting levels and chained operators, to limit the depth of the syntax tree.
@@ -32,7 +33,18 @@ export function arithmeticParser<E extends { readonly kind: string }>(
     stream.leave()
     return negate(operand) as unknown as E
   }
-  const parseProduct: Parse<E> = (stream) => parseChain(stream, parseFactor(stream), multiplicative, parseFactor, null)
+  const parsePower: Parse<E> = (stream) => {
+    let base = parseFactor(stream)
+    let links = 0
+    for (; stream.takeSymbol("^"); links++) {
+      stream.link()
+      const name = { keyspace: "system", name: "power" }
+      base = { kind: "function", name, arguments: [base, parseFactor(stream)] } as unknown as E
+    }
+    stream.unlink(links)
+    return base
+  }
+  const parseProduct: Parse<E> = (stream) => parseChain(stream, parsePower(stream), multiplicative, parsePower, null)
   return (stream) => {
     stream.enter()
     const sum = parseChain(stream, parseProduct(stream), additive, parseProduct, endsSum)

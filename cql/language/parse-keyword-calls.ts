@@ -2,6 +2,7 @@
 // with `system` so that no user-defined function can take its place.
 //
 //   EXTRACT(field FROM t)                                   date_part('field', t)
+//   MAKE_INTERVAL(days => n)                                make_interval(0, 0, 0, n)
 //   POSITION(part IN s)                                     strpos(s, part)
 //   SUBSTRING(s [FROM start] [FOR count])                   substring(s, start, count)
 //   TRIM([LEADING | TRAILING | BOTH] [characters] FROM s)   ltrim, rtrim or trim(s, characters)
@@ -17,8 +18,11 @@ interface Form {
   parse(stream: TokenStream, operand: Operand): Selectable
 }
 
+const INTERVAL_PARAMETERS = ["years", "months", "weeks", "days", "hours", "mins", "secs"]
+
 const FORMS: ReadonlyMap<string, Form> = new Map([
   ["extract", { keywords: ["from"], parse: parseExtract }],
+  ["make_interval", { keywords: ["="], parse: parseMakeInterval }],
   ["position", { keywords: ["in"], parse: parsePosition }],
   ["substring", { keywords: ["from", "for"], parse: parseSubstring }],
   ["trim", { keywords: ["from"], parse: parseTrim }],
@@ -39,7 +43,7 @@ function hasKeyword(stream: TokenStream, keywords: readonly string[]): boolean {
   for (let at = 2, depth = 0; depth >= 0 && stream.kind(at) !== TOKEN.end; at++) {
     if (stream.isSymbol("(", at)) depth++
     else if (stream.isSymbol(")", at)) depth--
-    else if (depth === 0 && keywords.some((word) => stream.isWord(word, at))) return true
+    else if (depth === 0 && keywords.some((word) => stream.isWord(word, at) || stream.isSymbol(word, at))) return true
   }
   return false
 }
@@ -50,6 +54,21 @@ function parseExtract(stream: TokenStream, operand: Operand): Selectable {
     : operand()
   stream.expectWord("from")
   return systemCall("date_part", [field, operand()])
+}
+
+function parseMakeInterval(stream: TokenStream, operand: Operand): Selectable {
+  const given: (Selectable | undefined)[] = []
+  stream.list(() => {
+    const isNamed = stream.isSymbol("=", 1) && stream.isSymbol(">", 2)
+    const at = isNamed ? INTERVAL_PARAMETERS.findIndex((name) => stream.isWord(name)) : given.length
+    if (at < 0 || given[at] !== undefined) throw stream.mismatch(`one each of ${INTERVAL_PARAMETERS.join(", ")}`)
+    if (isNamed) stream.reset(stream.at + 3)
+    given[at] = operand()
+  })
+  return systemCall(
+    "make_interval",
+    Array.from(given, (each) => each ?? { kind: "constant", type: "integer", text: "0" }),
+  )
 }
 
 function parsePosition(stream: TokenStream, operand: Operand): Selectable {
@@ -72,6 +91,6 @@ function parseTrim(stream: TokenStream, operand: Operand): Selectable {
   return systemCall(name, [operand(), ...characters])
 }
 
-function systemCall(name: string, args: readonly Selectable[]): Selectable {
+export function systemCall(name: string, args: readonly Selectable[]): Selectable {
   return { kind: "function", name: { keyspace: "system", name }, arguments: args }
 }

@@ -14,6 +14,7 @@ import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
 import { parseSqlCast, takeCastOperator } from "./parse-sql-types.ts"
 import { withWindow } from "./parse-windows.ts"
+import { skipArrayWord, takeTimeZone } from "./parse-sql-operators.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
 const parseSum = arithmeticParser(parseSuffixed)
@@ -46,7 +47,10 @@ export function parseSelectable(stream: TokenStream): Selectable {
 
 /** Parses an operand followed by any number of `.field`, `[key]`, `[from..to]` and, in SQL, `::type` suffixes. */
 function parseSuffixed(stream: TokenStream): Selectable {
-  return (stream.isSql ? parseTypedLiteral(stream) : null) ?? parseSuffixes(stream, parseOperand(stream))
+  if (!stream.isSql) return parseSuffixes(stream, parseOperand(stream))
+  skipArrayWord(stream)
+  const operand = parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream))
+  return takeTimeZone(stream, operand, () => parseOperand(stream)) ?? operand
 }
 
 function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {

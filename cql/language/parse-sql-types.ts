@@ -5,6 +5,7 @@ import { isNativeTypeName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import { intervalParts, isIntervalUnit } from "./interval-syntax.ts"
+import { systemCall } from "./parse-keyword-calls.ts"
 
 const SQL_TYPES = Object.entries({
   smallint: ["int2"],
@@ -33,7 +34,21 @@ export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectab
   const type: TypeNode = spelling === undefined ? parseNativeType(stream) : { kind: "native", name }
   if (name === "duration" && operand.kind === "constant" && operand.type === "string") return intervalNode(operand.text)
   const isLiteral = operand.kind === "constant" && operand.type === "string" && QUOTED_TYPES.includes(name)
-  return { kind: isLiteral ? "typeHint" : "cast", operand, type }
+  return withModifiers(stream, name, { kind: isLiteral ? "typeHint" : "cast", operand, type })
+}
+
+/** Parses the rest of `numeric(10, 2)` or `varchar(10)`. */
+function withModifiers(stream: TokenStream, type: string, cast: Selectable): Selectable {
+  if (!["decimal", "text", "varchar"].includes(type) || !stream.takeSymbol("(")) return cast
+  const modifier = (): Selectable => {
+    if (stream.kind() !== TOKEN.integer) throw stream.mismatch("an integer")
+    return { kind: "constant", type: "integer", text: stream.next() }
+  }
+  const size = modifier()
+  const scale: Selectable =
+    type === "decimal" && stream.takeSymbol(",") ? modifier() : { kind: "constant", type: "integer", text: "0" }
+  stream.expectSymbol(")")
+  return type === "decimal" ? systemCall("to_numeric", [cast, size, scale]) : systemCall("left", [cast, size])
 }
 
 export function takeCastOperator(stream: TokenStream): boolean {

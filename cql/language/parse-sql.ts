@@ -15,6 +15,7 @@ import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
 import { parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { takeArrayTest, takeOtherOperator } from "./parse-sql-operators.ts"
 
 type Parse = (stream: TokenStream) => Selectable
 
@@ -45,6 +46,8 @@ export function parseCase(stream: TokenStream, parse: Parse): SqlNode | null {
 export function parseTypedLiteral(stream: TokenStream): Selectable | null {
   if (stream.kind(1) !== TOKEN.string) return null
   if (stream.takeWord("interval")) return parseInterval(stream)
+  if (stream.takeWord("timestamptz"))
+    return { kind: "typeHint", type: { kind: "native", name: "timestamp" }, operand: parseLeaf(stream) as Selectable }
   if (!["date", "time", "timestamp"].some((word) => stream.isWord(word))) return null
   return { kind: "typeHint", type: parseNativeType(stream), operand: parseLeaf(stream) as Selectable }
 }
@@ -98,8 +101,10 @@ function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
   const symbol = stream.isSymbol("<>") ? "!=" : stream.text()
   if (stream.kind() === TOKEN.symbol && isComparison(symbol)) {
     stream.next()
-    return operation(symbol, [left, operand()])
+    return takeArrayTest(stream, left, symbol, false, operand) ?? operation(symbol, [left, operand()])
   }
+  const other = takeOtherOperator(stream, left, operand)
+  if (other !== null) return other
   const isNegated = stream.takeWord("not")
   if (stream.takeWord("in")) return parseIn(stream, left, isNegated, parseSum)
   if (stream.takeWord("between")) {
@@ -109,7 +114,10 @@ function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
   }
   const like = (["like", "ilike"] as const).find((word) => stream.takeWord(word))
   if (like !== undefined)
-    return operation(like, [left, operand(), ...(stream.takeWord("escape") ? [operand()] : [])], isNegated)
+    return (
+      takeArrayTest(stream, left, like, isNegated, operand) ??
+      operation(like, [left, operand(), ...(stream.takeWord("escape") ? [operand()] : [])], isNegated)
+    )
   if (stream.takeWord("contains")) {
     const isKey = startsOperand(stream, 1) && stream.takeWord("key")
     return operation(isKey ? "containsKey" : "contains", [left, operand()], isNegated)

@@ -26,9 +26,9 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
       "SELECT customer, sum(amount) AS total, avg(amount * quantity) - avg(amount) * avg(quantity::double) AS covariance FROM orders GROUP BY customer",
   },
   {
-    pattern: / (age|julianday|datediff|unixepoch) \(/,
-    advice: "compute with the seconds since 1970",
-    example: "SELECT id, (EXTRACT(epoch FROM at) - EXTRACT(epoch FROM DATE '2024-01-01')) / 86400 AS days FROM orders",
+    pattern: / (julianday|datediff|unixepoch) \(/,
+    advice: "subtract the times, and extract the seconds",
+    example: "SELECT id, EXTRACT(epoch FROM at - DATE '2024-01-01') / 86400 AS days FROM orders",
   },
   {
     pattern: / (nvl|ifnull) \(/,
@@ -36,12 +36,12 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, coalesce(note, 'none') AS remark FROM orders",
   },
   {
-    pattern: / (iif|decode|nvl2|sign) \(/,
+    pattern: / (iif|decode|nvl2) \(/,
     advice: "use CASE",
     example: "SELECT id, CASE WHEN status = 'open' THEN 1 ELSE 0 END AS n FROM orders",
   },
   {
-    pattern: / (strftime|date|datetime|trunc|time_bucket|date_bin) \(/,
+    pattern: / (strftime|datetime|time_bucket) \(/,
     advice: "use to_char, date_trunc or floor",
     example:
       "SELECT id, to_char(at, 'YYYY-MM') AS month, date_trunc('day', at) AS day, floor(at, 5m) AS bucket FROM orders",
@@ -51,17 +51,10 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     advice: "use now()",
     example: "SELECT id FROM orders WHERE at < now() - INTERVAL '7 days'",
   },
-  { pattern: / (at time zone) /, advice: "add a fixed offset", example: "SELECT id, at + 2h AS local FROM orders" },
-  {
-    pattern: / (as|: :) (numeric|number|decimal|varchar2?|char|character( varying)?) \( _ /,
-    name: "a length or precision in a cast",
-    advice: "use round or left",
-    example: "SELECT id, round(CAST(amount AS decimal), 2) AS rounded, left(status, 2) AS code FROM orders",
-  },
   {
     pattern: / (to_number) \(/,
-    advice: "text cannot be converted to a number, so store the number in a numeric column",
-    example: "SELECT id, quantity FROM orders",
+    advice: "use CAST",
+    example: "SELECT id, CAST('1' || quantity AS decimal) AS n FROM orders",
   },
   {
     pattern: / select all (?!from )[\w*]/,
@@ -70,10 +63,10 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, quantity FROM orders",
   },
   {
-    pattern: / (~|!|similar to|(glob|regexp) _|regexp_\w+ \() /,
-    name: "regular expressions, SIMILAR TO or GLOB",
-    advice: "use LIKE, ILIKE or text functions such as split_part, or store the result in a column",
-    example: "SELECT id FROM orders WHERE status LIKE 'op%'",
+    pattern: / (similar to|(glob|regexp) _|regexp_(?!like|replace)\w+ \() /,
+    name: "SIMILAR TO, GLOB, REGEXP or this function on regular expressions",
+    advice: "use LIKE, ~, regexp_replace or substring(text FROM pattern)",
+    example: "SELECT id FROM orders WHERE status ~ '^op'",
   },
   {
     pattern: / (collate) \w/,
@@ -87,8 +80,8 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, details['colour'] AS colour FROM orders",
   },
   {
-    pattern: / ((any|(?<!union )all) \(|array \[|@) /,
-    name: "ARRAY, ANY, ALL or @>",
+    pattern: / (array \(|@) /,
+    name: "ARRAY(...), <@ or @",
     advice: "use IN for a list of values, and CONTAINS for a collection",
     example: "SELECT id FROM orders WHERE status IN ('open', 'sent') AND tags CONTAINS 'gift'",
   },
@@ -99,8 +92,8 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id FROM orders WHERE status = 'open' AND note IS NOT NULL",
   },
   {
-    pattern: / ([&|^]|(power|pow|sqrt)(?= \()) /,
-    advice: "use arithmetic, exp and log, or store the result in a column",
+    pattern: / ([&|#]) /,
+    advice: "use arithmetic, or store the result in a column",
     example: "SELECT id, quantity * quantity AS square, quantity % 2 AS low_bit FROM orders",
   },
   {

@@ -27,7 +27,7 @@ import {
   sqlOperandsIn,
 } from "../terms/expression-tree.ts"
 import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
-import type { OperatorRules } from "../terms/operators.ts"
+import type { SemanticRules } from "../functions/semantics.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -113,11 +113,14 @@ export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
 }
 
 /**
- * Returns the constructs in an expression that views add to CQL, and those that have another meaning than in CQL. If the
+ * Returns the constructs in an expression that views add to CQL, change or correct (functions/semantics.ts). If the
  * expression is invalid under the table's semantics, they are those before the error.
  */
-export function constructsIn(node: Selectable, table: TableSchema): Record<"additions" | "differences", Set<string>> {
-  const constructs = { additions: new Set<string>(), differences: new Set<string>() }
+export function constructsIn(
+  node: Selectable,
+  table: TableSchema,
+): Record<"additions" | "differences" | "corrections", Set<string>> {
+  const constructs = { additions: new Set<string>(), differences: new Set<string>(), corrections: new Set<string>() }
   try {
     compile(node, table, constructs)
   } catch (error) {
@@ -176,8 +179,10 @@ export function sourceTable(table: TableSchema, { sources, semantics }: Computat
 
 function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const sources = sourceTable(table, computation)
+  // The keys and filters of stored rows must keep the results with which those rows were written.
+  const keepsFaults = "id" in computation && !("isCorrected" in computation)
   const columns = [...sources.columnByName.values()]
-  const { compiler, expression, terms } = compile(parseExpression(computation.text), sources)
+  const { compiler, expression, terms } = compile(parseExpression(computation.text), sources, { keepsFaults })
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
   return (values) => {
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
@@ -186,7 +191,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
       return value === null ? null : Buffer.from(value)
     } catch (error) {
       // An error such as division by zero yields null, so that it fails neither the write nor reads of other rows.
-      if (!isEvaluationFailure(error)) throw error
+      if (!isEvaluationFailure(error) || (computation.semantics === "sql" && !("id" in computation))) throw error
       failures++
       return null
     }
@@ -196,7 +201,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
 function compile(
   node: Selectable,
   table: TableSchema,
-  rules: OperatorRules = {},
+  rules: SemanticRules & { readonly allowsSql?: boolean } = {},
 ): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
   const context: TermContext = {
     schema: resolveSchema({ keyspaces: [], nextTableId: 0 }, []),

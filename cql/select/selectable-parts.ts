@@ -2,8 +2,8 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
-import { packCollection } from "../../data/types/collections.ts"
-import { typeName } from "../../data/types/type-name.ts"
+import { packCollection, unpackNullable } from "../../data/types/collections.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../values/field-index.ts"
@@ -75,6 +75,21 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
       const unpacked = partsOf(scope, operand.type, value)
       const at = unpacked.find("keys", wanted)
       return at < 0 ? null : (unpacked.parts[at + stride - 1] as Buffer)
+    },
+  }
+}
+
+/** Compiles SQL's `array[n]`, which counts from 1. Returns null if the operand is not a list. */
+export function listElement(operand: Expression, key: (type: CqlType) => number, text: string): Expression | null {
+  if (operand.type.kind !== "list") return null
+  const index = key(nativeType("int"))
+  return {
+    type: operand.type.element,
+    name: `${operand.name}[${text}]`,
+    evaluate: (scope) => {
+      const [list, position] = [operand.evaluate(scope), scope.terms[index] ?? null]
+      if (list === null || list.length === 0 || position === null || position.length === 0) return null
+      return unpackNullable(asBuffer(list))[asBuffer(position).readInt32BE(0) - 1] ?? null
     },
   }
 }

@@ -16,7 +16,7 @@ import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term } from "../
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
 import type { BoundValues } from "../request.ts"
 import { nullOnFailure } from "./failing-expressions.ts"
-import { elementExpression, fieldExpression, sliceExpression } from "./selectable-parts.ts"
+import { elementExpression, fieldExpression, listElement, sliceExpression } from "./selectable-parts.ts"
 import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -49,6 +49,8 @@ import {
 import { withOneSign } from "../functions/intervals.ts"
 import { castFor, castTarget, negationFor, operationFor, stringOperandType } from "../terms/operators.ts"
 import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
+import { inViews } from "../functions/semantics.ts"
+import { withoutParentheses } from "../language/conditions.ts"
 
 export { isTerm }
 
@@ -115,7 +117,8 @@ export class SelectableCompiler {
     this.#depth++
     const compiled = this.#compile(node)
     const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
-    return this.#context.viewNodes?.has(original) === true ? nullOnFailure(expression) : expression
+    const { viewNodes, semantics } = this.#context
+    return semantics !== "sql" && viewNodes?.has(original) === true ? nullOnFailure(expression) : expression
   }
 
   /** Like `compile`, for an expression that must be a boolean. */
@@ -213,7 +216,11 @@ export class SelectableCompiler {
         return fieldExpression(this.compile(node.operand), node.field)
       case "element": {
         const operand = this.compile(node.operand)
-        return elementExpression(operand, (type) => this.term(node.key, type, partName(operand)), termText(node.key))
+        const key = (type: CqlType): number => this.term(node.key, type, partName(operand))
+        const ofList = inViews(this.#context, "subscripts of lists", () =>
+          listElement(operand, key, termText(node.key)),
+        )
+        return ofList ?? elementExpression(operand, key, termText(node.key))
       }
       case "slice": {
         const operand = this.compile(node.operand)
@@ -353,7 +360,10 @@ export class SelectableCompiler {
 
   #function(node: FunctionNode<Selectable>): Expression {
     const before = this.aggregates.length
-    const argumentNodes = node.arguments.map((argument) => mapsAsUdtLiterals(argument))
+    const argumentNodes = node.arguments.map((argument) => {
+      const bare = withoutParentheses(argument)
+      return this.#context.semantics === "sql" && bare.kind === "constant" ? bare : mapsAsUdtLiterals(argument)
+    })
     const compiled = argumentNodes.map((each, at) => (isTerm(each) ? null : this.compile(each, node.arguments[at])))
     const args = argumentNodes.map((argument, index) => this.#describe(argument, compiled[index] ?? null))
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))

@@ -3,20 +3,20 @@
 // The pattern is split at each `%`. Every segment has a fixed length, so its leftmost match is the best, and no match
 // is ever undone. The time is at most the length of the text times that of the longest segment.
 import { InvalidRequestError } from "../errors.ts"
-import { lowerCase } from "../functions/text-functions.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 
 const MAX_PATTERN_LENGTH = 1000
 
 export type LikeMatcher = (text: string) => boolean
 
-/** `escape` is "" if there is no escape character. Throws InvalidRequestError. */
-export function likeMatcher(pattern: string, escape: string, ignoresCase = false): LikeMatcher {
+/**
+ * `escape` is "" if there is no escape character. For ILIKE, `fold` gives lower case: the flag `i` would depend on the
+ * Unicode version of Node.js, and all replicas must store the same rows. Throws InvalidRequestError.
+ */
+export function likeMatcher(pattern: string, escape: string, fold = (text: string): string => text): LikeMatcher {
   if (pattern.length > MAX_PATTERN_LENGTH)
     throw new InvalidRequestError(`A LIKE pattern cannot be longer than ${MAX_PATTERN_LENGTH} characters`)
   if (!/^.?$/su.test(escape)) throw new InvalidRequestError("The ESCAPE of LIKE must be one character")
-  // The flag `i` would depend on the Unicode version of Node.js, and all replicas must store the same rows.
-  const fold = (text: string): string => (ignoresCase ? lowerCase(text) : text)
   const segments = segmentsOf(pattern, escape, fold).flatMap((source) =>
     source === "^" || source === "$" ? [] : [new RegExp(source, "gsu")],
   )

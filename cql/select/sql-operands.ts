@@ -12,6 +12,7 @@ import type { Expression, Scope } from "./select-expression.ts"
 import { TEXT, commonType, comparedType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
 import { usesSql } from "../terms/expression-tree.ts"
 import { numericName } from "../values/numbers.ts"
+import { isTerm } from "../language/term-nodes.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {
@@ -47,7 +48,8 @@ export function peerOperands(nodes: readonly Selectable[], compiler: OperandComp
 
 /** Compiles nodes that are compared. Terms take their type from the first node that is not a term. */
 export function comparedOperands(nodes: readonly Selectable[], compiler: OperandCompiler): Expression[] {
-  const anchorAt = nodes.findIndex((node) => !isCqlTerm(node))
+  const takesType = compiler.context.semantics === "sql" ? isTerm : isCqlTerm
+  const anchorAt = nodes.findIndex((node) => !takesType(node))
   if (anchorAt < 0) return peerOperands(nodes, compiler)
   const anchor = compiler.compile(nodes[anchorAt] as Selectable)
   return nodes.map((node, at) => (at === anchorAt ? anchor : comparedOperand(node, anchor.type, compiler)))

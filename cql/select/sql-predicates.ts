@@ -25,8 +25,9 @@ import {
 } from "./sql-operands.ts"
 import { INTERVAL_ORDER, type Order, TEXT, orderOf } from "./sql-types.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { underSql } from "../functions/semantics.ts"
-import { inViews } from "../terms/operators.ts"
+import { inViews, underSql } from "../functions/semantics.ts"
+import { asciiLower } from "../functions/sql/text-functions.ts"
+import { lowerCase } from "../functions/text-functions.ts"
 
 type Value = Uint8Array | null
 type Typed = Pick<Expression, "name" | "type">
@@ -105,17 +106,18 @@ export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, com
   const constant = compiler.terms[pattern[0]?.term ?? -1]?.constant
   const hasBackslash = pattern.length === 1 && constant?.includes("\\") !== false
   const escape = underSql(compiler.context, "LIKE without ESCAPE", () => (hasBackslash ? "\\" : null)) ?? ""
+  const fold = ignoresCase ? (underSql(compiler.context, "ILIKE", () => asciiLower) ?? lowerCase) : undefined
   // An invalid constant pattern fails the statement, even if there are no rows.
   matcherOf(
     pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null),
     escape,
-    ignoresCase,
+    fold,
   )
   const matcher = oncePerRequest(pattern, (scope) =>
     matcherOf(
       pattern.map((part) => part.evaluate(scope)),
       escape,
-      ignoresCase,
+      fold,
     ),
   )
   return (scope) => {
@@ -221,8 +223,12 @@ function incomparable(left: Typed, right: Typed): InvalidRequestError {
   return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}`)
 }
 
-function matcherOf(parts: readonly Value[], defaultEscape: string, ignoresCase: boolean): LikeMatcher | null {
+function matcherOf(
+  parts: readonly Value[],
+  defaultEscape: string,
+  fold?: (text: string) => string,
+): LikeMatcher | null {
   if (!parts.every((part) => part !== null)) return null
   const [pattern = "", escape = defaultEscape] = parts.map((part) => asBuffer(part).toString())
-  return likeMatcher(pattern, escape, ignoresCase)
+  return likeMatcher(pattern, escape, fold)
 }

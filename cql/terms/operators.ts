@@ -9,26 +9,19 @@ import { castFunction } from "../functions/cast.ts"
 import type { ScalarFunction } from "../functions/function.ts"
 import { intervalNegation, intervalOperation } from "../functions/interval-operations.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
-import { type SemanticRules, underSql } from "../functions/semantics.ts"
+import { type SemanticRules, inViews, underSql } from "../functions/semantics.ts"
 import { sqlCast } from "../functions/sql/casts.ts"
 import { sqlNegation, sqlOperation } from "../functions/sql/operators.ts"
 import type { Constant, Term, TypeNode } from "../language/ast-terms.ts"
 import { preferredType, testConstant } from "../values/literals.ts"
 import { numericName } from "../values/numbers.ts"
 
-export interface OperatorRules extends SemanticRules {
-  /** True where views extend CQL. */
-  readonly allowsSql?: boolean
-  /** If present, collects the names of the operators, casts and literals that views add to CQL. */
-  readonly additions?: Set<string> | undefined
-}
-
 /** Returns null if there is no such operation. */
 export function operationFor(
   operator: ArithmeticOperator,
   left: CqlType,
   right: CqlType,
-  rules: OperatorRules,
+  rules: SemanticRules,
 ): Operation | null {
   const name = `${typeName(left)} ${operator} ${typeName(right)}`
   return (
@@ -39,14 +32,14 @@ export function operationFor(
 }
 
 /** Returns an operation that ignores its second operand, or null if the type cannot be negated. */
-export function negationFor(type: CqlType, rules: OperatorRules): Operation | null {
+export function negationFor(type: CqlType, rules: SemanticRules): Operation | null {
   const [name, number] = [`-${typeName(type)}`, numericName(type)]
   if (number === null) return inViews(rules, name, () => intervalNegation(type))
   return underSql(rules, name, () => sqlNegation(type)) ?? { type, calculate: (value) => negate(value, number) }
 }
 
 /** Throws an InvalidRequestError that names `operand` if there is no such cast. */
-export function castFor(from: CqlType, to: CqlType, operand: string, rules: OperatorRules): ScalarFunction {
+export function castFor(from: CqlType, to: CqlType, operand: string, rules: SemanticRules): ScalarFunction {
   const name = `CAST(${typeName(from)} AS ${typeName(to)})`
   return (
     underSql(rules, name, () => sqlCast(from, to)) ??
@@ -73,7 +66,7 @@ export function constantType(constant: Constant, rules: SemanticRules): CqlType 
 export function literalParser(
   constant: Constant,
   type: CqlType,
-  rules: OperatorRules,
+  rules: SemanticRules,
 ): ((text: string) => Buffer) | null {
   if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
   if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
@@ -85,7 +78,7 @@ export function stringOperandType(
   term: Term,
   operator: ArithmeticOperator,
   other: CqlType,
-  rules: OperatorRules,
+  rules: SemanticRules,
 ): CqlType | null {
   if (term.kind !== "constant" || term.type !== "string") return null
   if (numericName(other) !== null) return rules.semantics === "sql" ? other : null
@@ -93,11 +86,4 @@ export function stringOperandType(
   // As in PostgreSQL, `at - '...'` subtracts another time, unless the string cannot be one.
   const isSameType = operator === "-" && /^\d+(?:-\d+-|:)/.test(term.text)
   return inViews(rules, "interval literals", () => (!isTime ? null : isSameType ? other : nativeType("duration")))
-}
-
-/** Returns the result of `find` where views extend CQL, and otherwise null. */
-export function inViews<T>(rules: OperatorRules, construct: string, find: () => T | null): T | null {
-  const found = rules.allowsSql === true ? find() : null
-  if (found !== null) rules.additions?.add(construct)
-  return found
 }

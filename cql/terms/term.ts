@@ -8,7 +8,7 @@ import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import type { BindVariables } from "./bind-variables.ts"
-import type { OperatorRules } from "./operators.ts"
+import type { SemanticRules } from "../functions/semantics.ts"
 
 /** A variable that the client left unset. */
 export const UNSET: unique symbol = Symbol("unset")
@@ -49,7 +49,7 @@ export interface CompileContext {
  * The context for compiling a term. `table` supplies the partition key for token() and the keyspace in which UDTs are
  * looked up.
  */
-export interface TermContext extends CompileContext, OperatorRules {
+export interface TermContext extends CompileContext, Omit<SemanticRules, "allowsSql"> {
   /** True in the WHERE clause of a query with ALLOW FILTERING. */
   readonly allowsFiltering?: boolean
   readonly table: TableSchema | null

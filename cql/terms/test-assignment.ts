@@ -5,7 +5,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
 import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
 import { userFunctionsOf } from "../functions/user-functions.ts"
-import type { FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
+import type { Constant, FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
 import { type Assignable, testConstant } from "../values/literals.ts"
 import { resolveType } from "../values/types.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -19,7 +19,7 @@ import { castTarget, constantType, literalParser, operationFor } from "./operato
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
     case "constant":
-      return literalParser(term, type, context) === null ? testConstant(term, type) : "weak"
+      return testLiteral(term, type, context)
     case "null":
     case "marker":
       return "weak"
@@ -47,6 +47,12 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
       return own === null ? "weak" : testType(own, type)
     }
   }
+}
+
+function testLiteral(constant: Constant, type: CqlType, context: TermContext): Assignable {
+  const test = literalParser(constant, type, context) === null ? testConstant(constant, type) : "weak"
+  if (test === "none" || context.semantics !== "sql") return test
+  return testType(constantType(constant, { semantics: "sql" }), type) === "exact" ? "exact" : "weak"
 }
 
 /**
@@ -146,7 +152,12 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     userFunctions,
     view: viewUse(context),
     semantics: context.semantics,
+    allowsSql: context.allowsSql,
+    // A query that was rewritten from a table has that table's results.
+    keepsFaults: context.keepsFaults === true || context.tokenTable !== undefined,
     differences: context.differences,
+    additions: context.additions,
+    corrections: context.corrections,
     dialect: dialectOf(context.functions),
   }
 }

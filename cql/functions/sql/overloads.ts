@@ -2,6 +2,9 @@
 import type { CqlFunction } from "../function.ts"
 import type { Call } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
+import { SQL_NUMBER_FUNCTIONS } from "./number-functions.ts"
+import { SQL_TEXT_FUNCTIONS } from "./text-functions.ts"
+import { datePart } from "./time-functions.ts"
 
 /**
  * Returns the function for a call, or null to leave the call to CQL's function of that name. It must return null wherever
@@ -10,4 +13,9 @@ import { SQL_AGGREGATES } from "./aggregates.ts"
 export type SqlOverload = (call: Call) => CqlFunction | null
 
 /** Scalar and aggregate functions. */
-export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>(SQL_AGGREGATES)
+export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
+  ...SQL_AGGREGATES,
+  ...SQL_NUMBER_FUNCTIONS,
+  ...SQL_TEXT_FUNCTIONS,
+  ["date_part", (call) => (call.isQualified === true ? datePart(call, true) : null)],
+])

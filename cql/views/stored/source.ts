@@ -21,7 +21,7 @@ import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElem
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { freeze } from "../../values/types.ts"
-import { checkedType, computationOf, expressionOf } from "../../select/computation.ts"
+import { checkedType, computationOf, constructsIn, expressionOf } from "../../select/computation.ts"
 import {
   asOperand,
   columnNode,
@@ -179,6 +179,7 @@ export class ViewSource {
         id: FIRST_COMPUTED_ID + this.#computed.length,
         type: isMultiCell(type) ? freeze(type) : type,
         ...computation,
+        ...(constructsIn(node, this.base).corrections.size > 0 ? { isCorrected: true } : {}),
       }
       this.#computed.push(computed)
       this.#computedByText.set(name, computed)
