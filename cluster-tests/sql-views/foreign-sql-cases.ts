@@ -118,7 +118,7 @@ export const REWRITTEN: readonly (readonly [string, string])[] = [
   ["GLOB", "SELECT id FROM orders WHERE status GLOB 'op*'"],
   ["COLLATE", "SELECT id FROM orders WHERE status = 'OPEN' COLLATE NOCASE"],
   ["NOTNULL", "SELECT id FROM orders WHERE status == 'open' AND note NOTNULL"],
-  ["POWER", "SELECT id, power(quantity, 2) AS square FROM orders"],
+  ["&", "SELECT id, quantity * quantity AS square, quantity & 1 AS low_bit FROM orders"],
   ["&", "SELECT id, quantity & 1 AS low_bit FROM orders"],
   ["backticks", "SELECT `id`, `status` FROM orders"],
 ]

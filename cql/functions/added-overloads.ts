@@ -7,10 +7,9 @@ import { native } from "./function.ts"
 import { compareIntervals } from "./intervals.ts"
 import { extremeOf } from "./number-functions.ts"
 import { logToBase } from "./sql/number-functions.ts"
-import type { SqlOverload } from "./sql/overloads.ts"
 import { matchedSubstring } from "./sql/regular-expressions.ts"
 import { datePart, timestampOfSeconds } from "./sql/time-functions.ts"
-import { type Call, strict } from "./view-function-call.ts"
+import { type Call, type SqlOverload, strict } from "./view-function-call.ts"
 
 export const ADDED_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
   ["log", (call) => (call.args.length === 2 ? logToBase(call) : null)],

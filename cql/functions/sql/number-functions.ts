@@ -13,7 +13,7 @@ import { exactExp, exactLog, exactLog10 } from "../exact-math.ts"
 import { type ScalarFunction, native } from "../function.ts"
 import { digitsOf, extremeOf, wholeDecimal } from "../number-functions.ts"
 import {
-  type Call,
+  type Call, type SqlOverload,
   INT,
   type ViewFunction,
   checking,
@@ -45,7 +45,6 @@ import {
   roundNumeric,
 } from "./numeric.ts"
 import { numberOperation } from "./operators.ts"
-import type { SqlOverload } from "./overloads.ts"
 import { arithmeticType } from "../arithmetic.ts"
 
 interface Forms {

@@ -1,16 +1,9 @@
 // The functions that differ from CQL's under the semantics 'sql', by name. The registry tries them before any other.
-import type { CqlFunction } from "../function.ts"
-import type { Call } from "../view-function-call.ts"
+import type { SqlOverload } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
 import { SQL_NUMBER_FUNCTIONS } from "./number-functions.ts"
 import { SQL_TEXT_FUNCTIONS } from "./text-functions.ts"
 import { datePart } from "./time-functions.ts"
-
-/**
- * Returns the function for a call, or null to leave the call to CQL's function of that name. It must return null wherever
- * that function has PostgreSQL's result, because CREATE warns about all other calls in a view under 'cql'.
- */
-export type SqlOverload = (call: Call) => CqlFunction | null
 
 /** Scalar and aggregate functions. */
 export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([

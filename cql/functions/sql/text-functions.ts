@@ -10,7 +10,7 @@ import { castFunction } from "../cast.ts"
 import { type ScalarFunction, scalar } from "../function.ts"
 import { charLength, checkSize, concat } from "../string-functions.ts"
 import {
-  type Call,
+  type Call, type SqlOverload,
   INT,
   TEXT,
   type ViewFunction,
@@ -22,7 +22,6 @@ import {
 } from "../view-function-call.ts"
 import { sqlCast } from "./casts.ts"
 import { sqlError } from "./errors.ts"
-import type { SqlOverload } from "./overloads.ts"
 
 const TEXT_LIST: CqlType = { kind: "list", element: TEXT, frozen: true }
 
