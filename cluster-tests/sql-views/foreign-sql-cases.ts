@@ -119,7 +119,6 @@ export const REWRITTEN: readonly (readonly [string, string])[] = [
   ["COLLATE", "SELECT id FROM orders WHERE status = 'OPEN' COLLATE NOCASE"],
   ["NOTNULL", "SELECT id FROM orders WHERE status == 'open' AND note NOTNULL"],
   ["&", "SELECT id, quantity * quantity AS square, quantity & 1 AS low_bit FROM orders"],
-  ["&", "SELECT id, quantity & 1 AS low_bit FROM orders"],
   ["backticks", "SELECT `id`, `status` FROM orders"],
 ]
 

@@ -13,7 +13,8 @@ import { exactExp, exactLog, exactLog10 } from "../exact-math.ts"
 import { type ScalarFunction, native } from "../function.ts"
 import { digitsOf, extremeOf, wholeDecimal } from "../number-functions.ts"
 import {
-  type Call, type SqlOverload,
+  type Call,
+  type SqlOverload,
   INT,
   type ViewFunction,
   checking,

@@ -10,7 +10,8 @@ import { castFunction } from "../cast.ts"
 import { type ScalarFunction, scalar } from "../function.ts"
 import { charLength, checkSize, concat } from "../string-functions.ts"
 import {
-  type Call, type SqlOverload,
+  type Call,
+  type SqlOverload,
   INT,
   TEXT,
   type ViewFunction,
