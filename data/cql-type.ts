@@ -30,7 +30,12 @@ export type CqlType =
   | { readonly kind: "list"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "set"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "map"; readonly key: CqlType; readonly value: CqlType; readonly frozen: boolean }
-  | { readonly kind: "tuple"; readonly elements: readonly CqlType[] }
+  | {
+      readonly kind: "tuple"
+      readonly elements: readonly CqlType[]
+      /** Set on a view's wrapped key (cql/functions/key-functions.ts), whose flag and number of fields never vary. */
+      readonly isWrapper?: true
+    }
   | {
       readonly kind: "udt"
       readonly keyspace: string

@@ -113,7 +113,11 @@ export interface TableDescriptor {
   /** Set on the hidden table of an index, to the id of the indexed table. */
   readonly indexOf?: TableId
   /** Set on the hidden table that stores the result of the view `source` (stages.ts). */
-  readonly stage?: { readonly source: TableId }
+  readonly stage?: {
+    readonly source: TableId
+    /** The positions of the clustering columns that can be null in the view, and are wrapped here. */
+    readonly nullable?: readonly number[]
+  }
   /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */
   readonly purgeMark?: number
   /** Epoch of the last change of this table. */

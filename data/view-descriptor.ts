@@ -79,7 +79,11 @@ export interface ViewDescriptor {
   readonly partOf?: TableId
   /** Set on a hidden view that computes an intermediate result for this visible view. It may have parts of its own. */
   readonly innerOf?: TableId
-  /** Set on a view with inner views: its query and any PRIMARY KEY as they were written, for DESCRIBE. */
+  /** The columns of `SELECT *`. If absent, it returns all of them in a table's order. */
+  readonly listed?: readonly string[]
+  /** The columns that can be null, and the column that holds each in wrapped form (cql/views/plan/nullable-keys.ts). */
+  readonly wrappedColumns?: readonly { readonly column: string; readonly key: string; readonly nullsFirst?: true }[]
+  /** Set on a view with inner views or `listed`: its query and any PRIMARY KEY as they were written, for DESCRIBE. */
   readonly queryText?: string
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
   readonly isStaged?: true

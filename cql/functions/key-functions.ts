@@ -1,10 +1,11 @@
 // The functions that let a key hold a null (cql/views/plan/nullable-keys.ts). A wrapped value is a tuple of a flag and the
-// value. It is never null or empty, and the flag decides where nulls sort.
+// value. It is never null or empty, and the flag decides where nulls sort. Several values can share one wrapper.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { freeze } from "../values/types.ts"
 import { type ScalarFunction, native } from "./function.ts"
-import { type Call, TEXT, type ViewFunction, strict, wrongArgument } from "./view-function-call.ts"
+import { type Call, TEXT, type ViewFunction, checkArgumentCount, strict, wrongArgument } from "./view-function-call.ts"
 
 export const NULLS_LAST_KEY = "key$nulls_last"
 export const NULLS_FIRST_KEY = "key$nulls_first"
@@ -19,23 +20,39 @@ export const KEY_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<string, 
   [KEY_VALUE, unwrapping],
 ])
 
-export function wrappedType(type: CqlType): CqlType {
-  return { kind: "tuple", elements: [native("boolean"), isMultiCell(type) ? freeze(type) : type] }
+export function wrappedType(types: readonly CqlType[]): CqlType {
+  const elements = [native("boolean"), ...types.map((type) => (isMultiCell(type) ? freeze(type) : type))]
+  return { kind: "tuple", elements, isWrapper: true }
 }
 
-export function wrappedValue(value: Uint8Array | null, nullsFirst: boolean): Uint8Array {
-  return packTuple([(value === null) === nullsFirst ? FALSE : TRUE, value])
+export function isWrapperType(type: CqlType): boolean {
+  return type.kind === "tuple" && type.isWrapper === true
 }
 
-function wrapping({ name, args }: Call, nullsFirst: boolean): ScalarFunction {
-  const type = args[0]?.type ?? TEXT
-  const execute: ScalarFunction["execute"] = ([value = null]) => wrappedValue(value, nullsFirst)
-  return { kind: "scalar", name, argumentTypes: [type], returnType: wrappedType(type), deterministic: true, execute }
+export function wrappedValue(values: readonly (Uint8Array | null)[], nullsFirst: boolean): Buffer {
+  return packTuple([(values[0] === null) === nullsFirst ? FALSE : TRUE, ...values])
+}
+
+export function unwrappedValue(key: Buffer): Buffer | null {
+  return unpackTuple(key)[1] ?? null
+}
+
+function wrapping(call: Call, nullsFirst: boolean): ScalarFunction {
+  checkArgumentCount(call, 1)
+  const argumentTypes = call.args.map(({ type }) => type ?? TEXT)
+  return {
+    kind: "scalar",
+    name: call.name,
+    argumentTypes,
+    returnType: wrappedType(argumentTypes),
+    deterministic: true,
+    execute: (values) => wrappedValue(values, nullsFirst),
+  }
 }
 
 function unwrapping(call: Call): ScalarFunction {
   const type = call.args[0]?.type
   const inner = type?.kind === "tuple" ? type.elements[1] : undefined
   if (inner === undefined) throw wrongArgument(call, 0, "a wrapped key")
-  return strict(call, [type as CqlType], inner, (key) => unpackTuple(key)[1] ?? null)
+  return strict(call, [type as CqlType], inner, unwrappedValue)
 }

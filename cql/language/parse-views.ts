@@ -1,7 +1,6 @@
 // Parses CREATE and ALTER MATERIALIZED VIEW.
 import { SyntaxError } from "../errors.ts"
 import type { AlterViewStatement, CreateViewStatement, ViewQuery } from "./ast-schema.ts"
-import { readsClock } from "./clock-calls.ts"
 import { parseQualifiedColumn } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties } from "./parse-properties.ts"
@@ -48,10 +47,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
-  const text =
-    stream.isSql || query.join !== undefined || hasGroups(query) || readsClock(query)
-      ? { queryText: named + stream.sourceSince(start).slice(source.length) }
-      : {}
+  const text = { queryText: named + stream.sourceSince(start).slice(source.length) }
   if (stream.isSql) for (const property of parseDataClause(stream)) addProperty(properties, property)
   const options = parseTableProperties(stream, parseName)
   for (const property of options.properties) addProperty(properties, property)

@@ -14,12 +14,12 @@ import {
   columnNode,
   columnsIn,
   expressionCql,
+  isSqlExpression,
   nodesIn,
   parseExpression,
   replaceNodes,
 } from "../terms/expression-tree.ts"
 import { overBase } from "../views/stored/source.ts"
-import { isSqlExpression } from "../views/emit/sql-features.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
 

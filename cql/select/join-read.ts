@@ -10,7 +10,8 @@ import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
-import { MISSING_VALUE, decodeClustering, decodeRow, encodeRow } from "../../data/row-format.ts"
+import { MISSING_VALUE, decodeClustering, decodeRow, encodeClustering, encodeRow } from "../../data/row-format.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { RightReadAhead } from "./join-read-ahead.ts"
 import type { SidePage, SideRow } from "./join-sides.ts"
@@ -143,7 +144,7 @@ class NestedLoop {
     if (rest.length === 0 || sides.slice(side + 1).every((each) => each.table.clustering.length === 0)) return
     this.#enter(partition)
     if (isUnmatched(own)) {
-      if (!isOuter || slices !== null) return
+      if (!isOuter || (slices !== null && !this.#tables.sortsNulls)) return
       this.#rows[side] = null
     } else {
       const exact = own.length === 0 ? null : [{ start: own, startInclusive: true, end: own, endInclusive: true }]
@@ -169,8 +170,9 @@ class NestedLoop {
     const { table, isOuter, match } = this.#tables.sides[side] as SideTable
     const isLast = side === this.#tables.sides.length - 1
     const own = leftSlices(table, slices)
-    // A null is within no bounds, and a resumed side has had a match.
-    let needsNulls = isOuter && own === null && from === null
+    const ofNulls = own === null ? slices : this.#tables.sortsNulls ? rightSlices(table, slices, nullsOf(table)) : []
+    // A resumed side has had a match.
+    let needsNulls = isOuter && ofNulls?.length !== 0 && from === null
     let limit = match === null ? Math.min(this.#output.room, this.#maxRows) : this.#maxRows
     for (let clustering = from; this.#output.room > 0; limit = Math.min(4 * limit, this.#maxRows)) {
       const { rows, hasMore } = yield* this.#read(partition, side, own, clustering, limit)
@@ -186,10 +188,20 @@ class NestedLoop {
     }
     // In an inner join, a partition without rows of this side yields nothing, so skip its other left rows.
     if (!isOuter && this.#cached[side]?.length === 0) this.#output.skipPartition()
-    if (!needsNulls) return
+    if (!needsNulls || (own !== null && (yield* this.#hasMatch(partition, side)))) return
     this.#rows[side] = null
     if (isLast) this.#emit(partition)
-    else yield* this.#join(partition, side + 1, slices, null)
+    else yield* this.#join(partition, side + 1, ofNulls, null)
+  }
+
+  /** Whether any row of the side matches the current rows of the earlier sides. */
+  *#hasMatch(partition: Partition, side: number): Generator<ReadCommand, boolean, SidePage> {
+    for (let clustering: Uint8Array | null = null, limit = 1; ; limit = Math.min(4 * limit, this.#maxRows)) {
+      const { rows, hasMore }: SidePage = yield* this.#read(partition, side, null, clustering, limit)
+      if (rows.some(({ row }) => this.#take(partition, side, row))) return true
+      if (!hasMore) return false
+      clustering = (rows.at(-1) as SideRow).row.clustering
+    }
   }
 
   /** Returns a page of a side after the first. */
@@ -244,6 +256,10 @@ class NestedLoop {
     encodeRow(joinedRow(this.#tables, key, this.#rows), this.#out)
     return this.#out
   }
+}
+
+function nullsOf({ clustering }: TableSchema): Buffer {
+  return encodeClustering(clustering.map(() => MISSING_VALUE))
 }
 
 /** Whether a side's part of a joined clustering stands for the nulls of a LEFT JOIN. */

@@ -17,6 +17,8 @@ export interface JoinTables {
   readonly left: TableSchema
   /** In the order of FROM, starting with `left`. */
   readonly sides: readonly SideTable[]
+  /** If true, slices are positions, in which the nulls of a LEFT JOIN come first. Otherwise no slice includes a null. */
+  readonly sortsNulls?: boolean
 }
 
 export interface SideTable {

@@ -37,7 +37,7 @@ function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, c
   if (operator instanceof Aggregate)
     return withSortedResults(aggregated(input(0), query, context), query, context.schema)
   if (operator instanceof Window) return ranked(input(0), query)
-  if (operator instanceof Join) return joined(stored, input, query, context.schema)
+  if (operator instanceof Join) return joined(stored, input, query, context)
   // A view on a union stores each branch separately, as the union does.
   if (operator instanceof Union || (operator instanceof Scan && operator.branches.length > 0))
     return merged(branchTables(stored, context.schema), input, query)
@@ -63,8 +63,8 @@ function over(inputs: readonly SourcePlan[], steps: readonly string[], open: () 
   }
 }
 
-function joined(left: TableSchema, inputOf: Inputs, { sizes }: SourceQuery, schema: Schema): SourcePlan {
-  const tables = joinTables(left, schema)
+function joined(left: TableSchema, inputOf: Inputs, { sizes }: SourceQuery, context: CompileContext): SourcePlan {
+  const tables = { ...joinTables(left, context.schema), sortsNulls: context.isStage === true }
   const inputs = tables.sides.map(({ table }, at) => inputOf(at, table))
   const step = "Reads each side of the join separately, and joins them on the coordinator"
   return over(inputs, [step], () => new JoinedRows(tables, inputs.map(opened), sizes))

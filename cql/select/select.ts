@@ -27,6 +27,7 @@ import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { selectOfRanked } from "./ranking-plan.ts"
 import { withPredicates } from "./where-predicates.ts"
+import { withListedColumns, withWrappedKeys } from "./wrapped-columns.ts"
 import { planSource } from "./select-source.ts"
 import { compileSelectWhere } from "./null-filters.ts"
 import { hintedWhere } from "./index-hints.ts"
@@ -108,10 +109,13 @@ export function compileSelect(written: SelectStatement, given: CompileContext): 
 
 function compileSqlClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
   const table = shownTable(findTable(written.table, context))
-  const where = withPredicates(table, written.where, { ...context, table })
+  const where = withWrappedKeys(table, withPredicates(table, written.where, { ...context, table }))
   const allowFiltering =
     written.allowFiltering || (dialectOf(context.functions).hasNegatedRelations && isSliceWithGaps(table, where))
-  return compileClauses({ ...written, where, allowFiltering }, { ...context, allowsSql: true })
+  return compileClauses(
+    { ...(context.isStage === true ? written : withListedColumns(written, table)), where, allowFiltering },
+    { ...context, allowsSql: true },
+  )
 }
 
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */

@@ -47,6 +47,7 @@ export class StageSelect {
       functions,
       variables: new BindVariables(),
       seesHidden: true,
+      isStage: true,
     })
     this.names = this.#plan.resultMetadata.columns.map((column) => column.name)
     this.#isWhole = (view?.groups ?? view?.ranking)?.isWhole === true

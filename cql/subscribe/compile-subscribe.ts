@@ -8,14 +8,16 @@ import { DEFAULT_HEARTBEAT_MS, MAX_HEARTBEAT_MS } from "../language/subscription
 import type { ColumnSpecification } from "../metadata.ts"
 import { compileWithRewrites } from "../rewrite/query-rewrite.ts"
 import type { SelectPlan } from "../select/select-plan.ts"
+import { findTable } from "../terms/find-table.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import { type CompileContext, columnReceiver } from "../terms/term.ts"
 import { durationMs } from "../values/duration-text.ts"
-import { resultKey } from "./result-key.ts"
+import { resultKey, withKeyColumns } from "./result-key.ts"
 
 const MIN_HEARTBEAT_MS = 100
 
-export function compileSubscribe(statement: SelectStatement, context: CompileContext): SelectPlan {
+export function compileSubscribe(written: SelectStatement, context: CompileContext): SelectPlan {
+  const statement = withKeyColumns(written, findTable(written.table, context))
   // Rows become JSON only after they have been matched by key.
   const plan = compileWithRewrites({ ...statement, json: false }, context)
   const column = (name: string, type: CqlType): ColumnSpecification => columnReceiver(plan.table, { name, type })

@@ -5,13 +5,23 @@ import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
-import { columnNode, columnsIn, expressionCql } from "../terms/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, selectorOf } from "../terms/expression-tree.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
 
 interface Candidate {
   readonly parts: readonly Selectable[]
   /** False if the key also has columns that a query cannot name. */
   readonly isComplete: boolean
+}
+
+/** Replaces `*` with the view's select list, and the other columns that identify a row. */
+export function withKeyColumns(query: SelectStatement, stored: TableSchema): SelectStatement {
+  const table = shownTable(stored)
+  const listed = table.view?.listed
+  if (query.selectors !== null || listed === undefined) return query
+  const key = candidateOf([...(isWhole(table) ? [] : table.partitionKey), ...table.clustering]).parts
+  const names = new Set([...listed, ...key.flatMap((part) => columnsIn(valueOf(part, table)))])
+  return { ...query, selectors: [...names].map((name) => selectorOf(columnNode(name), name)) }
 }
 
 /** Throws InvalidRequestError if the query selects no key. */
@@ -28,9 +38,11 @@ export function resultKey(
   let missing: Selectable[] = []
   for (const { parts, isComplete } of candidateKeys(query, definition, table)) {
     const needed = parts.filter((part) => !columnsIn(part).every((name) => fixed.has(name)))
-    const key = needed.map((part) => selected.findIndex((node) => isSame(node, part)))
+    const key = needed.map((part) =>
+      selected.findIndex((node) => isSame(node, part) || isSame(node, valueOf(part, table))),
+    )
     if (!key.includes(-1)) return { key, isKeyUnique: isComplete && !needed.flatMap(columnsIn).some(isMasked) }
-    missing = needed.filter((_, index) => key[index] === -1)
+    missing = needed.filter((_, index) => key[index] === -1).map((part) => valueOf(part, table))
   }
   throw new InvalidRequestError(
     `SUBSCRIBE needs the columns that identify a row: add ${missing.map(expressionCql).join(", ")} to the SELECT clause`,
@@ -66,11 +78,20 @@ function candidateOf(columns: readonly ColumnSchema[]): Candidate {
 
 /** Returns the names of the columns that have one value in the whole result. */
 function fixedColumns(query: SelectStatement, { where }: SelectDefinition, table: TableSchema): Set<string> {
-  const isWhole = table.view?.groups?.isWhole === true || table.view?.ranking?.isWhole === true
   return new Set([
-    ...[...where.fixed, ...(isWhole ? table.partitionKey : [])].map(({ name }) => name),
+    ...[...where.fixed, ...(isWhole(table) ? table.partitionKey : [])].map(({ name }) => name),
     ...query.where.flatMap((each) => (each.kind === "comparison" && each.operator === "=" ? [each.column] : [])),
   ])
+}
+
+function isWhole({ view }: TableSchema): boolean {
+  return view?.groups?.isWhole === true || view?.ranking?.isWhole === true
+}
+
+/** A wrapped key column identifies the same rows as its value. */
+function valueOf(part: Selectable, { view }: TableSchema): Selectable {
+  const wrapped = part.kind === "column" ? view?.wrappedColumns?.find(({ key }) => key === part.name) : undefined
+  return wrapped === undefined ? part : columnNode(wrapped.column)
 }
 
 function isOne(limit: Term | null): boolean {

@@ -1,6 +1,6 @@
 // Utilities for the syntax trees of expressions in view definitions: parsing, traversal, substitution and printing.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import { toleratesNull } from "../functions/view-function-names.ts"
+import { isViewFunction, toleratesNull } from "../functions/view-function-names.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { FunctionNode, Selectable, Window } from "../language/ast-terms.ts"
 import { isOrderedSetCall } from "../language/parse-aggregate-calls.ts"
@@ -110,6 +110,14 @@ export function usesSql(node: Selectable): boolean {
     isSqlCall(each) ||
     (each.kind === "cast" && ["constant", "null"].includes(each.operand.kind))
   return node.kind === "constant" || nodesIn(node).some(isSql)
+}
+
+/** Returns true if the expression has an operator or function that CQL lacks. */
+export function isSqlExpression(node: Selectable): boolean {
+  return (
+    usesSql(node) ||
+    nodesIn(node).some((each) => each.kind === "function" && isViewFunction(each.name, each.arguments.length))
+  )
 }
 
 /**

@@ -37,6 +37,8 @@ export interface CompileContext {
   readonly hidesMasked?: boolean
   /** True for the SELECT of a stage, which may name a hidden view. */
   readonly seesHidden?: boolean
+  /** Set for the SELECT whose result a stage stores, which reads every column and names rows by their position. */
+  readonly isStage?: true
   /** True where views extend CQL: it enables coalesce(), nullif(), untyped constants and mixed comparisons. */
   readonly allowsSql?: boolean
   /** The semantics of expressions, which are those of the view that is defined or queried. Defaults to 'cql'. */

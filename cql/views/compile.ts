@@ -2,7 +2,7 @@
 // on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
 import { pushAll } from "../../data/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/resolve-schema.ts"
-import type { Schema, ViewSemantics } from "../../data/schema.ts"
+import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
@@ -13,7 +13,7 @@ import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
 import { withoutClock } from "./clock/isolate.ts"
-import { type DraftInput, ViewDraft } from "./draft.ts"
+import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
 import type { Target } from "./emit/rows.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
@@ -30,12 +30,14 @@ import { Union } from "./plan/union.ts"
 import { withoutStars } from "./query-text.ts"
 import { explainingRefusals } from "./refusals.ts"
 import { isBlock } from "./rewrite/merge.ts"
-import { storedParts } from "./stored/dependencies.ts"
+import { withNullRows } from "./rewrite/null-keys.ts"
+import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
+import { storedParts, tableWithId } from "./stored/dependencies.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
 /** Each stage adds a table, several writes for each change, and a delay. */
-const MAX_HIDDEN_VIEWS = 12
+const MAX_HIDDEN_VIEWS = 32
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, request: Request): ViewDraft {
@@ -109,13 +111,18 @@ class Compilation implements Sources, Stages {
     const isCql =
       (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
     const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
-    if (isCql && hasOnlyColumns && this.named(statement.baseTable.name).branches.length === 0)
-      return this.#addCassandraView()
+    const from = this.named(statement.baseTable.name)
+    const isPlain = from.branches.length === 0 && this.#descriptorOf(from)?.listed === undefined
+    if (isCql && hasOnlyColumns && isPlain && this.semantics === "cql") return this.#addCassandraView()
     try {
       const binder = new Binder(this)
-      const { plan } = binder.bind(statement)
+      const { plan, unselected } = binder.bind(statement)
       const compiled = this.#emit(plan, bindKey(statement, plan), false)
-      this.#draft.add(compiled, this.#stored.length === 0 ? {} : { queryText: withoutStars(statement, binder.stars) })
+      const selected = plan.names.filter((name) => !unselected.has(name))
+      const tables = tablesIn(statement).map(({ name }) => this.named(name).table)
+      const listed = listedColumnsOf(compiled.views[0] as TableDescriptor, selected, tables)
+      const keepsText = this.#stored.length > 0 || listed.listed !== undefined
+      this.#draft.add(compiled, keepsText ? { ...listed, queryText: withoutStars(statement, binder.stars) } : {})
     } catch (error) {
       if (!(error instanceof InvalidRequestError) || this.#stored.length === 0) throw error
       // A corrected statement would be that of one stage.
@@ -129,6 +136,17 @@ class Compilation implements Sources, Stages {
     const table = this.#draft.source(name)
     const branches = table.view?.union === undefined ? [] : storedParts(this.#draft.keyspace, table)
     return new Scan(underSemantics(resolveTable(table), this.semantics), undefined, branches)
+  }
+
+  listed(scan: Scan): readonly string[] {
+    return this.#descriptorOf(scan)?.listed ?? scan.names
+  }
+
+  /** Returns the view whose rows a Scan reads, directly or from its result table. */
+  #descriptorOf({ table: { descriptor } }: Scan): ViewDescriptor | null {
+    return descriptor.stage === undefined
+      ? descriptor.view
+      : tableWithId(this.#draft.stored, descriptor.stage.source).view
   }
 
   readable(plan: Operator, consumer: Consumer): Operator {
@@ -166,7 +184,7 @@ class Compilation implements Sources, Stages {
   }
 
   warning<T>(warnings: readonly string[], work: () => T): T {
-    pushAll(this.#draft.warnings, warnings)
+    if (this.semantics === "cql") pushAll(this.#draft.warnings, warnings)
     const count = this.#draft.warnings.length
     const result = work()
     this.#draft.warnings.length = count
@@ -178,10 +196,16 @@ class Compilation implements Sources, Stages {
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
     if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
     assert(isBlock(plan), "a query is a union or one SELECT")
-    const { layout, hasOwnWarnings } = place(plan, key, this, isStage)
+    const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key) : { plan, key }
+    const { layout, hasOwnWarnings } = place(keyed.plan, keyed.key, this, isStage)
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
-    return { views, warnings: hasOwnWarnings ? warnings : [] }
+    const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.#descriptorOf(scan)?.wrappedColumns ?? [])
+    const first = views[0] as TableDescriptor
+    return {
+      views: wrappedColumns.length === 0 ? views : views.with(0, withFields(first, { wrappedColumns })),
+      warnings: hasOwnWarnings ? warnings : [],
+    }
   }
 
   /** A hidden view gets its options from the finished view. */

@@ -110,6 +110,6 @@ export class ViewDraft {
   }
 }
 
-function withFields(table: TableDescriptor, fields: Partial<ViewDescriptor>): TableDescriptor {
+export function withFields(table: TableDescriptor, fields: Partial<ViewDescriptor>): TableDescriptor {
   return { ...table, view: { ...(table.view as ViewDescriptor), ...fields } }
 }

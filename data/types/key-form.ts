@@ -53,8 +53,10 @@ function build(type: CqlType): KeyForm | null {
       return ofCollection([keyFormOf(type.element)])
     case "map":
       return ofCollection([keyFormOf(type.key), keyFormOf(type.value)])
-    case "tuple":
-      return ofFields(type.elements.map(keyFormOf))
+    case "tuple": {
+      const forms = type.elements.map(keyFormOf)
+      return type.isWrapper === true && forms.slice(1).every((form) => form === null) ? null : ofFields(forms)
+    }
     case "udt":
       return ofFields(type.fields.map((field) => keyFormOf(field.type)))
     case "vector": {

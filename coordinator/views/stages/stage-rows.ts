@@ -7,7 +7,7 @@ import type { RowSink } from "../../../data/local-store.ts"
 import { serializePartitionKey } from "../../../data/partition-key.ts"
 import type { Bound } from "../../../data/range-tombstones.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
-import { decodeRow, encodeClustering } from "../../../data/row-format.ts"
+import { decodeRow } from "../../../data/row-format.ts"
 import { visitTimes } from "../../../data/row-times.ts"
 import type { ColumnSchema, Schema, TableSchema } from "../../../data/schema.ts"
 import { toNumber } from "../../../data/timestamp.ts"
@@ -19,6 +19,7 @@ import { Buffer, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { ClockColumns } from "./clock-columns.ts"
+import { resultClustering, sourceExtent } from "./result-keys.ts"
 import { type StageDeps, secondsOf } from "./stage-deps.ts"
 import { sourceOf } from "./stage-inputs.ts"
 
@@ -113,7 +114,7 @@ export class StageRows {
   ): Promise<RowPage & { readonly inputRows: number }> {
     const { coordinator, sizes, clock } = this.#deps
     const nowSeconds = secondsOf(nowMs)
-    const bound = this.#select.bind(extent, this.#pageRows, nowSeconds)
+    const bound = this.#select.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds)
     if (bound === null) return { rows: [], end: null, inputRows: 0 }
     const select = new TrackedSelect(bound, tracker, nowSeconds, true)
     for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
@@ -156,8 +157,9 @@ export class StageRows {
       const key = serializePartitionKey(
         normalizePartitionKey(this.#source.keyForms.partition, all.slice(0, partitionKey.length) as Buffer[]),
       )
-      const prefix = encodeClustering(
-        all.slice(partitionKey.length, partitionKey.length + clustering.length) as Buffer[],
+      const prefix = resultClustering(
+        this.result,
+        all.slice(partitionKey.length, partitionKey.length + clustering.length),
       )
       rows.push({ token: tokenOf(key), key, prefix, side: 1, all })
     }

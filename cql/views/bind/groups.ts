@@ -1,5 +1,5 @@
 // Binds GROUP BY and HAVING. A whole term of GROUP BY, and a name outside the aggregates of HAVING, means an alias
-// before it means a column. A term that is not selected is added to the result, because it is part of the key.
+// before it means a column, except under SQL's semantics. A term that is not selected is added to the result, because it is part of the key.
 import { InvalidRequestError } from "../../errors.ts"
 import type { GroupCondition } from "../../language/ast-dml.ts"
 import type { ViewQuery } from "../../language/ast-schema.ts"
@@ -16,7 +16,7 @@ import type { Scope } from "./scope.ts"
 import type { SelectList } from "./select-list.ts"
 
 /** Binds the terms, and returns a function that completes the operator. Both throw InvalidRequestError. */
-export function bindGroups(query: ViewQuery, list: SelectList): (input: Operator) => Aggregate {
+export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boolean): (input: Operator) => Aggregate {
   const { scope } = list
   if (query.isDistinct === true && query.selectors?.some(({ selectable }) => hasAggregate(selectable)) === true)
     throw new InvalidRequestError(
@@ -31,7 +31,12 @@ export function bindGroups(query: ViewQuery, list: SelectList): (input: Operator
   )
   const added = new Selection(scope.from.plan, [], list.names)
   const nameOf = (term: Selectable): string => {
-    const selected = term.kind === "column" ? list.named(term.name) : list.atPosition(term, "GROUP BY")
+    const isColumn = query.isDistinct !== true && term.kind === "column" && scope.prefersColumn(term.name)
+    const selected = isColumn
+      ? null
+      : term.kind === "column"
+        ? list.named(term.name)
+        : list.atPosition(term, "GROUP BY")
     if (selected && (term.kind !== "column" || !hasAggregate(selected.node))) return selected.name
     const node = scope.bind(withoutParentheses(term).kind === "column" ? withoutParentheses(term) : term)
     const name = names.get(textOf(node)) ?? added.add(node)
@@ -45,7 +50,7 @@ export function bindGroups(query: ViewQuery, list: SelectList): (input: Operator
     const having = (query.having ?? []).map((each) => bindHaving(each, scope))
     if (groupBy.length === 0 && !nodesOf([...list.outputs(), ...having]).some(hasAggregate))
       throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate: write the condition in WHERE")
-    return new Aggregate(input, [...list.outputs().filter(isKept), ...added.outputs], groupBy, having)
+    return new Aggregate(input, [...list.outputs().filter(isKept), ...added.outputs], groupBy, having, keepsNulls)
   }
 }
 

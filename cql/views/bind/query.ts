@@ -30,6 +30,8 @@ export type Consumer = "project" | "window" | "aggregate" | "unnest" | "join"
 export interface Sources extends Definition {
   readonly schema: Schema
   named(name: string): Scan
+  /** Returns the columns of `SELECT *` from a table or view. */
+  listed(scan: Scan): readonly string[]
   /** Returns the plan itself if the consumer can read it, and otherwise a Scan that has at least its columns. */
   readable(plan: Operator, consumer: Consumer): Operator
 }
@@ -70,12 +72,17 @@ export class Binder {
 
   #input(table: TableName, subquery: ViewQuery | undefined, consumer: Consumer, outer?: ViewQuery): Bound {
     const role = consumer === "project" || consumer === "window" ? "merged" : "whole"
-    const bound =
-      subquery === undefined ? { plan: this.#sources.named(table.name), unselected: NONE } : this.bind(subquery, role)
+    const bound = subquery === undefined ? this.#named(table.name) : this.bind(subquery, role)
     const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
     const plan = this.#sources.readable(limited, consumer)
     const selected = new Set(bound.plan.names.filter((name) => !bound.unselected.has(name)))
     return { plan, unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
+  }
+
+  #named(name: string): Bound {
+    const plan = this.#sources.named(name)
+    const listed = this.#sources.listed(plan)
+    return { plan, unselected: new Set(plan.names.filter((each) => !listed.includes(each))) }
   }
 
   /** A ranking that is stored needs its limit, which may be in the WHERE of its consumer. */

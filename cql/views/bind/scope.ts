@@ -35,9 +35,16 @@ export class Scope {
   readonly #renames: ReadonlySet<string>
   readonly #lastSide: number
   readonly #expansions: Expansions
+  /** Under SQL's semantics, a selected column of FROM precedes every alias, and an unselected one follows it. */
+  readonly #isSql: boolean
 
   /** An ON sees only the tables of the join up to `lastSide`. */
-  constructor(from: Bound, query: ViewQuery, { lastSide = Infinity, expansions = new Expansions() } = {}) {
+  constructor(
+    from: Bound,
+    query: ViewQuery,
+    { lastSide = Infinity, expansions = new Expansions(), isSql = false } = {},
+  ) {
+    this.#isSql = isSql
     this.from = from
     this.#query = query
     this.#names = new Set(from.plan.names)
@@ -59,7 +66,9 @@ export class Scope {
         checkCall(node)
         if (prefers && isNativeAggregate(node)) return resolved(node, false)
         if (node.kind !== "column") return clockCall(node)
-        const found = (prefers ? this.aliases.get(node.name) : undefined) ?? this.#resolve(node.name)
+        const found =
+          (prefers && !this.prefersColumn(node.name) ? this.aliases.get(node.name) : undefined) ??
+          this.#resolve(node.name)
         // Each alias can multiply the size of an expression.
         if (found.kind !== "column") checkExpressionLength((length += this.#expansions.add(found)))
         return node === marked ? found : asOperand(found)
@@ -76,6 +85,11 @@ export class Scope {
     )
   }
 
+  /** Whether the name means a column even where CQL's rules would prefer an alias. */
+  prefersColumn(name: string): boolean {
+    return this.#isSql && this.#selected(name).length > 0
+  }
+
   /** Returns the expression with `t.a` as `a`. */
   unqualified(written: Selectable): Selectable {
     return replaceNodes(written, (node) => (this.#qualifierOf(node) === null ? null : columnNode(fieldOf(node))))
@@ -89,6 +103,10 @@ export class Scope {
       if (aliased !== undefined) return aliased
       if (!isJoin) throw this.#undefined(withoutMark(name))
     }
+    const [only, other] = this.#selected(name)
+    if (only !== undefined && other === undefined) return columnNode(only)
+    const aliased = this.#isSql && only === undefined ? this.aliases.get(name) : undefined
+    if (aliased !== undefined) return aliased
     const id = isJoin ? plan.find(name, this.#lastSide).fullName : withoutMark(name)
     // In SQL the subquery would lack this column, and the name would mean the alias.
     if (unselected.has(id) && this.#renames.has(name))
@@ -96,6 +114,16 @@ export class Scope {
         `Name ${quoteIdentifier(name)} is both an alias and a key column that the subquery does not select: choose another alias`,
       )
     return columnNode(id)
+  }
+
+  /** Returns the ids of the columns that a name can mean, without those that a subquery does not select. */
+  #selected(name: string): string[] {
+    const { plan, unselected } = this.from
+    const ids =
+      plan instanceof Join
+        ? plan.candidates(name, this.#lastSide).map(({ fullName }) => fullName)
+        : [withoutMark(name)].filter((id) => this.#names.has(id))
+    return ids.filter((id) => !unselected.has(id))
   }
 
   #isColumn(name: string): boolean {

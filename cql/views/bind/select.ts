@@ -21,9 +21,11 @@ import { Unnest } from "../plan/unnest.ts"
 import { usesRank } from "../plan/window.ts"
 import { bindGroups } from "./groups.ts"
 import { checkJoinable, equalities, isAmong, joinKeys } from "./join-keys.ts"
+import { withJoinNulls } from "./null-joins.ts"
 import { bindRanking, checkOrderAndLimit } from "./ranking.ts"
 import { type Bound, Scope } from "./scope.ts"
 import { SelectList } from "./select-list.ts"
+import { withSqlNames } from "./sql-names.ts"
 
 /** A SELECT is stored as a whole, or merged into its consumer. A later branch of a union also names no columns. */
 export type Role = "whole" | "merged" | "branch"
@@ -42,21 +44,25 @@ export function bindSelect(
   query: ViewQuery,
   from: Bound,
   role: Role,
-  { view, expansions, withoutClock }: Definition,
+  { view, expansions, semantics, withoutClock }: Definition,
 ): Bound & { starred: string[] } {
   checkOrderAndLimit(query)
   const isGrouped = aggregates(query)
   const isSpelled = keepsSpelling(query, from, role)
   const input = isSpelled || isGrouped ? withAlias(from, query.alias) : from
-  const scope = new Scope(input, query, { expansions })
-  const starred = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
-  const selectors = namedSelectors(query.selectors ?? [], scope, isSpelled, role)
+  const isSql = semantics === "sql"
+  const keepsNulls = isSql || query.keepsNulls === true
+  const scope = new Scope(input, query, { expansions, isSql })
+  const all = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
+  const starred = all.filter(({ node }) => !isSql || !from.unselected.has(columnsIn(node)[0] ?? ""))
+  const written = query.selectors ?? []
+  const selectors = namedSelectors(isSql ? withSqlNames(written, starred) : written, scope, isSpelled, role)
   const list = new SelectList(scope, starred, selectors, view)
-  const groups = isGrouped ? bindGroups(query, list) : null
+  const groups = isGrouped ? bindGroups(query, list, keepsNulls) : null
   const outputs = list.outputs()
-  const filter = new Filter(input.plan, bindWhere(query, scope, isSpelled || isGrouped))
+  const filter = withJoinNulls(new Filter(input.plan, bindWhere(query, scope, isSpelled || isGrouped)), keepsNulls)
   const aggregate = groups?.(filter)
-  const isStar = isSpelled && query.selectors === null && input.plan instanceof Scan
+  const isStar = isSpelled && !isSql && query.selectors === null && input.plan instanceof Scan
   const plan = ranks(query)
     ? bindRanking(query, list, aggregate ?? filter)
     : (aggregate ?? new Project(filter, outputs, isStar))

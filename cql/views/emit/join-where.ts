@@ -5,6 +5,7 @@
 // - The others form the read condition, which is applied to the joined rows, so a side never has its own. That includes
 //   WHERE on the table of a LEFT JOIN, where a filter alone would turn matched rows into unmatched ones.
 import { isMultiCell } from "../../../data/cql-type.ts"
+import { isWrapperType } from "../../functions/key-functions.ts"
 import type { Relation, ViewRelation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, conditionOf, relationsOf } from "../../language/conditions.ts"
@@ -78,6 +79,7 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     sides,
     excludesNull: (input) =>
       input.column.position >= 0 ||
+      isWrapperType(input.column.type) ||
       restricted.has(input) ||
       [...predicates, ...(tested[input.side] ?? [])].some((node) => rejectsNull(node, input.fullName)),
   }

@@ -5,15 +5,12 @@
 // column, and rows that fail it are not stored. The other predicates form the read condition
 // (cql/select/read-condition.ts).
 import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
-import type { ColumnId, ColumnSchema, ViewFilter } from "../../../data/schema.ts"
+import type { ColumnSchema, ViewFilter } from "../../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
-import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
-import { isSqlExpression } from "./sql-features.ts"
-import type { ViewSource } from "../stored/source.ts"
-import { isElement } from "../../../data/view-shape.ts"
+import { type RowConditions, presenceIn } from "../stored/key-inputs.ts"
 
 const TRUE_BASE64 = "AQ=="
 
@@ -23,12 +20,8 @@ export interface ViewConditions {
   readonly readCondition: ColumnSchema | null
 }
 
-export interface PredicateInput {
-  readonly source: ViewSource
+export interface PredicateInput extends RowConditions {
   readonly key: readonly Pick<ColumnSchema, "id" | "name">[]
-  readonly filters: readonly ViewFilter[]
-  /** The ids of boolean computed columns. */
-  readonly predicates: readonly ColumnId[]
   /** The table's alias, for error messages. */
   readonly alias: string | undefined
 }
@@ -36,9 +29,7 @@ export interface PredicateInput {
 /** Adds each predicate to the filters or to the read condition. Throws InvalidRequestError for an unusable key. */
 export function placePredicates(input: PredicateInput): ViewConditions {
   const { source, key, predicates } = input
-  const required = requiredInputs(input)
-  const isPresent = (column: ColumnSchema): boolean =>
-    column.position >= 0 || isElement(column.id) || required.has(column)
+  const isPresent = presenceIn(input)
   for (const { id, name } of key) {
     const nullable = source.sourcesOf(id).filter((column) => !isPresent(column))
     if (nullable.length > 0) throw nullableKey(name, nullable, input)
@@ -63,20 +54,6 @@ export function checkBoolean(type: CqlType, text: string): void {
 export function asConjunct(predicate: Selectable): Selectable {
   const bare = withoutParentheses(predicate)
   return bare.kind === "sql" && bare.operator === "or" ? { kind: "tuple", elements: [bare] } : bare
-}
-
-/** Returns the base columns that are not null in any row of the view. */
-function requiredInputs({ source, key, filters, predicates }: PredicateInput): Set<ColumnSchema> {
-  const inputsOf = (id: ColumnId, isRequired: typeof rejectsNull): ColumnSchema[] => {
-    const node = source.definitionOf(id)
-    return source.sourcesOf(id).filter(({ name }) => isRequired(node, name))
-  }
-  return new Set([
-    ...filters.flatMap(({ column }) => source.sourcesOf(column)),
-    ...predicates.flatMap((id) => inputsOf(id, rejectsNull)),
-    // A key in plain CQL is null by definition if any input is, even `to_json(a)` or `(a, b)`.
-    ...key.flatMap(({ id }) => inputsOf(id, (node, name) => !isSqlExpression(node) || propagatesNull(node, name))),
-  ])
 }
 
 function nullableKey(

@@ -16,6 +16,7 @@ import type { Layout, Rows } from "../place/layout.ts"
 import type { Scan } from "../plan/scan.ts"
 import { scanOf } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
+import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { withMasksOf } from "../stored/masks.ts"
 import { ViewColumns } from "./columns.ts"
 import { type ViewSelection, viewSelection } from "./selection.ts"
@@ -32,9 +33,6 @@ export interface Target extends WhereScope {
   /** Returns the storage options that the statement gives, and a UUID. Throws RequestError. */
   readonly storageOf: (statement: CreateViewStatement) => Pick<TableDescriptor, "options" | "uuid">
 }
-
-/** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
-const MAX_NEW_KEY_COLUMNS = 4
 
 /** The end of Cassandra's error messages that explain why views need a non-zero gc_grace_seconds. */
 export const LOW_GC_GRACE =

@@ -1,10 +1,9 @@
 // Decides whether a new view uses anything that releases below FEATURE_LEVEL.sqlViews lack.
 import type { Schema, TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
-import { isViewFunction } from "../../functions/view-function-names.ts"
 import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { nodesIn, usesSql } from "../../terms/expression-tree.ts"
+import { isSqlExpression, nodesIn } from "../../terms/expression-tree.ts"
 import { compilesAsCql, constructsIn } from "../../select/computation.ts"
 import { Join } from "../plan/join.ts"
 import { havingConditions } from "../place/groups.ts"
@@ -33,14 +32,6 @@ export function withFeatureLevel(
   if (!isNeeded) return parts
   const flags = { needsSqlViews: true, ...(hasAdditions ? ({ hasAddedOperators: true } as const) : {}) } as const
   return parts.map((part) => ({ ...part, view: { ...(part.view as ViewDescriptor), ...flags } }))
-}
-
-/** Returns true if the expression has an operator or function that CQL lacks. */
-export function isSqlExpression(node: Selectable): boolean {
-  return (
-    usesSql(node) ||
-    nodesIn(node).some((each) => each.kind === "function" && isViewFunction(each.name, each.arguments.length))
-  )
 }
 
 /** Returns true for a condition that has to be compiled as an expression, because no ViewFilter can state it. */

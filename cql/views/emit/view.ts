@@ -42,7 +42,11 @@ export function emitView(layout: Layout, target: Target): CompiledView {
   )
   const keyspace = withTables(target.keyspace, maintained)
   const created = maintained[0] as TableDescriptor
-  const warnings = [...checkRules(keyspace, created), ...built.warnings, ...unnestWarnings(created, schema)]
+  const warnings = [
+    ...checkRules(keyspace, created),
+    ...(target.semantics === "sql" ? [] : built.warnings),
+    ...unnestWarnings(created, schema),
+  ]
   return { views: withCurrentRules(keyspace, created), warnings }
 }
 

@@ -6,6 +6,7 @@ import { rowsTable } from "../../../data/shown-table.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../../data/view-elements.ts"
 import { baseColumnOf, isElement } from "../../../data/view-shape.ts"
+import { isWrapperType } from "../../functions/key-functions.ts"
 import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { groupsDefinition } from "../../select/view-aggregates.ts"
@@ -80,8 +81,8 @@ function nonNullColumns(relation: Relation): string[] {
 }
 
 /** Returns true if the column can be null. A view's column cannot be null if that view's WHERE clause restricts it. */
-function mayBeNull({ kind, id, computed }: ColumnSchema, { view }: TableSchema): boolean {
-  if (kind !== "regular" || isElement(id)) return false
+function mayBeNull({ kind, id, type, computed }: ColumnSchema, { view }: TableSchema): boolean {
+  if (kind !== "regular" || isElement(id) || isWrapperType(type)) return false
   if (view === null) return true
   const inputs = (computed?.sources ?? [id]).map((each) => baseColumnOf(view, each) ?? -1)
   return !inputs.every((input) => isElement(input) || view.filters.some(({ column }) => column === input))

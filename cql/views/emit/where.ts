@@ -24,6 +24,7 @@ import {
   columnNode,
   columnsIn,
   expressionCql,
+  isSqlExpression,
   replaceColumns,
   selectorName,
 } from "../../terms/expression-tree.ts"
@@ -32,7 +33,7 @@ import type { ViewSelection } from "./selection.ts"
 import { type ViewSource, notNull, refuseStaticCondition } from "../stored/source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../../select/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
-import { isPredicate, isSqlExpression } from "./sql-features.ts"
+import { isPredicate } from "./sql-features.ts"
 import { type PredicateInput, type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./predicates.ts"
 import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"

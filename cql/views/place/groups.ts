@@ -29,7 +29,7 @@ import type { Scan } from "../plan/scan.ts"
 import { scanOf, takeName } from "../plan/selection.ts"
 import type { Unnest } from "../plan/unnest.ts"
 import { filterOf } from "../rewrite/merge.ts"
-import { aggregating } from "./bare-columns.ts"
+import { aggregating } from "../rewrite/bare-columns.ts"
 import { type Groups, type Layout, type Misfit, type Rows, relationsIn } from "./layout.ts"
 
 /** Throws InvalidRequestError. */

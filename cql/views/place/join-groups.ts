@@ -14,7 +14,7 @@ import { type Join, qualifiedCql } from "../plan/join.ts"
 import { replacedOutputs } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
 import { filterOf, whereOf } from "../rewrite/merge.ts"
-import { aggregating } from "./bare-columns.ts"
+import { aggregating } from "../rewrite/bare-columns.ts"
 import { JoinPrefix } from "./join-prefix.ts"
 import { type Layout, type Misfit, relationsIn } from "./layout.ts"
 

@@ -5,11 +5,11 @@ import { canonicalJson } from "../../../data/canonical-json.ts"
 import type { Schema } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError, UnstorableResultError } from "../../errors.ts"
-import { QUALIFIER_MARK } from "../../language/ast-schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
-import { columnNode } from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
 import { checkJoinable, joinKeys } from "../bind/join-keys.ts"
-import { type Key, NO_KEY, isGiven, withKeyNames } from "../bind/key.ts"
+import { type Key, NO_KEY, isGiven } from "../bind/key.ts"
 import type { Consumer } from "../bind/query.ts"
 import type { Definition } from "../bind/select.ts"
 import { userFunctionNames } from "../stored/source.ts"
@@ -17,15 +17,17 @@ import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
+import { isNullableKey } from "../plan/nullable-keys.ts"
 import { type Operator, operatorsIn, replacedOutputs } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
-import { Selection, scanOf } from "../plan/selection.ts"
+import { Selection, defaultName, scanOf } from "../plan/selection.ts"
 import { Union } from "../plan/union.ts"
 import { Window } from "../plan/window.ts"
 import { aggregatedFirst } from "../rewrite/aggregate-first.ts"
 import { type Block, type Source, isBlock, merged, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
-import { withoutBareColumns } from "./bare-columns.ts"
+import { withKeyColumns, withNullGroups } from "../rewrite/null-keys.ts"
+import { withoutBareColumns } from "../rewrite/bare-columns.ts"
 import { checkDeterministic, groupsLayout } from "./groups.ts"
 import { joinGroupsLayout } from "./join-groups.ts"
 import type { Layout, Misfit } from "./layout.ts"
@@ -33,6 +35,7 @@ import { rankingLayout } from "./ranking.ts"
 import { rowsLayout } from "./rows.ts"
 import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
+import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 
 export interface Stages extends Definition {
   readonly schema: Schema
@@ -49,6 +52,9 @@ export interface Placed {
   readonly hasOwnWarnings: boolean
 }
 
+const COMPUTED_KEY: Misfit =
+  "A materialized view stores a key that can replace a null in a stage: exclude the nulls in WHERE"
+
 /** Whether the rows of a table or subquery have to be stored before `consumer` can read them. */
 export function needsStage(input: Operator, consumer: Consumer): boolean {
   if (input instanceof Scan) {
@@ -64,13 +70,20 @@ export function needsStage(input: Operator, consumer: Consumer): boolean {
 
 /** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
 export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
+  if (plan instanceof Aggregate && plan.keepsNulls) {
+    const grouped = withNullGroups(plan, key, stages.view)
+    return place(grouped.plan, grouped.key, stages, isStage)
+  }
   const block = merged(plan, stages.expansions)
   const source = sourceOf(block)
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
   if (block instanceof Aggregate)
     checkDeterministic(block, userFunctionNames(stages.schema, scanOf(block).table.keyspace))
+  const joined = overStoredJoinKeys(block, stages.store, stages.schema)
+  if (joined !== null) return place(joined, key, stages, isStage)
   const layout = layoutOf(block, key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
+  if (!hasComputableKey(layout, whereOf(block), stages.schema)) return inStages(block, key, stages, COMPUTED_KEY)
   const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null
   return cheaper === null ? { layout, hasOwnWarnings: true } : { layout: cheaper, hasOwnWarnings: false }
 }
@@ -107,12 +120,23 @@ function withFewerRows(aggregate: Aggregate, layout: Layout, stages: Stages): La
 
 /** The conditions change no result. They replace the advice to write them, which would name the stored columns. */
 function overStoredGroups(block: Block, groups: Aggregate, stages: Stages): Block {
-  const stored = stages.store(groups)
-  if (!(block instanceof Window)) return withSource(block, stored)
+  // The groups compute the wrapped keys above them, which would otherwise take another stage.
+  const columns = new Selection(groups, groups.outputs)
+  const overGroups = (node: Selectable): Selectable =>
+    replaceColumns(node, (name) => asOperand(columns.columns.get(name) as Selectable))
+  const keyed = block.over(block.inputs, (expression) =>
+    replaceNodes(expression, (node) =>
+      isNullableKey(node) ? columnNode(columns.select(overGroups(node), defaultName(node))) : null,
+    ),
+  )
+  const hasKeys = columns.columns.size > groups.outputs.length
+  const stored = stages.store(groups.selecting([...groups.outputs, ...columns.outputs.slice(groups.outputs.length)]))
+  const rest = hasKeys ? keyed : block
+  if (!(block instanceof Window)) return withSource(rest, stored)
   const ranked = groups.outputs.filter(({ name }) => block.terms.some((term) => propagatesNull(term, name)))
   const where = ranked.map(({ name }) => sqlNode("isNull", [columnNode(name)], true))
   return stages.warning(rankedGroupWarnings(groups, ranked, stages.view), () =>
-    block.over([Filter.of(stored, where)], (node) => node),
+    rest.over([Filter.of(stored, where)], (node) => node),
   )
 }
 
@@ -126,9 +150,11 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
   const needsRows = levels.some((level) => !(level instanceof Project)) || isGiven(key)
   const split = (block: Block): Block => {
     if (!needsRows) return overStoredPrefix(block, stages.store)
-    if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store)
+    const computed = keyTermsOf(block, keyed.key).filter((node) => misfit === COMPUTED_KEY || replacesNulls(node))
+    if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store, computed)
     const whole = withoutBareColumns(block, stages.view)
-    return overStoredRows(source instanceof Join ? aggregatedFirst(whole, stages.store) : whole, stages.store)
+    if (source instanceof Join) return overStoredRows(aggregatedFirst(whole, stages.store), stages.store)
+    return overStoredRows(whole, stages.store, misfit === COMPUTED_KEY ? computed : [])
   }
   const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
   try {
@@ -142,14 +168,4 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
     if (!(error instanceof UnstorableResultError)) throw error
     throw new InvalidRequestError(`${error.message}. Or avoid the intermediate result. ${misfit}`)
   }
-}
-
-/** Selects the columns of a join that the key names, because the block will no longer read the join. */
-function withKeyColumns(block: Block, written: Key): { block: Block; key: Key } {
-  const shown = new Selection(sourceOf(block), block.outputs)
-  // Without PRIMARY KEY, CLUSTERING ORDER BY may name key columns that have yet to be added.
-  const key = withKeyNames(written, (name) =>
-    isGiven(written) || name.includes(QUALIFIER_MARK) ? shown.keyName(name) : name,
-  )
-  return { block: block.selecting(shown.outputs), key }
 }

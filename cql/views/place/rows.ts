@@ -1,6 +1,7 @@
 // Lays out a Project. Without PRIMARY KEY, it gets the key of its source. Key columns that it does not select are added,
 // because drivers need a view's whole key.
 import type { TableSchema } from "../../../data/schema.ts"
+import { isWrapperType } from "../../functions/key-functions.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { columnNode } from "../../terms/expression-tree.ts"
@@ -22,9 +23,30 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
     const { partitionKey, clustering } = keyOfTable(source.table)
     return { partitionKey: partitionKey.map(select), clustering: clustering.map(select) }
   }
-  const key = withKeyNames(isGiven(given) ? given : { ...given, primaryKey: derived() }, (name) => rows.keyName(name))
+  const written = isGiven(given) ? given : { ...given, primaryKey: derived() }
+  const key = withWrappedKeys(
+    withKeyNames(written, (name) => rows.keyName(name)),
+    source,
+    rows,
+  )
   const selectors = project.isStar ? null : rows.selectors
   return { source, selectors, where: relationsIn(filterOf(project), project.names), ...key }
+}
+
+/** Completes a key with the wrapped key columns of its source, which the statement cannot know. */
+function withWrappedKeys(key: Key, source: Source, rows: Selection): Key {
+  const { partitionKey, clustering } = key.primaryKey
+  const missing = source.table.columns
+    .filter(({ position, type }) => position >= 0 && isWrapperType(type) && !(source instanceof Join))
+    .map(({ name }) => rows.select(columnNode(name)))
+    .filter((name) => !partitionKey.includes(name) && !clustering.includes(name))
+  const unordered = missing.filter(
+    (name) => key.clusteringOrder.length > 0 && !key.clusteringOrder.some(({ column }) => column === name),
+  )
+  return {
+    primaryKey: { partitionKey, clustering: [...clustering, ...missing] },
+    clusteringOrder: [...key.clusteringOrder, ...unordered.map((column) => ({ column, descending: false }))],
+  }
 }
 
 /** With UNNEST or windows, the first column that they add comes before the table's key, as the partition key. */

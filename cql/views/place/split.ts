@@ -2,52 +2,65 @@
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-
-import { columnNode, columnsIn, replaceColumns } from "../../terms/expression-tree.ts"
-import { equalities, joinKeys } from "../bind/join-keys.ts"
+import { sqlNode } from "../../language/conditions.ts"
+import { columnNode, replaceNodes } from "../../terms/expression-tree.ts"
+import { isAmong, joinKeys } from "../bind/join-keys.ts"
+import { withNullReferences } from "../bind/null-joins.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
-import { Join, fullNameOf, qualifiedCql, innerConditions } from "../plan/join.ts"
-import { rejectsNull } from "../plan/null-inputs.ts"
+import { Join, fullNameOf } from "../plan/join.ts"
+import { canBeNull, isNullableKey } from "../plan/nullable-keys.ts"
 import { type Operator, type Replace, replacedOutputs } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import type { Scan } from "../plan/scan.ts"
 import { Selection, takeName } from "../plan/selection.ts"
-import { type Block, sourceOf, whereOf } from "../rewrite/merge.ts"
+import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 
 /** Makes the plan a hidden view, and returns the Scan of its result. Throws InvalidRequestError. */
 export type Store = (plan: Operator) => Scan
 
-/** Stores the columns that the block reads. REQUIRES: an Aggregate has no columns outside its terms and aggregates. */
-export function overStoredRows(block: Block, store: Store): Block {
+/**
+ * Stores the columns that the block reads, and the values of `computed` and of the terms of GROUP BY, which may therefore
+ * read any tables and replace nulls. REQUIRES: an Aggregate has no columns outside its terms and aggregates.
+ */
+export function overStoredRows(block: Block, store: Store, computed: readonly Selectable[] = []): Block {
   const source = sourceOf(block)
-  // The terms of GROUP BY are computed before they are stored, so they may read any tables and replace nulls.
   const terms = new Map(block instanceof Aggregate ? block.keys.map(({ name, node }) => [node, name]) : [])
-  const named = block.outputs.filter(({ node }) => terms.has(node) || node.kind === "column")
+  const isStored = (node: Selectable): boolean =>
+    node.kind === "column" || isNullableKey(node) || isAmong(node, computed)
+  const named = block.outputs.filter(({ node }) => terms.has(node) || isStored(node))
   const rows = new Selection(source, named, [...block.names, "scope"])
-  const rest = block.over(block.inputs, (node) => {
-    const term = terms.get(node)
+  const rest = block.over(block.inputs, (expression) => {
+    const term = terms.get(expression)
     if (term !== undefined) return columnNode(term)
-    return replaceColumns(node, (name) => columnNode(rows.select(columnNode(name))))
+    return replaceNodes(expression, (node) => (isStored(node) ? columnNode(rows.select(node)) : null))
   })
   const stored = store(new Project(Filter.of(source, whereOf(block)), rows.outputs))
-  return rest.over([new Filter(stored, [])], (node) => node)
+  // The conditions change no result. They tell later passes what was known about the values before they were stored.
+  const present = computed.filter((node) => !isNullableKey(node) && !canBeNull(node, filterOf(block)))
+  const where = present.map((node) => sqlNode("isNull", [columnNode(rows.select(node))], true))
+  return rest.over([Filter.of(stored, where)], (node) => node)
 }
 
 /** Stores the first tables that have a common key, and joins the others to them. Throws InvalidRequestError. */
 export function overStoredPrefix(project: Block, store: Store): Project {
-  const join = sourceOf(project)
-  assert(project instanceof Project && join instanceof Join, "only the rows of a join are joined in stages")
+  const written = sourceOf(project)
+  assert(project instanceof Project && written instanceof Join, "only the rows of a join are joined in stages")
   const where = whereOf(project)
-  const count = prefixLength(join, where)
-  checkOuterKeys(join, where, count)
+  const count = prefixLength(written, where)
+  // Leaving out the rows with a null key would undo an earlier LEFT JOIN.
+  const isOptional = (key: Selectable): boolean =>
+    written.sidesOf(key).some((side) => side < count && written.isOuter(side))
+  const join = withNullReferences(written, filterOf(project), (key, side) => side >= count && isOptional(key))
   const { outputs } = project
   const named = outputs.filter(({ node }) => node.kind === "column" && isWithin(node, count, join))
   const rows = new Selection(join, named, project.names)
   const alias = takeName(join.aliases.slice(0, count).join("_"), "joined", new Set(join.aliases))
   const overPrefix: Replace = (expression) =>
-    replaceColumns(expression, (name) =>
-      columnNode(join.named(name).side < count ? fullNameOf(alias, rows.select(columnNode(name))) : name),
+    replaceNodes(expression, (node) =>
+      (node.kind === "column" || isNullableKey(node)) && isWithin(node, count, join)
+        ? columnNode(fullNameOf(alias, rows.select(node)))
+        : null,
     )
   const selected = replacedOutputs(outputs, overPrefix)
   const sides = join.sides.slice(count).map((side) => ({ ...side, using: undefined, on: side.on.map(overPrefix) }))
@@ -74,22 +87,6 @@ function prefixLength(join: Join, where: readonly Selectable[]): number {
   throw new InvalidRequestError(
     `The join of ${join.aliases[1]} needs an equality with an earlier table: change the order of the tables in FROM`,
   )
-}
-
-/** A row with a null join key is left out, which would undo the earlier LEFT JOIN. */
-function checkOuterKeys(join: Join, where: readonly Selectable[], count: number): void {
-  const later = join.on.flatMap((conjuncts, side) => (side >= count && join.isOuter(side) ? conjuncts : []))
-  const isOptional = (name: string): boolean => {
-    const { side } = join.named(name)
-    return side < count && join.isOuter(side) && !innerConditions(join, where).some((node) => rejectsNull(node, name))
-  }
-  for (const [key] of equalities(later, join)) {
-    if (!columnsIn(key).some(isOptional)) continue
-    throw new InvalidRequestError(
-      `A materialized view cannot LEFT JOIN on ${qualifiedCql(key)}, which an earlier LEFT JOIN can make null: ` +
-        "use JOIN for the earlier table, or join the later two in a subquery",
-    )
-  }
 }
 
 function isWithin(node: Selectable, count: number, join: Join): boolean {

@@ -6,22 +6,19 @@ import { columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../
 import { equalities, isAmong, isSameExpression } from "../bind/join-keys.ts"
 import { KEEP_NULLS, NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "./warning-texts.ts"
 import { Aggregate } from "../plan/aggregate.ts"
-import { Join, qualifiedCql, innerConditions } from "../plan/join.ts"
+import { Join, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
+import { canBeNull } from "../plan/nullable-keys.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
 import { Window } from "../plan/window.ts"
-import { type Block, sourceOf, whereOf } from "../rewrite/merge.ts"
+import { type Block, filterOf, sourceOf } from "../rewrite/merge.ts"
 
 const NEVER_NULL = ["count", "sum", "avg", "coalesce"]
 
 /** REQUIRES: the block's source is a Join. */
 export function splitJoinWarnings(block: Block, view: string, schema: Schema): string[] {
   const join = sourceOf(block) as Join
-  const conditions = innerConditions(join, whereOf(block))
-  const mayBeNull = (name: string): boolean => {
-    const { side, column } = join.named(name)
-    return (column.position < 0 || join.isOuter(side)) && !conditions.some((node) => rejectsNull(node, name))
-  }
+  const mayBeNull = (name: string): boolean => canBeNull(columnNode(name), filterOf(block))
   const ofNulls = (terms: readonly Selectable[], detail: string): string[] =>
     terms
       .flatMap((term) => columnsIn(term).filter((name) => propagatesNull(term, name) && mayBeNull(name)))
@@ -32,7 +29,7 @@ export function splitJoinWarnings(block: Block, view: string, schema: Schema): s
   const rows = { ...join.table, name: view }
   return [
     ...ofNulls(
-      outer.map(([left]) => left),
+      outer.flatMap(([left]) => (join.sidesOf(left).some((side) => join.isOuter(side)) ? [] : left)),
       ", although it is a LEFT JOIN",
     ),
     ...ofNulls(grouped, NO_GROUP),

@@ -12,8 +12,17 @@ export class Aggregate implements Operator {
   /** The names of the outputs that are terms of GROUP BY. */
   readonly groupBy: readonly string[]
   readonly having: readonly Term[]
+  /** Whether nulls form groups. Otherwise a row with a null term is left out. */
+  readonly keepsNulls: boolean
 
-  constructor(input: Operator, outputs: readonly Output[], groupBy: readonly string[], having: readonly Term[]) {
+  constructor(
+    input: Operator,
+    outputs: readonly Output[],
+    groupBy: readonly string[],
+    having: readonly Term[],
+    keepsNulls = false,
+  ) {
+    this.keepsNulls = keepsNulls
     this.inputs = [input]
     this.outputs = outputs
     this.groupBy = groupBy
@@ -42,11 +51,11 @@ export class Aggregate implements Operator {
 
   over([input]: readonly [Operator], replace: Replace): Aggregate {
     const outputs = replacedOutputs(this.outputs, replace)
-    return new Aggregate(input, outputs, this.groupBy, replacedTerms(this.having, replace))
+    return new Aggregate(input, outputs, this.groupBy, replacedTerms(this.having, replace), this.keepsNulls)
   }
 
   selecting(outputs: readonly Output[]): Aggregate {
-    return new Aggregate(this.inputs[0], outputs, this.groupBy, this.having)
+    return new Aggregate(this.inputs[0], outputs, this.groupBy, this.having, this.keepsNulls)
   }
 
   describe(print: Print): string {

@@ -2,7 +2,7 @@
 // `nullableKey(x)`, under the name `x$key`, and `x` is an ordinary column beside it. A view cannot compute that key when a
 // row is written (null-inputs.ts), so placement stores it in a stage first.
 import { isElement } from "../../../data/view-shape.ts"
-import { KEY_VALUE, NULLS_FIRST_KEY, NULLS_LAST_KEY } from "../../functions/key-functions.ts"
+import { KEY_VALUE, NULLS_FIRST_KEY, NULLS_LAST_KEY, isWrapperType } from "../../functions/key-functions.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { callNode, columnNode, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
@@ -25,6 +25,11 @@ export function nullableKey(node: Selectable, nullsFirst = false): Selectable {
   return callNode(nullsFirst ? NULLS_FIRST_KEY : NULLS_LAST_KEY, [withoutParentheses(node)])
 }
 
+/** Returns one such expression for several values. */
+export function nullableKeys(nodes: readonly Selectable[]): Selectable {
+  return callNode(NULLS_LAST_KEY, nodes.map(withoutParentheses))
+}
+
 /** The inverse of `nullableKey`. */
 export function keyValue(key: Selectable): Selectable {
   return callNode(KEY_VALUE, [key])
@@ -32,12 +37,19 @@ export function keyValue(key: Selectable): Selectable {
 
 /** Returns the argument of `nullableKey`, or null for any other expression. */
 export function wrappedIn(node: Selectable): Selectable | null {
-  const isKey = node.kind === "function" && [NULLS_LAST_KEY, NULLS_FIRST_KEY].includes(node.name.name)
-  return isKey ? (node.arguments[0] ?? null) : null
+  return isNullableKey(node) && node.arguments.length === 1 ? (node.arguments[0] as Selectable) : null
+}
+
+export function isNullableKey(node: Selectable): node is Extract<Selectable, { kind: "function" }> {
+  return node.kind === "function" && [NULLS_LAST_KEY, NULLS_FIRST_KEY].includes(node.name.name)
 }
 
 export function keyNameOf(column: string): string {
   return `${column}$key`
+}
+
+export function isKeyName(name: string): boolean {
+  return name.endsWith(keyNameOf(""))
 }
 
 /** Whether an expression over the rows of `input` can be null. It may wrongly answer true, which costs a stage. */
@@ -72,7 +84,7 @@ function columnCanBeNull(name: string, input: Operator): boolean {
   }
   if (input instanceof Scan || input instanceof Unnest) {
     const column = input.table.columnByName.get(name)
-    return column === undefined || (column.position < 0 && !isElement(column.id))
+    return column === undefined || (column.position < 0 && !isElement(column.id) && !isWrapperType(column.type))
   }
   const output = (input as { outputs?: readonly Output[] }).outputs?.find((each) => each.name === name)
   return output === undefined || canBeNull(output.node, input.inputs[0] as Operator)

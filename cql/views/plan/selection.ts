@@ -2,6 +2,7 @@ import type { Selector } from "../../language/ast-dml.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { columnNode, expressionCql, selectorName, selectorOf } from "../../terms/expression-tree.ts"
 import { Join } from "./join.ts"
+import { isKeyName, keyNameOf, wrappedIn } from "./nullable-keys.ts"
 import { type Operator, type Output, operatorsIn } from "./operator.ts"
 import { Scan } from "./scan.ts"
 
@@ -39,13 +40,13 @@ export class Selection {
   /** A name that is taken gets `prefix`, or else the name of the expression's table. */
   add(node: Selectable, wanted?: string, prefix = this.#tableOf(node)): string {
     const selectable = this.#input instanceof Join ? this.#input.unqualify(node) : node
-    const name = wanted ?? selectorName({ selectable, alias: null, text: expressionCql(selectable) })
-    return this.#set(takeName(name, prefix, this.#taken), node)
+    return this.#set(takeName(wanted ?? defaultName(selectable), prefix, this.#taken), node)
   }
 
   /** Resolves a name in PRIMARY KEY, which over a join may be that of any column. Throws InvalidRequestError. */
   keyName(written: string): string {
-    if (this.columns.has(written) || !(this.#input instanceof Join)) return written
+    // DESCRIBE prints the order of wrapped key columns, which later passes add.
+    if (this.columns.has(written) || isKeyName(written) || !(this.#input instanceof Join)) return written
     return this.select(columnNode(this.#input.find(written).fullName))
   }
 
@@ -62,6 +63,13 @@ export class Selection {
     if (this.find(node) === undefined) this.#nameByText.set(expressionCql(node), name)
     return name
   }
+}
+
+export function defaultName(selectable: Selectable): string {
+  const value = wrappedIn(selectable)
+  return value === null
+    ? selectorName({ selectable, alias: null, text: expressionCql(selectable) })
+    : keyNameOf(defaultName(value))
 }
 
 /** Returns the first table of a plan. */

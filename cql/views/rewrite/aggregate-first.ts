@@ -26,6 +26,7 @@ import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
+import { isNullableKey } from "../plan/nullable-keys.ts"
 import { type Output, nodesOf, replacedOutputs } from "../plan/operator.ts"
 import { Scan } from "../plan/scan.ts"
 import { takeName } from "../plan/selection.ts"
@@ -113,7 +114,8 @@ class Facts {
   #overKeys(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
       if (isNativeAggregate(node)) return this.#final(node as Call)
-      if (isAmong(node, this.#joinKeys)) return this.#column(node)
+      if (isAmong(node, this.#joinKeys) || (isNullableKey(node) && this.#columns.has(expressionCql(node))))
+        return this.#column(node)
       onlyIf(node.kind !== "column" || !this.#isOwn(node))
       return null
     })

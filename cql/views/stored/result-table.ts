@@ -15,13 +15,16 @@ import { shownName } from "../../../data/stages.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../../data/table-options.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { UnstorableResultError } from "../../errors.ts"
+import { wrappedType } from "../../functions/key-functions.ts"
 import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
 import { decodeView } from "../plan/decode.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, innerConditions } from "../plan/join.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
+import { keyNameOf } from "../plan/nullable-keys.ts"
 import { operatorsIn } from "../plan/operator.ts"
+import { takeName } from "../plan/selection.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"
 import { MASK_NULL } from "./masks.ts"
 import { withCurrentRules } from "./rules.ts"
@@ -38,12 +41,13 @@ export function resultTable(
   id: TableId,
   uuid: string,
 ): TableDescriptor {
-  const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(keyspace, source)
+  const obstacle = stateObstacle(keyspace, source) ?? keyObstacle(source)
   if (obstacle !== null) {
     const what = source.name === shownName(source) ? `'${source.name}', which` : "an intermediate result that"
     throw new UnstorableResultError(`Cannot create a materialized view on ${what} ${obstacle}`)
   }
-  const columns = resultColumns(keyspace, source)
+  const nullable = nullableClustering(keyspace, source)
+  const columns = resultColumns(keyspace, source, nullable)
   return {
     id,
     uuid,
@@ -54,21 +58,25 @@ export function resultTable(
     droppedColumns: [],
     options: { ...DEFAULT_TABLE_OPTIONS, allowAutoSnapshot: false, incrementalBackups: false },
     view: null,
-    stage: { source: source.id },
+    stage: { source: source.id, ...(nullable.length === 0 ? {} : { nullable }) },
     epoch: 0,
     truncationEpoch: 0,
   }
 }
 
-export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescriptor): ColumnDescriptor[] {
+/** The key holds the `nullable` clustering columns, by position, in wrapped form. Their values follow the key. */
+export function resultColumns(
+  keyspace: KeyspaceDescriptor,
+  source: TableDescriptor,
+  nullable: readonly number[],
+): ColumnDescriptor[] {
   const stored = resolveTable(source)
   const maskOf = masksOf(keyspace, source)
-  const columns = shownTable(stored).columns.map((column, id): ColumnDescriptor => {
+  const shown = shownTable(stored).columns.map((column): Omit<ColumnDescriptor, "id"> => {
     const { name, type, kind, position, reversed } = column
     const mask = maskOf(column)
     const isKeyForm = kind === "partition_key" && (stored.keyForms.partition?.[position] ?? null) !== null
     return {
-      id,
       name,
       type: isMultiCell(type) ? freeze(type) : type,
       kind,
@@ -79,6 +87,23 @@ export function resultColumns(keyspace: KeyspaceDescriptor, source: TableDescrip
       ...(mask === undefined ? {} : { mask }),
     }
   })
+  const taken = new Set(shown.map(({ name }) => name))
+  const wrapped = shown.filter(({ kind, position }) => kind === "clustering" && nullable.includes(position))
+  const key = shown.flatMap((column) => {
+    if (!wrapped.includes(column)) return column.kind === "regular" ? [] : column
+    const name = takeName(keyNameOf(column.name), "result", taken)
+    return {
+      ...column,
+      name,
+      type: wrappedType([column.type]),
+      ...(column.mask === undefined ? {} : { mask: MASK_NULL }),
+    }
+  })
+  const values = wrapped.map((column) => ({ ...column, kind: "regular" as const, position: -1, reversed: false }))
+  const columns = [...key, ...values, ...shown.filter(({ kind }) => kind === "regular")].map((column, id) => ({
+    id,
+    ...column,
+  }))
   return [...columns, ...clockColumns(source, columns)]
 }
 
@@ -125,18 +150,21 @@ function stateObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): s
 }
 
 /** The visible key has to identify each row, as a table's key does. */
-function keyObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): string | null {
+function keyObstacle(source: TableDescriptor): string | null {
   const { clustering, view } = shownTable(resolveTable(source))
-  const optional = optionalSides(keyspace, source)
-  const nullable = clustering.find(({ id }) =>
-    view?.join?.origins.some(({ shown, side }) => shown === id && optional.includes(sideIndex(side))),
-  )
-  if (nullable !== undefined)
-    return `has a null in key column ${nullable.name} where its LEFT JOIN finds no match: use JOIN, or GROUP BY the joined columns`
   if (view?.groups !== undefined) return null
   if (!clustering.some(({ id, hidden }) => hidden !== null || view?.equalForms?.apart.includes(id) === true))
     return null
   return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY, or, to filter it, write its query as a subquery in FROM"
+}
+
+/** Returns the positions of the clustering columns that are null where a LEFT JOIN finds no match. */
+function nullableClustering(keyspace: KeyspaceDescriptor, source: TableDescriptor): number[] {
+  const { clustering, view } = shownTable(resolveTable(source))
+  const optional = optionalSides(keyspace, source)
+  const isOptional = ({ id }: ColumnDescriptor): boolean =>
+    view?.join?.origins.some(({ shown, side }) => shown === id && optional.includes(sideIndex(side))) === true
+  return clustering.filter(isOptional).map(({ position }) => position)
 }
 
 /** Returns the tables of LEFT JOINs, except where the view's conditions exclude the unmatched rows. */

@@ -21,12 +21,11 @@ export function withCurrentResults(keyspace: KeyspaceDescriptor, altered: TableI
     .reduce(withCurrentResult, keyspace)
 }
 
-/** Throws InvalidRequestError if a rename affects a view with inner views, whose definition is kept as one text. */
+/** Throws InvalidRequestError if a rename affects a view whose definition is kept as one text. */
 export function checkInnerRenames(before: KeyspaceDescriptor, after: KeyspaceDescriptor, column: string): void {
-  const owners = new Set(before.tables.map(({ view }) => view?.innerOf))
   for (const table of before.tables) {
     const owner = ownerOf(table, (id) => tableWithId(before, id))
-    if (owners.has(owner.id) && canonicalJson(table) !== canonicalJson(tableWithId(after, table.id)))
+    if (owner.view?.queryText !== undefined && canonicalJson(table) !== canonicalJson(tableWithId(after, table.id)))
       throw new InvalidRequestError(
         `Cannot rename column ${column}, which materialized view ${owner.name} uses in its stages: drop the view, and create it again afterwards`,
       )
@@ -51,11 +50,15 @@ export function withoutUnusedStages(keyspace: KeyspaceDescriptor): KeyspaceDescr
 }
 
 function withCurrentResult(keyspace: KeyspaceDescriptor, before: TableDescriptor): KeyspaceDescriptor {
-  const current = resultColumns(keyspace, tableWithId(keyspace, before.stage?.source as TableId))
-  // The source may have gained columns. Only key columns, which come first, can have been renamed.
+  const current = resultColumns(
+    keyspace,
+    tableWithId(keyspace, before.stage?.source as TableId),
+    before.stage?.nullable ?? [],
+  )
+  // The source may have gained columns. Only key columns and their values, which come first, can have been renamed.
   const byName = new Map(current.map((column) => [column.name, column]))
   const columns = before.columns.map(({ id, kind, name }) => ({
-    ...((kind === "regular" ? byName.get(name) : current[id]) as ColumnDescriptor),
+    ...(((kind === "regular" ? byName.get(name) : undefined) ?? current[id]) as ColumnDescriptor),
     id,
   }))
   if (canonicalJson(columns) === canonicalJson(before.columns)) return keyspace

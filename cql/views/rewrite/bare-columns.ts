@@ -8,8 +8,9 @@ import { coversKey, equalities, isAmong } from "../bind/join-keys.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join, innerConditions } from "../plan/join.ts"
+import { isNullableKey } from "../plan/nullable-keys.ts"
 import { type Replace, nodesOf, replacedTerms } from "../plan/operator.ts"
-import { type Source, sourceOf, whereOf } from "../rewrite/merge.ts"
+import { type Source, sourceOf, whereOf } from "./merge.ts"
 
 /**
  * Returns a function that wraps the bare columns of an expression in min(), except where `keep` replaces a node. It
@@ -46,10 +47,11 @@ export function aggregating(
     })
 }
 
-/** Throws InvalidRequestError. */
+/** Wrapped terms stay, because a stage stores them. Throws InvalidRequestError. */
 export function withoutBareColumns(aggregate: Aggregate, view: string): Aggregate {
   const { inputs, outputs, groupBy, having } = aggregate
-  const aggregated = aggregating(aggregate, view)
+  const terms = nodesOf(aggregate.keys)
+  const aggregated = aggregating(aggregate, view, (node) => (isNullableKey(node) && isAmong(node, terms) ? node : null))
   const values = outputs.map(({ name, node }) => ({ name, node: groupBy.includes(name) ? node : aggregated(node) }))
   return new Aggregate(inputs[0], values, groupBy, replacedTerms(having, aggregated))
 }

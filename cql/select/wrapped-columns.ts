@@ -1,0 +1,54 @@
+// A view's key holds a column that can be null in wrapped form (views/plan/nullable-keys.ts). Readers do not see that:
+// `*` leaves such columns out, and a condition on the value selects partitions and slices by the key.
+import type { TableSchema } from "../../data/schema.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { Term } from "../language/ast-terms.ts"
+import { columnNode, parseExpression, selectorOf } from "../terms/expression-tree.ts"
+
+const [FALSE, TRUE, NULL] = ["false", "true", "null"].map(parseExpression) as [Term, Term, Term]
+
+/** Replaces `*` with the view's select list, if it has further columns or another order. */
+export function withListedColumns(statement: SelectStatement, { view }: TableSchema): SelectStatement {
+  if (statement.selectors !== null || view?.listed === undefined) return statement
+  return { ...statement, selectors: view.listed.map((name) => selectorOf(columnNode(name), name)) }
+}
+
+/** REQUIRES: no column has two lower or two upper bounds. */
+export function withWrappedKeys(table: TableSchema, relations: readonly Relation[]): Relation[] {
+  return (table.view?.wrappedColumns ?? []).reduce<Relation[]>(
+    (all, { column, key, nullsFirst = false }) => {
+      const kind = table.columnByName.get(key)?.kind
+      if (kind === undefined || kind === "regular" || all.some((each) => "column" in each && each.column === key))
+        return all
+      // A marker keeps the name of the column that the client compares.
+      const wrap = (term: Term): Term => ({
+        kind: "tuple",
+        elements: [nullsFirst ? TRUE : FALSE, term.kind === "marker" ? { ...term, name: term.name ?? column } : term],
+      })
+      const own = all.filter((each) => "column" in each && each.column === column)
+      const test = own.length > 0 ? undefined : all.find((each) => testsNull(each, column))
+      if (test !== undefined) {
+        const value: Term = { kind: "tuple", elements: [nullsFirst ? FALSE : TRUE, NULL] }
+        return all.with(all.indexOf(test), { kind: "comparison", column: key, operator: "=", value })
+      }
+      return all.flatMap((relation): Relation[] => {
+        if (!own.includes(relation)) return [relation]
+        if (relation.kind === "in" && relation.values.kind === "values")
+          return [{ ...relation, column: key, values: { kind: "values", values: relation.values.values.map(wrap) } }]
+        if (relation.kind !== "comparison") return [relation]
+        const onKey = { ...relation, column: key, value: wrap(relation.value) }
+        if (relation.operator === "=") return [onKey]
+        // A slice may reach the nulls, which the original condition then excludes.
+        return kind === "clustering" ? [onKey, relation] : [relation]
+      })
+    },
+    [...relations],
+  )
+}
+
+function testsNull(relation: Relation, column: string): boolean {
+  const node = relation.kind === "predicate" ? relation.expression : null
+  if (node?.kind !== "sql" || node.operator !== "isNull" || node.isNegated === true) return false
+  return node.operands[0]?.kind === "column" && node.operands[0].name === column
+}

@@ -1,0 +1,60 @@
+// A join leaves out the rows whose key is null. Where SQL keeps them, the key is wrapped (plan/nullable-keys.ts).
+import type { Selectable } from "../../language/ast-terms.ts"
+import { sqlNode } from "../../language/conditions.ts"
+import { Filter } from "../plan/filter.ts"
+import { Join } from "../plan/join.ts"
+import { canBeNull, nullableKey } from "../plan/nullable-keys.ts"
+import type { Scan } from "../plan/scan.ts"
+import { equalities } from "./join-keys.ts"
+
+/** Returns the same Filter over a join with wrapped keys, if its input is a join. */
+export function withJoinNulls(filter: Filter, keepsNulls: boolean): Filter {
+  const [written] = filter.inputs
+  if (!(written instanceof Join)) return filter
+  const join = withNullMatches(written, keepsNulls)
+  return new Filter(keepsNulls ? withNullReferences(join, filter) : join, filter.conditions)
+}
+
+/**
+ * Returns a Join that keeps the left rows of a LEFT JOIN whose key is null. `isKept` selects those keys. `where` has the
+ * conditions on the joined rows.
+ */
+export function withNullReferences(
+  join: Join,
+  where: Filter,
+  isKept: (key: Selectable, side: number) => boolean = () => true,
+): Join {
+  const sides = join.sides.map((each, side) => {
+    const on = each.on.flatMap((conjunct) => {
+      const [left, right] = equalities([conjunct], join)[0] ?? []
+      if (!each.isOuter || left === undefined || right === undefined || !join.sidesOf(right).includes(side))
+        return [conjunct]
+      if (!canBeNull(left, where) || !isKept(left, side)) return [conjunct]
+      const isOptional = canBeNull(join.unqualify(right), join.inputs[side] as Scan)
+      return [keysEqual(left, right), ...(isOptional ? [sqlNode("isNull", [right], true)] : [])]
+    })
+    return { ...each, on }
+  })
+  return new Join(join.inputs, sides)
+}
+
+/** Makes IS NOT DISTINCT FROM between two tables a join key. Unless `isEvery`, it does so only where ON has no other. */
+function withNullMatches(join: Join, isEvery: boolean): Join {
+  const sides = join.sides.map((side) => {
+    if (!isEvery && equalities(side.on, join).length > 0) return side
+    const on = side.on.map((conjunct) => {
+      if (conjunct.kind !== "sql" || conjunct.operator !== "isDistinct" || conjunct.isNegated !== true) return conjunct
+      const [left, right] = equalities([sqlNode("=", conjunct.operands)], join)[0] ?? []
+      if (left === undefined || right === undefined) return conjunct
+      const isOptional =
+        canBeNull(left, join) || canBeNull(join.unqualify(right), join.inputs[join.sidesOf(right)[0] as number] as Scan)
+      return isOptional ? keysEqual(left, right) : sqlNode("=", [left, right])
+    })
+    return { ...side, on }
+  })
+  return new Join(join.inputs, sides)
+}
+
+function keysEqual(left: Selectable, right: Selectable): Selectable {
+  return sqlNode("=", [nullableKey(left), nullableKey(right)])
+}

@@ -1,0 +1,67 @@
+// Records what readers see of a view whose key has columns that its query does not select.
+import { resolveTable } from "../../../data/resolve-schema.ts"
+import type { ColumnSchema, TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import { shownTable } from "../../../data/shown-table.ts"
+import { isWrapperType } from "../../functions/key-functions.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { columnNode, selectorName } from "../../terms/expression-tree.ts"
+import { isSameExpression } from "../bind/join-keys.ts"
+import type { Layout } from "../place/layout.ts"
+import { Join, fullNameOf } from "../plan/join.ts"
+import { keyValue, nullableKey, wrappedIn } from "../plan/nullable-keys.ts"
+import type { Scan } from "../plan/scan.ts"
+import { scanOf } from "../plan/selection.ts"
+
+export type WrappedColumns = NonNullable<ViewDescriptor["wrappedColumns"]>
+
+/**
+ * Under SQL's semantics, `SELECT *` returns the `selected` columns. Under CQL's it returns all, except for those that the
+ * compiler made up: their names have a `$`, and no table in FROM has them.
+ */
+export function listedColumnsOf(
+  view: TableDescriptor,
+  selected: readonly string[],
+  from: readonly TableSchema[],
+): Pick<ViewDescriptor, "listed"> {
+  if (view.view?.semantics === "sql") return { listed: selected }
+  const { columns } = shownTable(resolveTable(view))
+  const isOfUser = (name: string): boolean =>
+    selected.includes(name) ||
+    from.some(
+      ({ columnByName }) => columnByName.has(name) && !isWrapperType((columnByName.get(name) as ColumnSchema).type),
+    )
+  const listed = columns.map(({ name }) => name).filter((name) => !name.includes("$") || isOfUser(name))
+  return listed.length === columns.length ? {} : { listed }
+}
+
+/** Pairs each wrapped column of the layout with the column that has its value. `inherited` does so for a table in FROM. */
+export function wrappedColumnsOf(layout: Layout, inherited: (scan: Scan) => WrappedColumns): WrappedColumns {
+  const { source, groups } = layout
+  const valueIn = (node: Selectable): WrappedValue | null => {
+    const value = wrappedIn(node)
+    if (value !== null) return { value, ...(isSameExpression(node, nullableKey(value)) ? {} : { nullsFirst: true }) }
+    if (node.kind !== "column") return null
+    const { side = 0, column = node } = source instanceof Join ? source.named(node.name) : {}
+    const scan = source instanceof Join ? (source.inputs[side] as Scan) : scanOf(source)
+    const pair = inherited(scan).find(({ key }) => key === column.name)
+    if (pair === undefined || (source instanceof Join && source.isOuter(side))) return null
+    const name = source instanceof Join ? fullNameOf(source.aliases[side] as string, pair.column) : pair.column
+    return { ...pair, value: columnNode(name) }
+  }
+  const shown = groups?.values ?? layout.selectors ?? []
+  const candidates: (readonly [string, WrappedValue | null])[] =
+    groups === undefined
+      ? shown.map((each) => [selectorName(each), valueIn(each.selectable)])
+      : [...groups.keys.keys()].map((name) => [name, { value: keyValue(columnNode(name)) }])
+  return candidates.flatMap(([key, wrapped]) => {
+    const found =
+      wrapped === null ? undefined : shown.find(({ selectable }) => isSameExpression(selectable, wrapped.value))
+    const order = wrapped?.nullsFirst === true ? { nullsFirst: true as const } : {}
+    return found === undefined ? [] : [{ column: selectorName(found), key, ...order }]
+  })
+}
+
+interface WrappedValue {
+  readonly value: Selectable
+  readonly nullsFirst?: true
+}

@@ -1,0 +1,33 @@
+// Finds the base columns that every row of a view has. A key or a stored condition can read only those
+// (plan/null-inputs.ts).
+import type { ColumnId, ColumnSchema, ViewFilter } from "../../../data/schema.ts"
+import { isElement } from "../../../data/view-shape.ts"
+import { isSqlExpression } from "../../terms/expression-tree.ts"
+import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
+import type { ViewSource } from "./source.ts"
+
+/** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
+export const MAX_NEW_KEY_COLUMNS = 4
+
+export interface RowConditions {
+  readonly source: ViewSource
+  readonly key: readonly Pick<ColumnSchema, "id">[]
+  readonly filters: readonly ViewFilter[]
+  /** The ids of boolean computed columns. */
+  readonly predicates: readonly ColumnId[]
+}
+
+/** Returns a function that tells whether a base column has a value in every row of the view. */
+export function presenceIn({ source, key, filters, predicates }: RowConditions): (column: ColumnSchema) => boolean {
+  const inputsOf = (id: ColumnId, isRequired: typeof rejectsNull): ColumnSchema[] => {
+    const node = source.definitionOf(id)
+    return source.sourcesOf(id).filter(({ name }) => isRequired(node, name))
+  }
+  const required = new Set([
+    ...filters.flatMap(({ column }) => source.sourcesOf(column)),
+    ...predicates.flatMap((id) => inputsOf(id, rejectsNull)),
+    // A key in plain CQL is null by definition if any input is, even `to_json(a)` or `(a, b)`.
+    ...key.flatMap(({ id }) => inputsOf(id, (node, name) => !isSqlExpression(node) || propagatesNull(node, name))),
+  ])
+  return (column) => column.position >= 0 || isElement(column.id) || required.has(column)
+}
