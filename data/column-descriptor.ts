@@ -8,7 +8,7 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
  * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
  * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
- * "rank" is the unselected rank of a top-N view, or its condition on ranked rows. "match" is the ON of a LEFT JOIN.
+ * "rank" is an unselected result of a window, or a value that the window needs. "match" is the ON of a LEFT JOIN.
  */
 export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank" | "match"
 

@@ -4,7 +4,7 @@
 // its key and filter), the witness (a flag that the base row matched the key) and virtual cells (unselected cells
 // without their values). A key form is the one encoding shared by equal values such as 1.5 and 1.50. See
 // docs/reference/glossary.md and docs/internals/views.md.
-import type { ColumnDescriptor, ComputedColumn } from "./column-descriptor.ts"
+import type { ColumnDescriptor, Computation, ComputedColumn } from "./column-descriptor.ts"
 import type { ColumnId, TableId } from "./schema-ids.ts"
 
 /** The options that control when a view is updated. */
@@ -118,7 +118,7 @@ export interface ViewDescriptor {
    * group.
    */
   readonly groups?: ViewGroups
-  /** Set on a top-N view. It stores every matching row, and readers see the first ones of each partition. */
+  /** Set on a view with window functions. It stores every matching row, even if readers see only the top N. */
   readonly ranking?: ViewRanking
   /** Set on a view with UNNEST or hop. It stores one entry per element or window of each base row. */
   readonly unnest?: ViewUnnest
@@ -150,11 +150,11 @@ export interface ViewUnnest {
   readonly hop?: { readonly slideMs: number; readonly sizeMs: number }
 }
 
-/** Rows are ranked within each partition, in clustering order. In CQL texts, `function` without OVER is the rank. */
+/** Rows are ranked within each partition, in clustering order. In CQL texts, ranking functions have no OVER. */
 export interface ViewRanking {
   readonly function: "row_number" | "rank" | "dense_rank"
-  /** The greatest rank that readers see. */
-  readonly limit: number
+  /** The greatest rank that readers see, in a top-N view. */
+  readonly limit?: number
   /** The number of clustering columns that come from ORDER BY. Rows that are equal in them are tied. */
   readonly orderColumns: number
   /** The rank: a regular bigint column without cells. It can be a source of computed columns. */
@@ -165,7 +165,32 @@ export interface ViewRanking {
   readonly filterText?: string
   /** Set if there is no PARTITION BY. The partition key is then a constant. */
   readonly isWhole?: true
+  /** The other window functions. */
+  readonly calls?: readonly ViewWindowCall[]
 }
+
+/** `text` calls a ranking function, an aggregate, last_value or nth_value, without OVER. */
+export interface ViewWindowCall extends Computation {
+  /** The result: a regular column without cells, like the rank. */
+  readonly column: ColumnId
+  /** Absent for a ranking function. */
+  readonly frame?: ViewFrame
+}
+
+export interface ViewFrame {
+  readonly unit: "rows" | "range" | "groups"
+  readonly start: ViewFrameBound
+  readonly end: ViewFrameBound
+}
+
+/**
+ * Null is UNBOUNDED, and a number is the distance from the current row, which is 0 in RANGE. An offset of RANGE lies
+ * where the computed column `value` equals the current row's `limit`.
+ */
+export type ViewFrameBound =
+  | null
+  | number
+  | { readonly value: ColumnId; readonly limit: ColumnId; readonly isDescending: boolean }
 
 /** The `groups` or `ranking` of a union apply to its merged rows. */
 export interface ViewUnion {

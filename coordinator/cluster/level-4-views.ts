@@ -77,7 +77,9 @@ function isKnown(field: string, value: unknown, skipped: ReadonlySet<string>): b
 }
 
 /** Whether the view combines known fields in a way for which the release has a bug. */
-function isMisread({ union, queryText, groups }: ViewDescriptor): boolean {
+function isMisread({ union, queryText, groups, ranking }: ViewDescriptor): boolean {
+  // It would find no row within a missing limit.
+  if (ranking !== undefined && ranking.limit === undefined) return true
   // It would describe a union that has stages by the names of its hidden views.
   if (union !== undefined && queryText !== undefined) return true
   // It would fail to read a total whose only aggregates are in HAVING.

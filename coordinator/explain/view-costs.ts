@@ -63,6 +63,8 @@ function stageWork(source: TableSchema, depth: number, schema: Schema): string {
   const rows = operators.some((each) => each instanceof Join) ? "joined row" : "row"
   if (top instanceof Window) {
     const among = top.ranking.partitionBy.length === 0 ? "of the whole view" : same
+    if (top.ranking.limit === undefined)
+      return `Computes the window functions of all ${rows}s ${among}, and rewrites those that changed`
     return `Ranks the ${rows}s ${among} up to ${top.extent}, and rewrites those that changed`
   }
   if (!(top instanceof Aggregate))

@@ -84,18 +84,22 @@ function groupClauses({ inputs, outputs, groupBy }: Aggregate, { groups, join }:
 
 function rankingClauses({ inputs, outputs, ranking, qualify }: Window, table: TableSchema, key: string): Clauses {
   const { join, union } = table.view as ViewDescriptor
-  const print = (node: Selectable, rank: Selectable): string =>
+  const { partitionBy, orderBy } = ranking
+  const over = { partitionBy, orderBy }
+  const isRank = (node: Selectable): boolean => isRankingCall(node) && node.name.name === ranking.function
+  const print = (node: Selectable, rankName?: string): string =>
     (join === undefined ? expressionCql : qualifiedCql)(
-      replaceNodes(node, (each) => (isRankingCall(each) ? rank : null)),
+      replaceNodes(node, (each) =>
+        rankName !== undefined && isRank(each) ? columnNode(rankName) : isRankingCall(each) ? { ...each, over } : null,
+      ),
     )
-  const { function: name, ...over } = ranking
-  const call: Selectable = { kind: "function", name: { keyspace: null, name }, arguments: [], over }
-  const alias = outputs.find(({ node }) => isRankingCall(node))?.name
+  const alias = outputs.find(({ node }) => isRank(node))?.name
   // In QUALIFY, a column of FROM takes precedence over an alias.
   const hasAlias = alias !== undefined && !inputs[0].names.includes(alias) && (join ?? union) === undefined
   const written = outputs.filter((each) => over.partitionBy.length > 0 || each.name !== table.partitionKey[0]?.name)
-  const selectors = written.map((each) => selector(each, print(each.node, call)))
-  return [selectors, [`QUALIFY ${print(allOf(qualify), hasAlias ? columnNode(alias) : call)}`, key]]
+  const selectors = written.map((each) => selector(each, print(each.node)))
+  if (qualify.length === 0) return [selectors, [key]]
+  return [selectors, [`QUALIFY ${print(allOf(qualify), hasAlias ? alias : undefined)}`, key]]
 }
 
 function selector({ name, spelling }: Output, text = spelling ?? quoteIdentifier(name)): string {

@@ -86,9 +86,13 @@ function extentOf({ where, reversed }: SelectDefinition, { target }: ReadCommand
   return parts.join("; ")
 }
 
-function rankingStep({ extent, qualify }: Window, { reversed }: ReadCommand): string {
-  const parts = [`Ranks each partition from its first row up to ${extent}, before the query's conditions apply`]
-  if (qualify.length > 1) parts.push("tests the view's outer WHERE in those rows")
+function rankingStep({ extent, qualify, ranking: { limit } }: Window, { reversed }: ReadCommand): string {
+  const work =
+    limit === undefined
+      ? "Computes the window functions of each partition from its first row"
+      : `Ranks each partition from its first row up to ${extent}`
+  const parts = [`${work}, before the query's conditions apply`]
+  if (qualify.length > (limit === undefined ? 0 : 1)) parts.push("tests the view's outer WHERE in those rows")
   if (reversed) parts.push("starts again for each page")
   return parts.join("; ")
 }

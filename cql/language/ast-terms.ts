@@ -91,16 +91,33 @@ export interface FunctionNode<E> {
   readonly isDistinct?: true
   /** The ORDER BY among an aggregate's arguments, or in its WITHIN GROUP. It occurs only in Selectables. */
   readonly orderBy?: readonly AggregateOrder[]
-  /** The window of a ranking function. It occurs only in the select list and QUALIFY of a view definition. */
+  /** It occurs only in the select list, QUALIFY and ORDER BY of a view definition. */
   readonly over?: Window
 }
 export interface Window {
   readonly partitionBy: readonly Selectable[]
   readonly orderBy: readonly SortKey[]
+  readonly frame?: Frame
+  /** The definition in the WINDOW clause that this one extends. The parser resolves it, and sets `isNamed` instead. */
+  readonly base?: string
+  readonly isNamed?: true
 }
+export interface Frame {
+  readonly unit: "rows" | "range" | "groups"
+  readonly start: FrameBound
+  readonly end: FrameBound
+}
+export interface FrameBound {
+  readonly side: "preceding" | "current" | "following"
+  /** Absent for UNBOUNDED and CURRENT ROW. */
+  readonly offset?: Selectable
+}
+export type WindowCall = (FunctionNode<Selectable> | CountRowsNode) & { readonly over: Window }
 export interface SortKey {
   readonly expression: Selectable
   readonly descending: boolean
+  /** Set by NULLS FIRST or NULLS LAST. */
+  readonly nullsFirst?: boolean
 }
 export interface AggregateOrder extends SortKey {
   readonly nullsFirst: boolean
@@ -152,6 +169,7 @@ export interface ColumnNode {
 export interface CountRowsNode {
   readonly kind: "countRows"
   readonly filter?: Selectable
+  readonly over?: Window
 }
 /** `WRITETIME(c)`, `MAXWRITETIME(c)`, `TTL(c)`; the operand is a column, an element, a slice or a field of one. */
 export interface CellAttributeNode {

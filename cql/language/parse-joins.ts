@@ -1,6 +1,7 @@
 // Parses JOIN in a view definition.
 import { QUALIFIER_MARK, type JoinStep, type ViewQuery } from "./ast-schema.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
+import { isWindowClause } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { allOf, sqlNode } from "./conditions.ts"
@@ -20,12 +21,12 @@ export function parseFrom(
 ): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
-  const endsSubquery = stream.isSymbol(")")
+  const isFollowedBySql = stream.isSymbol(")") || isWindowClause(stream)
   const leftAlias = takeAlias(stream)
   const steps = takeJoins(stream, parseSubquery)
   if (steps.length === 0) {
     stream.reset(start)
-    if (!stream.isSql || (leftAlias === null && !endsSubquery)) return { baseTable: parseTableName(stream) }
+    if (!stream.isSql || (leftAlias === null && !isFollowedBySql)) return { baseTable: parseTableName(stream) }
     return { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
   }
   return { baseTable, join: { leftAlias, steps } }
@@ -84,6 +85,7 @@ export function takeLastAlias(stream: TokenStream): Pick<ViewQuery, "alias"> {
 }
 
 function takeAlias(stream: TokenStream): string | null {
+  if (isWindowClause(stream)) return null
   const hasAlias = stream.takeWord("as") || (stream.isIdentifier() && !JOIN_WORDS.some((word) => stream.isWord(word)))
   return hasAlias ? stream.identifier() : null
 }

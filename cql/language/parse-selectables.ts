@@ -17,7 +17,7 @@ import { withWindow } from "./parse-windows.ts"
 import { skipArrayWord, takeTimeZone } from "./parse-sql-operators.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
-const parseSum = arithmeticParser(parseSuffixed)
+export const parseSum = arithmeticParser(parseSuffixed)
 
 /** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
@@ -87,7 +87,7 @@ function parseOperand(stream: TokenStream): Selectable {
   if (stream.kind() !== TOKEN.symbol) {
     if (!stream.isSql) return parseColumnOrCall(stream)
     const operand = parseCase(stream, parseSelectable) ?? withFilter(stream, parseColumnOrCall(stream), parseSelectable)
-    return withWindow(stream, operand, parseSelectable)
+    return withWindow(stream, operand, parseSelectable, parseSum)
   }
   stream.enter()
   const group = parseBracketed(stream)

@@ -6,9 +6,15 @@ import { parseFrom, parseQualifiedColumn, takeJoins, takeLastAlias } from "./par
 import { parseWhere } from "./parse-relations.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { parseHaving, takeClause } from "./parse-select.ts"
-import { parseSelectable, parseSelector, parseSelectors, takeDistinct } from "./parse-selectables.ts"
+import { parseSelectable, parseSelector, parseSelectors, parseSum, takeDistinct } from "./parse-selectables.ts"
 import { parseColumn } from "./parse-tables.ts"
-import { allowingWindows, isRankingCall, parseRankingClauses } from "./parse-windows.ts"
+import {
+  allowingWindows,
+  isWindowCall,
+  parseRankingClauses,
+  takeNamedWindows,
+  withNamedWindows,
+} from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseUnnestedFrom, takeUnnest } from "./parse-unnest.ts"
 import { parseUnion } from "./parse-union.ts"
@@ -44,13 +50,15 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = distinct.isDistinct === true ? distinctGroups(stream, selection) : parseGroupBy(stream)
   const having = parseHaving(stream)
+  const windows = takeNamedWindows(stream, parseSelectable, parseSum)
   const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
   const join = starred === null || from.join === undefined ? {} : { join: { ...from.join, starred } }
   const unnest =
     starred === null || from.unnest?.alias === undefined
       ? {}
       : { unnest: { ...from.unnest, isOutsideStar: true as const } }
-  return { ...distinct, ...selection, ...from, ...join, ...unnest, where, groupBy, ...having, ...ranking }
+  const query = { ...distinct, ...selection, ...from, ...join, ...unnest, where, groupBy, ...having, ...ranking }
+  return { ...query, ...withNamedWindows({ ...selection, ...ranking }, windows) }
 }
 
 /** Returns the tables and views that a query and its subqueries select from. */
@@ -111,12 +119,13 @@ export function parseSelectList(stream: TokenStream): SelectList {
   return hasStar ? { selectors, hasStar, starred, ...mark } : { selectors, starred }
 }
 
-/** A ranking function needs no AS before its alias. Without an alias, its column is named after the function. */
+/** A window function needs no AS before its alias. Without an alias, its column is named after the function. */
 function parseSqlSelector(stream: TokenStream): Selector {
   const selector = allowingWindows(stream, parseSelector)
   const { selectable, alias } = selector
-  if (alias !== null || !isRankingCall(selectable)) return selector
-  return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : selectable.name.name }
+  if (alias !== null || !isWindowCall(selectable)) return selector
+  const name = selectable.kind === "countRows" ? "count" : selectable.name.name
+  return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : name }
 }
 
 function parseFromSubquery(stream: TokenStream): From {

@@ -1,12 +1,13 @@
-// Parses the clauses with which a view definition ranks rows: OVER, ORDER BY, LIMIT, OFFSET and FETCH.
+// Parses the clauses with which a view definition ranks rows: OVER, WINDOW, ORDER BY, LIMIT, OFFSET and FETCH.
 import { SyntaxError } from "../errors.ts"
 import type { RowLimit, ViewQuery } from "./ast-schema.ts"
-import type { FunctionNode, Selectable, SortKey } from "./ast-terms.ts"
+import type { FunctionNode, Selectable, SortKey, Window, WindowCall } from "./ast-terms.ts"
+import { FRAME_UNITS, takeFrame } from "./parse-frames.ts"
 import type { TokenStream } from "./token-stream.ts"
 
 type Parse = (stream: TokenStream) => Selectable
 
-const RANKING_FUNCTIONS = ["row_number", "rank", "dense_rank"] as const
+export const RANKING_FUNCTIONS = ["row_number", "rank", "dense_rank"] as const
 export type RankingFunction = (typeof RANKING_FUNCTIONS)[number]
 export type RankingCall = FunctionNode<Selectable> & { readonly name: { readonly name: RankingFunction } }
 
@@ -16,24 +17,92 @@ export function isRankingCall(node: Selectable): node is RankingCall {
   return node.name.keyspace === null && RANKING_FUNCTIONS.some((name) => name === node.name.name)
 }
 
+export function isWindowCall(node: Selectable): node is WindowCall {
+  return "over" in node
+}
+
 /** Runs `parse` with OVER allowed. */
 export function allowingWindows<T>(stream: TokenStream, parse: (stream: TokenStream) => T): T {
+  const before = stream.allowsWindows
   stream.allowsWindows = true
   const result = parse(stream)
-  stream.allowsWindows = false
+  stream.allowsWindows = before
   return result
 }
 
-/** Parses an optional OVER (...) after a call. */
-export function withWindow(stream: TokenStream, call: Selectable, parse: Parse): Selectable {
-  if (!stream.allowsWindows || !isRankingCall(call) || !stream.takeWord("over")) return call
-  stream.allowsWindows = false
+/** Parses an optional OVER after a call. `parseSum` parses an expression without conditions. */
+export function withWindow(stream: TokenStream, call: Selectable, parse: Parse, parseSum: Parse): Selectable {
+  if ((call.kind !== "function" && call.kind !== "countRows") || !stream.allowsWindows) return call
+  // Before anything else, the word is an alias.
+  if (!stream.isWord("over") || !(stream.isSymbol("(", 1) || stream.isIdentifier(1))) return call
+  stream.next()
+  if (stream.isSymbol("(")) return { ...call, over: parseWindow(stream, parse, parseSum) }
+  return { ...call, over: { partitionBy: [], orderBy: [], base: stream.identifier() } }
+}
+
+export function isWindowClause(stream: TokenStream): boolean {
+  return (
+    stream.isSql &&
+    stream.isWord("window") &&
+    stream.isIdentifier(1) &&
+    stream.isWord("as", 2) &&
+    stream.isSymbol("(", 3)
+  )
+}
+
+/** Parses an optional WINDOW clause. */
+export function takeNamedWindows(stream: TokenStream, parse: Parse, parseSum: Parse): Map<string, Window> {
+  const windows = new Map<string, Window>()
+  if (!isWindowClause(stream)) return windows
+  stream.next()
+  stream.list(() => {
+    const name = stream.identifier()
+    if (windows.has(name)) throw new SyntaxError(`Window ${name} is defined twice`)
+    stream.expectWord("as")
+    windows.set(name, extended(parseWindow(stream, parse, parseSum), windows))
+  })
+  return windows
+}
+
+/** Copies a syntax tree, with the definitions of the windows that it names. */
+export function withNamedWindows<Tree>(tree: Tree, windows: ReadonlyMap<string, Window>): Tree {
+  if (typeof tree !== "object" || tree === null) return tree
+  if (Array.isArray(tree)) return tree.map((each: unknown) => withNamedWindows(each, windows)) as Tree
+  const entries = Object.entries(tree).map(([key, value]: [string, unknown]) => {
+    const copy = withNamedWindows(value, windows)
+    return [key, key === "over" ? extended(copy as Window, windows) : copy]
+  })
+  return Object.fromEntries(entries) as Tree
+}
+
+function extended({ base: name, ...own }: Window, windows: ReadonlyMap<string, Window>): Window {
+  if (name === undefined) return own
+  const base = windows.get(name)
+  if (base === undefined) throw new SyntaxError(`Window ${name} does not exist: add WINDOW ${name} AS (...)`)
+  const hasOrder = own.orderBy.length > 0
+  const isExtended = hasOrder || own.frame !== undefined
+  if (own.partitionBy.length > 0 || (hasOrder && base.orderBy.length > 0) || (isExtended && base.frame !== undefined))
+    throw new SyntaxError(`Cannot override the PARTITION BY, ORDER BY or frame of window ${name}`)
+  return {
+    ...base,
+    ...own,
+    partitionBy: base.partitionBy,
+    orderBy: hasOrder ? own.orderBy : base.orderBy,
+    isNamed: true,
+  }
+}
+
+function parseWindow(stream: TokenStream, parse: Parse, parseSum: Parse): Window {
   stream.expectSymbol("(")
+  stream.enter()
+  const isClause = ["partition", ...FRAME_UNITS].some((word) => stream.isWord(word))
+  const base = stream.isIdentifier() && !isClause ? { base: stream.identifier() } : {}
   const partitionBy = stream.takeWords("partition", "by") ? stream.list(parse) : []
   const orderBy = parseOrderBy(stream, parse)
+  const frame = takeFrame(stream, parseSum)
+  stream.leave()
   stream.expectSymbol(")")
-  stream.allowsWindows = true
-  return { ...call, over: { partitionBy, orderBy } }
+  return { partitionBy, orderBy, ...base, ...(frame === null ? {} : { frame }) }
 }
 
 /** Parses the optional clauses that follow HAVING. */
@@ -42,7 +111,7 @@ export function parseRankingClauses(
   parse: Parse,
 ): Pick<ViewQuery, "qualify" | "orderBy" | "limit"> {
   const qualify = stream.takeWord("qualify") ? { qualify: allowingWindows(stream, parse) } : {}
-  const orderBy = parseOrderBy(stream, parse)
+  const orderBy = allowingWindows(stream, () => parseOrderBy(stream, parse))
   const limit = parseLimit(stream)
   return { ...qualify, ...(orderBy.length === 0 ? {} : { orderBy }), ...(limit === null ? {} : { limit }) }
 }
@@ -53,11 +122,10 @@ function parseOrderBy(stream: TokenStream, parse: Parse): SortKey[] {
     const expression = parse(stream)
     const descending = stream.takeWord("desc")
     if (!descending) stream.takeWord("asc")
-    if (stream.isWord("nulls"))
-      throw new SyntaxError(
-        "Materialized views cannot have NULLS FIRST or NULLS LAST, because they leave out rows with a null in ORDER BY: remove the clause",
-      )
-    return { expression, descending }
+    if (!stream.takeWord("nulls")) return { expression, descending }
+    const nullsFirst = stream.takeWord("first")
+    if (!nullsFirst) stream.expectWord("last")
+    return { expression, descending, nullsFirst }
   })
 }
 

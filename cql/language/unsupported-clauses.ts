@@ -110,29 +110,9 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT customer, count(*) FILTER (WHERE status = 'open') AS open FROM orders GROUP BY customer",
   },
   {
-    pattern: / (lag|lead|ntile|percent_rank|cume_dist|nth_value) \(/,
-    advice: "no view computes it, so sort the rows in a view, and compute it in the application",
-    example:
-      "SELECT customer, at, id, amount FROM orders PRIMARY KEY (customer, at, id); SELECT at, amount FROM v WHERE customer = 1",
-  },
-  {
-    pattern: / (first_value|last_value|keep) \(/,
+    pattern: / (keep) \(/,
     advice: "use min_by or max_by",
     example: "SELECT customer, max_by(amount, at) AS latest FROM orders GROUP BY customer",
-  },
-  {
-    pattern: /(?<! (row_number|rank|dense_rank) \( )\) over /,
-    name: "an aggregate with OVER",
-    advice:
-      "join the rows with their groups. No view computes running or moving totals: add up sorted rows in the application",
-    example:
-      "SELECT o.id, t.total FROM orders o JOIN (SELECT customer, sum(amount) AS total FROM orders GROUP BY customer) t ON o.customer = t.customer",
-  },
-  {
-    pattern: /\) over \w+ /,
-    name: "a named window",
-    advice: "write the window after OVER",
-    example: "SELECT id, rank() OVER (PARTITION BY customer ORDER BY amount DESC) AS n FROM orders QUALIFY n <= 3",
   },
   {
     pattern: /(?<! limit _) offset _ (?!(rows? )?fetch )| limit (all|_ ,) | _ percent rows? /,
@@ -171,20 +151,13 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   [/^Materialized views cannot have INTERSECT/, `${BOTH_SIDES} HAVING min(side) = 1 AND max(side) = 2`],
   [/^Materialized views cannot have EXCEPT/, `${BOTH_SIDES} HAVING max(side) = 1`],
   [
-    /^A ranking function in a materialized view needs an integer/,
-    "SELECT id, row_number() OVER (ORDER BY amount) AS n FROM orders QUALIFY n <= 10",
-  ],
-  [
     /^The join of \S+ needs an equality with another/,
     "SELECT name, amount FROM (SELECT name, 1 AS k FROM customers) c JOIN (SELECT amount, 1 AS k FROM orders) o ON c.k = o.k",
   ],
   [/^Cannot cast to (?!json|char)/, "SELECT id, CAST(amount AS decimal) AS exact FROM orders"],
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],
-  [
-    /^Materialized views cannot have NULLS|^LIMIT in a materialized view needs/,
-    "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3",
-  ],
+  [/^LIMIT in a materialized view needs/, "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3"],
   [
     /^ORDER BY in a materialized view needs/,
     "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id) WITH CLUSTERING ORDER BY (at DESC, id ASC)",

@@ -36,7 +36,7 @@ const SQL_ADVICE: Advice = [
   [/ union all /, "A union is written SELECT ... UNION ALL SELECT ... [PRIMARY KEY (...)], with one key at its end"],
   [
     /\) over | per partition limit /,
-    "A ranking is written SELECT *, row_number() OVER (PARTITION BY a ORDER BY b) AS n FROM t QUALIFY n <= 10, without a frame or a named window",
+    "A ranking is written SELECT *, row_number() OVER (PARTITION BY a ORDER BY b) AS n FROM t QUALIFY n <= 10. Window functions belong in the select list, QUALIFY or ORDER BY",
   ],
   [/ join /, "A join is written FROM a [LEFT] JOIN b ON a.x = b.y [AND ...] [[LEFT] JOIN ...] [WHERE ...]"],
 ]

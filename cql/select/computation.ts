@@ -91,7 +91,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
     const rejection = rejectionOf(each, got, userFunctions)
     if (rejection !== null) throw new InvalidRequestError(rejection)
   }
-  const { compiler, expression } = compile(node, table)
+  const { compiler, expression } = compileExpression(node, table)
   if (compiler.aggregates.length > 0) {
     throw new InvalidRequestError(
       `Aggregate functions are not allowed here ${got}: select them in a view with GROUP BY`,
@@ -104,7 +104,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
 export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
   if (nodesIn(node).some(({ kind }) => kind === "sql")) return false
   try {
-    compile(node, table, { allowsSql: false })
+    compileExpression(node, table, { allowsSql: false })
     return true
   } catch (error) {
     if (error instanceof InvalidRequestError) return false
@@ -122,7 +122,7 @@ export function constructsIn(
 ): Record<"additions" | "differences" | "corrections", Set<string>> {
   const constructs = { additions: new Set<string>(), differences: new Set<string>(), corrections: new Set<string>() }
   try {
-    compile(node, table, constructs)
+    compileExpression(node, table, constructs)
   } catch (error) {
     if (!isEvaluationFailure(error)) throw error
   }
@@ -182,7 +182,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   // The keys and filters of stored rows must keep the results with which those rows were written.
   const keepsFaults = "id" in computation && !("isCorrected" in computation)
   const columns = [...sources.columnByName.values()]
-  const { compiler, expression, terms } = compile(parseExpression(computation.text), sources, { keepsFaults })
+  const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, { keepsFaults })
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
   return (values) => {
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
@@ -198,7 +198,8 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   }
 }
 
-function compile(
+/** Compiles an expression of a view definition. Throws InvalidRequestError. */
+export function compileExpression(
   node: Selectable,
   table: TableSchema,
   rules: SemanticRules & { readonly allowsSql?: boolean } = {},

@@ -7,9 +7,9 @@
 //   5       u32  tableId
 //   9       u32  limit         rows (or groups) that LIMIT still allows
 //   13      u32  taken         rows (or groups) already returned from the partition
-//   17      u8   inside        1: the clustering follows the key; 2: a bookmark too; 0: the partition is finished
+//   17      u8   inside        1: the clustering follows the key; 2, 3: a bookmark too; 0: the partition is finished
 //   18      u16  keySize, key
-//           u8   size, bookmark   if inside is 2, which only top-N views use
+//           u8   size, bookmark   if inside is 2, which only views with windows use; the size is a u16 if inside is 3
 //           clustering         the remaining bytes, unless inside is 0
 //
 // Version 1 is the only version. Drawback: only the table id ties a paging state to its statement.
@@ -24,7 +24,7 @@ export interface PagingState {
   readonly key: Buffer
   /** The clustering to resume after, or null if the partition is finished. */
   readonly clustering: Buffer | null
-  /** The state of a row source at `clustering` (row-source.ts), of at most 255 bytes. */
+  /** The state of a row source at `clustering` (row-source.ts), of less than 64 KiB. */
   readonly bookmark?: Buffer | undefined
 }
 
@@ -38,11 +38,13 @@ export function encodePagingState(table: TableId, state: PagingState): Buffer {
   out.uint32(table)
   out.uint32(state.limit)
   out.uint32(state.taken)
-  out.uint8(state.clustering === null ? 0 : state.bookmark === undefined ? 1 : 2)
+  const isLong = (state.bookmark?.length ?? 0) > 255
+  out.uint8(state.clustering === null ? 0 : state.bookmark === undefined ? 1 : isLong ? 3 : 2)
   out.uint16(state.key.length)
   out.bytes(state.key)
   if (state.clustering !== null && state.bookmark !== undefined) {
-    out.uint8(state.bookmark.length)
+    if (isLong) out.uint16(state.bookmark.length)
+    else out.uint8(state.bookmark.length)
     out.bytes(state.bookmark)
   }
   if (state.clustering !== null) out.bytes(state.clustering)
@@ -80,8 +82,9 @@ function read(table: TableId, reader: ByteReader): PagingState {
   const limit = reader.uint32("limit")
   const taken = reader.uint32("taken")
   const inside = reader.uint8("inside")
-  if (inside > 2) reader.fail("0, 1 or 2")
+  if (inside > 3) reader.fail("0 to 3")
   const key = reader.bytes(reader.uint16("key size"), "key")
-  const bookmark = inside === 2 ? reader.bytes(reader.uint8("bookmark size"), "bookmark") : undefined
+  const bookmark =
+    inside >= 2 ? reader.bytes(reader[inside === 2 ? "uint8" : "uint16"]("bookmark size"), "bookmark") : undefined
   return { limit, taken, key, bookmark, clustering: inside > 0 ? reader.bytes(reader.remaining, "clustering") : null }
 }

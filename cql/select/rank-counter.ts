@@ -1,95 +1,89 @@
-// Numbers the rows of one partition of a top-N view, which arrive in clustering order.
-import { ByteReader } from "../../data/bytes.ts"
+// Numbers the rows of one partition of a window, which arrive in clustering order.
+import { ByteReader, asBuffer } from "../../data/bytes.ts"
 import { CELL_KIND } from "../../data/row.ts"
-import { clusteringEnd, clusteringStart, decodeRow, rowBytes } from "../../data/row-format.ts"
-import { componentEnd } from "../../data/comparator.ts"
+import { decodeRow, rowBytes } from "../../data/row-format.ts"
 import type { ColumnId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import type { RankingFunction } from "../language/parse-windows.ts"
+import { type WindowRow, comparePeers } from "./partition-rows.ts"
 import type { RankingPlan } from "./ranking-plan.ts"
-import type { Partition } from "./source-pages.ts"
 
-/** A ranked row's place in its partition, from which counting can continue. */
-export interface RankPosition {
+/** A row's place in its partition, from which a read can continue. It has the result of each ranking function. */
+export interface RankPosition extends Readonly<Record<RankingFunction, number>> {
   readonly key: Buffer
   readonly clustering: Buffer
-  readonly rowNumber: number
-  readonly rank: number
+  /** The state of the frames at this row, if it was taken (window-frames.ts). */
+  snapshot: Buffer | null
 }
 
 export class RankCounter {
-  readonly partition: Partition
-  /** The clustering of the last row seen, whether or not it took a rank. */
-  seen: Buffer | null
   readonly #plan: RankingPlan
-  readonly #nowSeconds: number
+  readonly #key: Buffer
   #last: RankPosition | null
   #isPastLimit = false
 
   /** Counts from the head of the partition, or from the row after `last`. */
-  constructor(plan: RankingPlan, partition: Partition, nowSeconds: number, last: RankPosition | null) {
-    this.partition = partition
-    this.seen = last?.clustering ?? null
+  constructor(plan: RankingPlan, key: Buffer, last: RankPosition | null) {
     this.#plan = plan
-    this.#nowSeconds = nowSeconds
+    this.#key = key
     this.#last = last
   }
 
   /** True if no later row can be within the limit. */
   get isComplete(): boolean {
-    const { ranking, table } = this.#plan
-    if (this.#isPastLimit || (this.seen !== null && table.clustering.length === 0)) return true
-    return ranking.function === "row_number" && this.ranksLeft <= 0
-  }
-
-  /** Ends the count before the limit. */
-  stop(): void {
-    this.#isPastLimit = true
+    return this.#isPastLimit || (this.#plan.ranking.function === "row_number" && this.ranksLeft <= 0)
   }
 
   get ranksLeft(): number {
-    return this.#plan.ranking.limit - (this.#last?.rank ?? 0)
+    const { limit = Infinity, function: name } = this.#plan.ranking
+    return limit - (this.#last?.[name] ?? 0)
   }
 
-  /** Returns the next row's position, or null if it is not among the top rows. It keeps a reference to `bytes`. */
-  count(bytes: Buffer): RankPosition | null {
-    const { ranking, condition } = this.#plan
-    const { key } = this.partition
-    const clustering = (this.seen = bytes.subarray(clusteringStart(0), clusteringEnd(bytes, 0)))
-    const rank = this.#rankOf(clustering)
-    this.#isPastLimit = rank > ranking.limit
-    if (this.#isPastLimit || condition?.holds(key, bytes, 0, this.#nowSeconds) === false) return null
-    return (this.#last = { key, clustering, rank, rowNumber: (this.#last?.rowNumber ?? 0) + 1 })
-  }
-
-  #rankOf(clustering: Buffer): number {
-    const { ranking, table } = this.#plan
+  /** Returns the next row's position, or null if it is not among the top rows. */
+  count({ clustering, isMember }: WindowRow): RankPosition | null {
+    const { limit = Infinity, function: name, calls } = this.#plan.ranking
     const last = this.#last
-    if (last === null) return 1
-    if (ranking.function === "row_number") return last.rank + 1
-    let end = 0
-    for (let column = 0; column < ranking.orderColumns; column++) end = componentEnd(clustering, end)
-    if (table.compareClustering(clustering, 0, end, last.clustering, 0, last.clustering.length) === 0) return last.rank
-    return (ranking.function === "rank" ? last.rowNumber : last.rank) + 1
+    const hasTies = name !== "row_number" || calls !== undefined
+    const isTied = hasTies && last !== null && comparePeers(this.#plan, clustering, last.clustering) === 0
+    const number = (last?.row_number ?? 0) + 1
+    const position = {
+      key: this.#key,
+      clustering,
+      row_number: number,
+      rank: isTied ? last.rank : number,
+      dense_rank: (last?.dense_rank ?? 0) + (isTied ? 0 : 1),
+      snapshot: null,
+    }
+    this.#isPastLimit = position[name] > limit
+    return this.#isPastLimit || !isMember ? null : (this.#last = position)
   }
 }
 
-/** Returns a copy of the row with a cell for its rank. */
-export function withRank(bytes: Buffer, column: ColumnId, rank: number): Buffer {
+/** Returns the row with a cell for each result that the plan reads. `values` are those of its frames. */
+export function withResults(
+  bytes: Buffer,
+  { ranks, frames }: RankingPlan,
+  position: RankPosition,
+  values: readonly (Uint8Array | null)[],
+): Buffer {
+  if (ranks.length + frames.length === 0) return bytes
   const row = decodeRow(new ByteReader(bytes))
-  const value = Buffer.allocUnsafe(8)
-  value.writeUInt32BE(rank, value.writeUInt32BE(0))
+  const cells = [...row.cells]
   // Sharing the timestamp keeps a SIMPLE row SIMPLE, which is faster to project.
   const { timestampHigh = 0, timestampLow = 0 } = row.marker ?? row.cells[0] ?? {}
-  const cell = {
-    column,
-    path: null,
-    kind: CELL_KIND.plain,
-    timestampHigh,
-    timestampLow,
-    ttlSeconds: 0,
-    expiresAt: 0,
-    value,
+  const add = (column: ColumnId, value: Buffer): void => {
+    const kind = CELL_KIND.plain
+    const cell = { column, path: null, kind, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0, value }
+    cells.splice(cells.findLastIndex((each) => each.column < column) + 1, 0, cell)
   }
-  const index = row.cells.findLastIndex((each) => each.column < column) + 1
-  return rowBytes({ ...row, cells: row.cells.toSpliced(index, 0, cell) })
+  for (const { column, function: name } of ranks) {
+    const value = Buffer.allocUnsafe(8)
+    value.writeUIntBE(position[name], value.writeUInt16BE(0), 6)
+    add(column, value)
+  }
+  for (const [at, { column }] of frames.entries()) {
+    const value = values[at] ?? null
+    if (value !== null) add(column, asBuffer(value))
+  }
+  return rowBytes({ ...row, cells })
 }

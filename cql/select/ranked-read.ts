@@ -1,5 +1,5 @@
-// Serves one read command on a top-N view (ranked-rows.ts). A rank depends on all earlier rows, so the input is always
-// read forwards and from the head of a partition, or from a row of known rank. The command's slices apply afterwards.
+// Serves one read command on a view with window functions (ranked-rows.ts). A result can depend on all earlier rows, so
+// a partition is computed forwards from its head, or from a known position. The command's slices apply afterwards.
 //
 // - A scan reads the first rows of many partitions with one command. Their number for each partition is the DEPTH. A
 //   partition that needs more, because of ties or the view's WHERE, is finished with commands of its own. If that
@@ -11,19 +11,32 @@ import type { RowSink } from "../../data/local-store.ts"
 import { compareToBound, sliceEnd } from "../../data/range-tombstones.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand, isInSlice } from "../../data/read-command.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
-import { RankCounter, type RankPosition, withRank } from "./rank-counter.ts"
+import { type Link, PartitionRows, compareRows, linkAfter } from "./partition-rows.ts"
+import { RankCounter, type RankPosition, withResults } from "./rank-counter.ts"
 import type { RankingPlan } from "./ranking-plan.ts"
 import type { Reads, RowSource } from "./row-source.ts"
-import { LimitedOutput, type Partition, type SourceRow, readPage } from "./source-pages.ts"
+import { LimitedOutput, type Partition, type SourcePage, type SourceRow, readPage } from "./source-pages.ts"
+import { WindowFrames } from "./window-frames.ts"
 
 /** A scan would rather read this many unneeded rows than send another command. */
 const ROWS_PER_COMMAND = 256
 /** Rows that a partition read requests beyond its estimate, so that a few ties need no second command. */
 const SPARE_ROWS = 4
 const GROWTH = 4
+const NO_VALUES: readonly null[] = []
 const FROM_HEAD = { start: new Uint8Array(0), startInclusive: true }
 
-type Visitor = (position: RankPosition, bytes: Buffer) => void
+/** `values` are the results of the frames. */
+type Visitor = (position: RankPosition, bytes: Buffer, values: readonly (Uint8Array | null)[]) => void
+
+/** Where the computation of a partition starts, and which of its rows are visited. */
+interface Pass {
+  readonly resumed?: RankPosition | null
+  /** The first rows, if they have been read. */
+  readonly head?: Pick<SourcePage, "rows" | "hasMore">
+  readonly after?: Uint8Array | null
+  readonly before?: Uint8Array | null
+}
 
 export class RankedRead {
   readonly #plan: RankingPlan
@@ -49,25 +62,22 @@ export class RankedRead {
     this.#command = command
     this.#output = new LimitedOutput(command, sink)
     this.#onRow = onRow
-    this.#isExact = plan.ranking.function === "row_number" && plan.condition === null
-    this.#head = command.slices?.slice(-1).map((last) => ({ ...last, ...FROM_HEAD })) ?? null
+    this.#isExact = plan.ranking.function === "row_number" && plan.condition === null && plan.frames.length === 0
+    // A frame may end after the slices.
+    const slices = plan.frames.length === 0 ? command.slices : null
+    this.#head = slices?.slice(-1).map((last) => ({ ...last, ...FROM_HEAD })) ?? null
   }
 
   /** `resumed` is the position of the command's `after`, if it is known. */
   *run(resumed: RankPosition | null): Reads {
-    const { target, after, reversed, table } = this.#command
+    const { target, after, reversed } = this.#command
     assert(!reversed || target.kind === "partition", "only a partition is read in reverse")
     const first = target.kind === "partition" ? target : after
     if (first !== null && after?.clustering !== null) {
       const partition = { token: first.token, key: Buffer.from(first.key) }
       const from = after?.clustering ?? null
       if (reversed) yield* this.#backwards(partition, from)
-      else
-        yield* this.#finish(this.#enter(partition, resumed), (position, bytes) => {
-          const { clustering } = position
-          if (from === null || table.compareClustering(clustering, 0, clustering.length, from, 0, from.length) > 0)
-            this.#emit(position, bytes)
-        })
+      else yield* this.#compute(partition, { resumed, after: from }, this.#emit)
     }
     if (target.kind === "range") yield* this.#scan(after === null ? null : { ...after, clustering: null })
     this.#output.end()
@@ -77,7 +87,7 @@ export class RankedRead {
     const { ranking, sizes } = this.#plan
     const output = this.#output
     let after = from
-    let depth = this.#estimate(ranking.limit, this.#command.perPartitionLimit) + (this.#isExact ? 0 : 1)
+    let depth = this.#estimate(ranking.limit ?? Infinity, this.#command.perPartitionLimit) + (this.#isExact ? 0 : 1)
     // The cost of the commands for single partitions, in rows, less what a greater depth would have cost.
     let excessRows = 0
     for (let limit = output.wanted; output.wanted > 0; limit *= GROWTH) {
@@ -94,10 +104,10 @@ export class RankedRead {
       while (next < rows.length && output.wanted > 0 && excessRows <= 2 * ROWS_PER_COMMAND) {
         const start = next
         const { partition } = rows[start] as SourceRow
-        const counter = this.#enter(partition, null)
-        while (rows[next]?.partition === partition) this.#count(counter, rows[next++] as SourceRow, this.#emit)
-        const isTooShallow = next - start >= depth && this.#needsMore(counter)
-        if (isTooShallow || (next === rows.length && hasMore)) yield* this.#finish(counter, this.#emit)
+        while (rows[next]?.partition === partition) next++
+        const isCut = next - start >= depth
+        const head = { rows: rows.slice(start, next), hasMore: isCut || (next === rows.length && hasMore) }
+        const isTooShallow = (yield* this.#compute(partition, { head }, this.#emit)) && isCut
         excessRows = Math.max(0, excessRows + (isTooShallow ? ROWS_PER_COMMAND : 0) - depth)
         after = { ...partition, clustering: null }
       }
@@ -111,24 +121,21 @@ export class RankedRead {
     const { table } = this.#command
     for (let end = from; ;) {
       // A joined row's clustering is not a valid bound: it may have nulls, or a component that belongs to no side.
-      if (end !== null && table.view?.join === undefined) this.#head = [{ ...FROM_HEAD, end, endInclusive: false }]
+      if (end !== null && table.view?.join === undefined && this.#plan.frames.length === 0)
+        this.#head = [{ ...FROM_HEAD, end, endInclusive: false }]
       // The last rows, by their index in this pass.
       const kept = new Map<number, Parameters<Visitor>>()
       let [dropped, keptBytes] = [0, 0]
-      const counter = this.#enter(partition, null)
-      yield* this.#finish(counter, (position, bytes) => {
-        const { clustering } = position
-        if (end !== null && table.compareClustering(clustering, 0, clustering.length, end, 0, end.length) >= 0)
-          return counter.stop()
-        kept.set(dropped + kept.size, [position, bytes])
-        keptBytes += bytes.length
+      yield* this.#compute(partition, { before: end }, (...row) => {
+        kept.set(dropped + kept.size, row)
+        keptBytes += sizeOf(row)
         while (kept.size > output.room || (kept.size > 1 && keptBytes > this.#plan.sizes.rankCommandBytes)) {
-          keptBytes -= (kept.get(dropped) as Parameters<Visitor>)[1].length
+          keptBytes -= sizeOf(kept.get(dropped) as Parameters<Visitor>)
           kept.delete(dropped++)
         }
       })
-      for (const [position, bytes] of [...kept.values()].reverse()) {
-        this.#emit(position, bytes)
+      for (const [position, bytes, values] of [...kept.values()].reverse()) {
+        this.#emit(position, bytes, values)
         if (output.room === 0) return
         end = position.clustering
       }
@@ -136,28 +143,63 @@ export class RankedRead {
     }
   }
 
-  /** Reads the counter's partition until it ends, the view's limit is reached or the sink has enough. */
-  *#finish(counter: RankCounter, visit: Visitor): Reads {
+  /**
+   * Computes a partition until it ends, the view's limit is reached or the sink has enough, and visits the rows that the
+   * view shows and the command asks for. Returns whether it has read any rows besides `head`.
+   */
+  *#compute(partition: Partition, pass: Pass, visit: Visitor): Reads<boolean> {
+    const { resumed = null, head, after = null, before = null } = pass
+    const plan = this.#plan
+    const { nowSeconds, reversed } = this.#command
+    const { key } = partition
+    this.#output.enter(partition)
+    const counter = new RankCounter(plan, key, resumed)
+    const rows = this.#rowsOf(partition, counter)
+    let link: Link = linkAfter(plan, resumed?.clustering ?? null)
+    if (head !== undefined) rows.append(link, head)
+    const frames = plan.frames.length === 0 ? null : new WindowFrames({ plan, key, nowSeconds }, rows, link)
+    if (frames !== null && resumed !== null) link = yield* frames.resume(resumed.clustering, resumed.snapshot as Buffer)
+    while (this.#output.room > 0 && !counter.isComplete) {
+      const next = link.next === undefined ? yield* rows.load(link) : link.next
+      if (next === null) break
+      link = next
+      const { bytes, clustering } = next.row
+      if (isAfterSlices(this.#command, clustering) || (before !== null && compareRows(plan, clustering, before) >= 0))
+        break
+      const position = counter.count(next.row)
+      if (position === null) continue
+      if (frames !== null) yield* frames.moveTo(next.row)
+      if ((after !== null && compareRows(plan, clustering, after) <= 0) || !isInSlices(this.#command, clustering))
+        continue
+      const values = frames?.values() ?? NO_VALUES
+      if (plan.filter?.holds(key, withResults(bytes, plan, position, values), 0, nowSeconds) === false) continue
+      if (frames !== null && !reversed) position.snapshot = frames.snapshot()
+      visit(position, bytes, values)
+    }
+    return rows.hasRead
+  }
+
+  #rowsOf(partition: Partition, counter: RankCounter): PartitionRows {
     const { sizes } = this.#plan
-    const { partition } = counter
-    const target = { kind: "partition", ...partition } as const
-    let limit = this.#estimate(counter.ranksLeft, this.#output.room) + (this.#isExact ? 0 : SPARE_ROWS)
-    for (; this.#needsMore(counter); limit *= GROWTH) {
-      limit = Math.min(limit, sizes.selectCommandRows, this.#isExact ? counter.ranksLeft : NO_LIMIT)
-      const after = counter.seen === null ? null : { ...partition, clustering: counter.seen }
+    // The size of the next page in each direction.
+    const limits = [0, SPARE_ROWS]
+    return new PartitionRows(this.#plan, partition, this.#command.nowSeconds, (clustering, reversed) => {
+      const wanted =
+        limits[Number(reversed)] ||
+        this.#estimate(counter.ranksLeft, this.#output.room) + (this.#isExact ? 0 : SPARE_ROWS)
+      const limit = Math.min(wanted, sizes.selectCommandRows, this.#isExact ? counter.ranksLeft : NO_LIMIT)
+      limits[Number(reversed)] = limit * GROWTH
       const command = {
         ...this.#command,
-        target,
+        target: { kind: "partition", ...partition } as const,
         slices: this.#head,
-        reversed: false,
-        after,
+        reversed,
+        after: clustering === null ? null : { ...partition, clustering },
         limit,
         perPartitionLimit: NO_LIMIT,
       }
-      const { rows, hasMore } = yield* readPage(this.#input, command, sizes.rankCommandBytes)
-      for (const row of rows) this.#count(counter, row, visit)
-      if (!hasMore) return
-    }
+      return readPage(this.#input, command, sizes.rankCommandBytes)
+    })
   }
 
   /** Estimates the input rows that a partition needs, if the sink accepts `room` rows of it. */
@@ -167,41 +209,30 @@ export class RankedRead {
     return Math.max(1, Math.min(ranksLeft, reversed ? NO_LIMIT : room + (skipsRows ? ROWS_PER_COMMAND : 0)))
   }
 
-  #enter(partition: Partition, last: RankPosition | null): RankCounter {
-    this.#output.enter(partition)
-    return new RankCounter(this.#plan, partition, this.#command.nowSeconds, last)
-  }
-
-  #needsMore(counter: RankCounter): boolean {
-    return this.#output.room > 0 && !counter.isComplete
-  }
-
-  /** Ranks an input row, and visits it if the view shows it and it is in the command's slices. */
-  #count(counter: RankCounter, { bytes }: SourceRow, visit: Visitor): void {
-    const position = this.#needsMore(counter) ? counter.count(bytes) : null
-    if (position !== null && isInSlices(this.#command, position.clustering)) {
-      const { filter, ranking } = this.#plan
-      if (
-        filter?.holds(position.key, withRank(bytes, ranking.column, position.rank), 0, this.#command.nowSeconds) !==
-        false
-      )
-        visit(position, bytes)
-    }
-  }
-
-  readonly #emit: Visitor = (position, stored) => {
-    const { readsRank, ranking } = this.#plan
-    const bytes = readsRank ? withRank(stored, ranking.column, position.rank) : stored
+  readonly #emit: Visitor = (position, stored, values) => {
+    const bytes = withResults(stored, this.#plan, position, values)
     this.#onRow(position)
     this.#output.row(bytes, bytes.length)
   }
 }
 
-function isInSlices({ table, slices }: ReadCommand, clustering: Buffer): boolean {
+function sizeOf([, bytes, values]: Parameters<Visitor>): number {
+  return values.reduce((sum, value) => sum + (value?.length ?? 0), bytes.length)
+}
+
+function endsBefore({ table }: ReadCommand, slice: ClusteringSlice, clustering: Buffer): boolean {
+  return compareToBound(clustering, 0, clustering.length, slice.end, sliceEnd(slice).side, table.compareClustering) > 0
+}
+
+function isAfterSlices(command: ReadCommand, clustering: Buffer): boolean {
+  const last = command.slices?.at(-1)
+  return last !== undefined && endsBefore(command, last, clustering)
+}
+
+function isInSlices(command: ReadCommand, clustering: Buffer): boolean {
+  const { table, slices } = command
   if (slices === null) return true
-  const endsBefore = (slice: ClusteringSlice): boolean =>
-    compareToBound(clustering, 0, clustering.length, slice.end, sliceEnd(slice).side, table.compareClustering) > 0
-  const slice = slices[partitionPoint(slices, endsBefore)]
+  const slice = slices[partitionPoint(slices, (each) => endsBefore(command, each, clustering))]
   if (slice === undefined || !isInSlice(table, clustering, slice)) return false
   // The null of a LEFT JOIN sorts first, but satisfies no bound.
   let at = 0

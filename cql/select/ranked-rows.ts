@@ -1,9 +1,10 @@
-// The rows of a top-N view, as a row source. The view stores every row, since any may move up, and its clustering order
-// is the rank order. The coordinator ranks merged rows, because each replica may lack some of those that come first.
+// The rows of a view with window functions, as a row source. The view stores every row, and its clustering order is the
+// window's order. The coordinator computes the functions from merged rows, because each replica may lack some of them.
 //
-// A forward read that resumes inside a partition continues the previous command's or page's count. It thus costs the
-// same on every page, and numbers rows without gaps or repeats even if they change between pages. The bookmark in the
-// paging state is a u48 row number and a u32 rank.
+// A forward read that resumes inside a partition continues from the previous command's or page's position. It thus costs
+// the same on every page, and numbers rows without gaps or repeats even if they change between pages. The bookmark in
+// the paging state starts with a u48 row number. In a top-N view with one function, the u32 rank follows. Otherwise a
+// u48 rank, a u48 dense rank and the snapshot of the frames do.
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -13,8 +14,7 @@ import { RankedRead } from "./ranked-read.ts"
 import type { RankingPlan } from "./ranking-plan.ts"
 import type { Reads, RowSource } from "./row-source.ts"
 
-const ROW_NUMBER_BYTES = 6
-const BOOKMARK_BYTES = ROW_NUMBER_BYTES + 4
+const NUMBER_BYTES = 6
 /** Leaves room in the next bookmark for the rows of any page. */
 const MAX_ROW_NUMBER = 2 ** 47
 
@@ -40,26 +40,43 @@ export class RankedRows implements RowSource {
 
   bookmark(state: PagingState): Buffer | undefined {
     const position = this.#positionAt(state)
-    if (position === null) return undefined
-    const bytes = Buffer.alloc(BOOKMARK_BYTES)
-    bytes.writeUIntBE(position.rowNumber, 0, ROW_NUMBER_BYTES)
-    bytes.writeUInt32BE(position.rank, ROW_NUMBER_BYTES)
-    return bytes
+    if (position === null || !this.#plan.showsStates) return undefined
+    const { row_number: rowNumber, rank, dense_rank: denseRank, snapshot } = position
+    const bytes = Buffer.alloc(this.#countsBytes)
+    const at = bytes.writeUIntBE(rowNumber, 0, NUMBER_BYTES)
+    if (this.#hasOneRank) bytes.writeUInt32BE(position[this.#plan.ranking.function], at)
+    else bytes.writeUIntBE(denseRank, bytes.writeUIntBE(rank, at, NUMBER_BYTES), NUMBER_BYTES)
+    return snapshot === null ? bytes : Buffer.concat([bytes, snapshot])
   }
 
   resume({ key, clustering, bookmark }: PagingState): void {
-    if (clustering === null || bookmark === undefined) return
-    if (bookmark.length !== BOOKMARK_BYTES) throw invalidPagingState()
-    const rowNumber = bookmark.readUIntBE(0, ROW_NUMBER_BYTES)
-    const rank = bookmark.readUInt32BE(ROW_NUMBER_BYTES)
-    if (rank < 1 || rank > Math.min(rowNumber, this.#plan.ranking.limit) || rowNumber > MAX_ROW_NUMBER)
-      throw invalidPagingState()
-    this.#last = { key, clustering, rowNumber, rank }
+    const { ranking, frames, showsStates } = this.#plan
+    if (clustering === null || bookmark === undefined || !showsStates) return
+    const size = this.#countsBytes
+    if (bookmark.length < size || (bookmark.length > size && frames.length === 0)) throw invalidPagingState()
+    const numberAt = (at: number): number => bookmark.readUIntBE(at * NUMBER_BYTES, NUMBER_BYTES)
+    const rowNumber = numberAt(0)
+    const rank = this.#hasOneRank ? bookmark.readUInt32BE(NUMBER_BYTES) : numberAt(1)
+    const denseRank = this.#hasOneRank ? rank : numberAt(2)
+    const snapshot = frames.length === 0 ? null : bookmark.subarray(size)
+    this.#last = { key, clustering, row_number: rowNumber, rank, dense_rank: denseRank, snapshot }
+    const isOrdered = denseRank >= 1 && denseRank <= rank && rank <= rowNumber && rowNumber <= MAX_ROW_NUMBER
+    if (!isOrdered || this.#last[ranking.function] > (ranking.limit ?? Infinity)) throw invalidPagingState()
+  }
+
+  get #hasOneRank(): boolean {
+    const { limit, calls } = this.#plan.ranking
+    return limit !== undefined && calls === undefined
+  }
+
+  get #countsBytes(): number {
+    return this.#hasOneRank ? NUMBER_BYTES + 4 : 3 * NUMBER_BYTES
   }
 
   #positionAt({ key, clustering }: { key: Uint8Array; clustering: Uint8Array | null }): RankPosition | null {
     if (clustering === null) return null
     const recent = [this.#last, this.#previous]
-    return recent.find((each) => each !== null && each.key.equals(key) && each.clustering.equals(clustering)) ?? null
+    const found = recent.find((each) => each !== null && each.key.equals(key) && each.clustering.equals(clustering))
+    return found?.snapshot === null && this.#plan.frames.length > 0 ? null : (found ?? null)
   }
 }

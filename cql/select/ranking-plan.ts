@@ -1,39 +1,55 @@
-// Compiles what a SELECT on a top-N view needs besides its own clauses.
-import type { InternalSizes } from "../../data/internal-sizes.ts"
-import type { ColumnSchema, TableSchema, ViewRanking } from "../../data/schema.ts"
+// Compiles what a SELECT on a view with window functions needs besides its own clauses.
+import type { ColumnId, ColumnSchema, TableSchema, ViewRanking } from "../../data/schema.ts"
 import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import { columnsTestedBy } from "../terms/expression-tree.ts"
+import type { RankingCall, RankingFunction } from "../language/parse-windows.ts"
+import { columnsTestedBy, parseExpression } from "../terms/expression-tree.ts"
+import { type FramePlan, framePlan } from "./frame-plan.ts"
+import type { RowsPlan } from "./partition-rows.ts"
 import { ReadCondition } from "./read-condition.ts"
 import type { SourceQuery } from "./select-definition.ts"
 
-export interface RankingPlan {
-  readonly table: TableSchema
-  readonly ranking: ViewRanking
-  /** Rows that fail this take no rank. */
-  readonly condition: ReadCondition | null
+export interface RankingPlan extends RowsPlan {
   /** Rows that fail this keep their rank, but are not shown. */
   readonly filter: ReadCondition | null
-  /** Whether the query reads the rank, so that rows need a cell for it. */
-  readonly readsRank: boolean
-  readonly sizes: InternalSizes
+  /** The functions whose results the query or `filter` reads, so that rows need cells for them. */
+  readonly ranks: readonly { readonly column: ColumnId; readonly function: RankingFunction }[]
+  readonly frames: readonly FramePlan[]
+  /** False if the states of the frames would reveal masked values in the paging state. */
+  readonly showsStates: boolean
 }
 
-/** REQUIRES: the table is a top-N view. */
-export function rankingPlan({ table, selection, filterColumns, sizes }: SourceQuery): RankingPlan {
+/** REQUIRES: the table has a ranking. */
+export function rankingPlan(
+  { table, selection, filterColumns, sizes }: SourceQuery,
+  hidesMasked: boolean,
+): RankingPlan {
   const ranking = table.view?.ranking as ViewRanking
   const filter = ranking.filter === undefined ? null : (table.columnById[ranking.filter] as ColumnSchema)
+  const isMasked = (id: ColumnId): boolean => hidesMasked && table.columnById[id]?.mask !== undefined
+  // The mask of a window function shows null, whatever its result.
+  const shown = selection.fetched.filter(({ id }) => !isMasked(id))
+  const read = new Set(
+    [...shown, ...filterColumns, ...(filter === null ? [] : [filter])].flatMap(
+      ({ id, computed }) => computed?.sources ?? id,
+    ),
+  )
+  const calls = (ranking.calls ?? []).filter(({ column }) => read.has(column))
+  const others = calls.flatMap(({ column, text, frame }) =>
+    frame === undefined ? { column, function: (parseExpression(text) as RankingCall).name.name } : [],
+  )
   return {
     table,
     ranking,
     sizes,
     condition: ReadCondition.of(table),
     filter: filter === null ? null : new ReadCondition(table, filter),
-    readsRank: [...selection.fetched, ...filterColumns].some(
-      (column) => column.id === ranking.column || column.computed?.sources.includes(ranking.column) === true,
-    ),
+    ranks: read.has(ranking.column) ? [ranking, ...others] : others,
+    frames: calls.flatMap((call) => (call.frame === undefined ? [] : framePlan(table, call, call.frame))),
+    countsGroups: calls.some(({ frame }) => frame?.unit === "groups"),
+    showsStates: !calls.some(({ column, frame }) => frame?.start === null && isMasked(column)),
   }
 }
 
@@ -67,7 +83,7 @@ export function selectOfRanked(query: SelectStatement, table: TableSchema): Sele
   return { ...query, where, orderBy, allowFiltering: query.allowFiltering || slicesByRank(where, table, ranking) }
 }
 
-/** Whether WHERE names its partitions and tests the rank, but no other regular column. The view's limit bounds that read. */
+/** Whether WHERE names its partitions and tests the rank, but no other regular column. Those partitions bound the read. */
 function slicesByRank(where: readonly Relation[], table: TableSchema, ranking: ViewRanking): boolean {
   const named = where.flatMap((each) =>
     each.kind === "in" || (each.kind === "comparison" && each.operator === "=") ? each.column : [],

@@ -87,6 +87,7 @@ export function hasAggregate(node: Selectable): boolean {
 }
 
 export function isNativeAggregate(node: Selectable): boolean {
+  if ("over" in node) return false
   if (node.kind !== "function") return node.kind === "countRows"
   return isAggregateName(node.name)
 }

@@ -36,7 +36,7 @@ function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, c
     operator instanceof Scan ? storedRows(table) : sourceOf(operator.inputs[at] as Operator, table, query, context)
   if (operator instanceof Aggregate)
     return withSortedResults(aggregated(input(0), query, context), query, context.schema)
-  if (operator instanceof Window) return ranked(input(0), query)
+  if (operator instanceof Window) return ranked(input(0), query, context)
   if (operator instanceof Join) return joined(stored, input, query, context)
   // A view on a union stores each branch separately, as the union does.
   if (operator instanceof Union || (operator instanceof Scan && operator.branches.length > 0))
@@ -77,8 +77,8 @@ function merged(tables: readonly TableSchema[], inputOf: Inputs, query: SourceQu
   return over(inputs, [step], () => new UnionRows(branches, inputs.map(opened), query.sizes))
 }
 
-function ranked(input: SourcePlan, query: SourceQuery): SourcePlan {
-  const plan = rankingPlan(query)
+function ranked(input: SourcePlan, query: SourceQuery, context: CompileContext): SourcePlan {
+  const plan = rankingPlan(query, context.hidesMasked === true)
   return { ...over([input], [], () => new RankedRows(plan, opened(input))), appliesCondition: true }
 }
 

@@ -51,6 +51,7 @@ export function cellAttributeExpression(
   if (
     column.computed !== undefined ||
     column.id === table.view?.ranking?.column ||
+    table.view?.ranking?.calls?.some((call) => call.column === column.id) === true ||
     table.view?.union?.withoutCells.includes(column.id) === true
   )
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)

@@ -2,9 +2,10 @@
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isViewFunction, toleratesNull } from "../functions/view-function-names.ts"
 import type { Selector } from "../language/ast-dml.ts"
-import type { FunctionNode, Selectable, Window } from "../language/ast-terms.ts"
+import type { FrameBound, FunctionNode, Selectable, Window } from "../language/ast-terms.ts"
 import { isOrderedSetCall } from "../language/parse-aggregate-calls.ts"
 import { parseSelectable } from "../language/parse-selectables.ts"
+import { allowingWindows } from "../language/parse-windows.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { WORDS_AFTER_OPERANDS } from "../language/reserved-words.ts"
 import { parseCqlOrSql } from "../language/sql-fallback.ts"
@@ -15,7 +16,7 @@ import { bindsLoosely, sqlText } from "./sql-text.ts"
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
   return parseCqlOrSql(text, (stream) => {
-    const node = parseSelectable(stream)
+    const node = allowingWindows(stream, parseSelectable)
     stream.expectEnd()
     return node
   })
@@ -166,7 +167,7 @@ function printed(node: Selectable, isInSql: boolean): string {
         )
       return sqlTexts.get(node) as string
     case "countRows":
-      return `count(*)${filterText(node.filter)}`
+      return `count(*)${filterText(node.filter)}${windowText(node.over)}`
     case "cellAttribute":
       return `${node.attribute}(${text(node.operand)})`
     case "field":
@@ -215,12 +216,20 @@ function filterText(filter: Selectable | undefined): string {
 function windowText(window: Window | undefined): string {
   if (window === undefined) return ""
   const partition = window.partitionBy.map((node) => printed(node, true))
-  const order = window.orderBy.map(
-    ({ expression, descending }) => printed(expression, true) + (descending ? " DESC" : ""),
-  )
+  const order = window.orderBy.map(({ expression, descending, nullsFirst }) => {
+    const nulls = nullsFirst === undefined ? "" : nullsFirst ? " NULLS FIRST" : " NULLS LAST"
+    return printed(expression, true) + (descending ? " DESC" : "") + nulls
+  })
+  const bound = ({ side, offset }: FrameBound): string =>
+    side === "current"
+      ? "CURRENT ROW"
+      : `${offset === undefined ? "UNBOUNDED" : printed(offset, true)} ${side.toUpperCase()}`
+  const { frame } = window
+  const rows =
+    frame === undefined ? [] : [`${frame.unit.toUpperCase()} BETWEEN ${bound(frame.start)} AND ${bound(frame.end)}`]
   const clause = (name: string, terms: string[]): string[] =>
     terms.length === 0 ? [] : [`${name} ${terms.join(", ")}`]
-  return ` OVER (${[...clause("PARTITION BY", partition), ...clause("ORDER BY", order)].join(" ")})`
+  return ` OVER (${[...clause("PARTITION BY", partition), ...clause("ORDER BY", order), ...rows].join(" ")})`
 }
 
 function isSqlKeyword(name: string): boolean {

@@ -32,6 +32,9 @@ test.each([
   "SELECT DISTINCT ON (k, c) d FROM t",
   "SELECT DISTINCT ON (1) lower(x.d), a AS c FROM t x WHERE x.b IS NULL ORDER BY 1, c DESC",
   "SELECT d AS scope FROM t ORDER BY k DESC, (a + c) * 2 FETCH FIRST ROW WITH TIES",
+  `${RANKED.replace("FROM t", "FROM t WHERE a > 0 AND b > 0")} QUALIFY n > 3`,
+  "SELECT c - lag(c, 2, 0) OVER w AS step, dense_rank() OVER w, ntile(3) OVER w FROM t WINDOW w AS (PARTITION BY k ORDER BY c)",
+  "SELECT count(*) FILTER (WHERE a > 0) OVER (ORDER BY c RANGE 2 PRECEDING) AS m, sum(a) OVER () FROM t QUALIFY m > 1",
   "SELECT row_number() OVER () FROM t QUALIFY row_number < 3",
   `SELECT r.n AS a, n AS again, 10 / n + c AS points FROM (${RANKED}) AS r WHERE r.n IN (1, 3) AND (c > n OR s CONTAINS 1)`,
   `SELECT d FROM (SELECT * FROM (${RANKED} WHERE c > 0 OR a = 1) WHERE d LIKE 'a%') WHERE n = 2`,
@@ -52,9 +55,6 @@ test.each([
 })
 
 test.each([
-  [RANKED, "add QUALIFY n <= 10", TOP],
-  [`${RANKED} QUALIFY n > 3`, "needs an integer limit", `${TOP} AND n > 3`],
-  [`${TOP} OR a = 1`, "needs an integer limit", TOP],
   [`${RANKED} QUALIFY n < 1`, "between 1 and 2147483647", TOP],
   [`${LIMITED}000000000000000000000`, "between 1 and 2147483647", LIMITED],
   [`${TOP} AND d`, "must be of type boolean", TOP],
@@ -65,10 +65,8 @@ test.each([
   [`SELECT * FROM t WHERE ${RANK} < 3`, "A ranking is written", TOP],
   [`${RANKED} QUALIFY rank() < 3`, "needs a window", TOP],
   ["SELECT * FROM t PER PARTITION LIMIT 3", "A ranking is written", TOP],
-  ["SELECT sum(b) OVER (PARTITION BY a) FROM t", "an aggregate with OVER", GROUPED],
   ["SELECT * FROM t QUALIFY a = 1", "in WHERE", "SELECT * FROM t WHERE a = 1"],
   ["SELECT * FROM t LIMIT 3", "add ORDER BY", LIMITED],
-  ["SELECT * FROM t ORDER BY b NULLS LAST LIMIT 3", "remove the clause", LIMITED],
   ["SELECT * FROM t ORDER BY 1 LIMIT 3", "name the column", LIMITED],
   [
     "SELECT * FROM t ORDER BY b OFFSET 1 ROW FETCH NEXT 2 ROWS WITH TIES",
@@ -76,9 +74,7 @@ test.each([
     "SELECT * FROM t QUALIFY rank() OVER (ORDER BY b) BETWEEN 11 AND 20",
   ],
   [`${TOP} ORDER BY n`, "remove it", TOP],
-  [`${TOP} AND rank() OVER (ORDER BY c) < 3`, "only once", TOP],
   [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "several rows with equal keys", LIMITED],
-  ["SELECT DISTINCT ON (a) * FROM t ORDER BY a LIMIT 3", "only once", LIMITED],
   [`${TOP} PRIMARY KEY (k, c)`, "implies PRIMARY KEY ((a), b, k, c)", `${TOP} PRIMARY KEY ((a), b, k, c)`],
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
   [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
@@ -92,6 +88,31 @@ test.each([
   create(TOP, "top")
   expect(() => create(query)).toThrow(message)
   create(alternative)
+})
+
+test.each([
+  ["sum(a) OVER (ORDER BY b ROWS BETWEEN 1 FOLLOWING AND CURRENT ROW)", "cannot end before it starts"],
+  ["sum(a) OVER (ORDER BY b ROWS UNBOUNDED FOLLOWING)", "cannot start at UNBOUNDED FOLLOWING"],
+  ["sum(a) OVER (ORDER BY b ROWS 1 PRECEDING EXCLUDE TIES)", "cannot have EXCLUDE"],
+  ["sum(a) OVER (ORDER BY b ROWS -1 PRECEDING)", "integer constant between 0 and"],
+  ["sum(a) OVER (ORDER BY b RANGE -1 PRECEDING)", "not negative"],
+  ["sum(a) OVER (ORDER BY b RANGE a PRECEDING)", "must be a constant"],
+  ["sum(a) OVER (ORDER BY b, c RANGE 1 PRECEDING)", "exactly one term"],
+  ["sum(a) OVER (ORDER BY d RANGE 1 PRECEDING)", "a number or a time"],
+  ["sum(a) OVER (GROUPS 1 PRECEDING)", "needs ORDER BY"],
+  ["sum(a) OVER w", "Window w does not exist"],
+  ["sum(d) OVER ()", "sum"],
+  ["sum(rank() OVER ()) OVER ()", "cannot be nested"],
+  ["sum(rank() OVER ())", "cannot contain a window function"],
+  ["count(DISTINCT a) OVER ()", "cannot have DISTINCT"],
+  ["lower(d) OVER ()", "OVER needs a window function"],
+  ["lag(a)", "needs a window"],
+  ["lag() OVER ()", "takes 1 to 3 arguments"],
+  ["lag(a, b) OVER ()", "The offset of lag must be an integer constant"],
+  ["lag(uuid()) OVER ()", "non-deterministic"],
+  ["ntile(0) OVER ()", "between 1 and"],
+])("a mistake in a window function is named: %s", (call, message) => {
+  expect(() => create(`SELECT ${call} AS n FROM t`)).toThrow(message)
 })
 
 test("nested subqueries are bounded in depth and in the size of their expressions", () => {

@@ -11,7 +11,7 @@ import { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
 import { type Operator, type Output, type Term, nodesOf } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
-import { usesRank } from "../plan/window.ts"
+import { usesWindow } from "../plan/window.ts"
 import type { Scope } from "./scope.ts"
 import type { SelectList } from "./select-list.ts"
 
@@ -46,7 +46,7 @@ export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boole
   }
   const groupBy = [...new Set(query.groupBy.map(nameOf))]
   return (input) => {
-    const isKept = ({ name, node }: Output): boolean => !usesRank(node) || groupBy.includes(name)
+    const isKept = ({ name, node }: Output): boolean => !usesWindow(node) || groupBy.includes(name)
     const having = (query.having ?? []).map((each) => bindHaving(each, scope))
     if (groupBy.length === 0 && !nodesOf([...list.outputs(), ...having]).some(hasAggregate))
       throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate: write the condition in WHERE")
@@ -57,7 +57,7 @@ export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boole
 function bindHaving({ text }: GroupCondition, scope: Scope): Term {
   const written = parseExpression(text)
   const [node, plain] = [scope.bind(written, true), scope.unqualified(written)]
-  if (usesRank(node))
+  if (usesWindow(node))
     throw new InvalidRequestError("HAVING applies before rows are ranked: write the condition on the rank in QUALIFY")
   if (expressionCql(plain) === expressionCql(written)) return { node, spelling: text }
   // Without its qualifier, a name may mean an alias.

@@ -19,6 +19,7 @@ import { Scan } from "../plan/scan.ts"
 import { Union } from "../plan/union.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
+import { withDistinctLast } from "./distinct-windows.ts"
 import { type Bound, Scope } from "./scope.ts"
 import { type Definition, type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
 import { unnested } from "./unnest.ts"
@@ -54,6 +55,8 @@ export class Binder {
 
   bind(query: ViewQuery, role: Role = "whole"): Bound {
     if (query.unionAll !== undefined) return this.#union(query.unionAll)
+    const outer = withDistinctLast(query)
+    if (outer !== query) return this.bind(outer, role)
     const from = query.join === undefined ? this.#from(query) : this.#join(query, query.join)
     const { starred, ...bound } = bindSelect(query, from, role, this.#sources)
     if (starred.length > 0) this.stars.set(starKey(query), starred)

@@ -2,7 +2,7 @@
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
-import { isRankingCall } from "../../language/parse-windows.ts"
+import { RANKING_FUNCTIONS, type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
 
 const MAX_LIMIT = 2 ** 31 - 1
 
@@ -14,16 +14,23 @@ interface Bound {
 
 const UNBOUNDED: Bound = { limit: Infinity, isExact: false }
 
-/** Returns the limit, and the conditions that it does not imply. Throws InvalidRequestError. */
-export function rankLimit(conditions: readonly Selectable[]): { limit: number; rest: Selectable[] } {
+interface RankLimit {
+  readonly function: RankingFunction
+  readonly limit?: number
+  /** The conditions that the limit does not imply. */
+  readonly rest: Selectable[]
+}
+
+/** Returns the first ranking function that has a limit, or else `preferred`. Throws InvalidRequestError. */
+export function rankLimit(conditions: readonly Selectable[], preferred: RankingFunction): RankLimit {
   const conjuncts = conditions.flatMap(conjunctsOf)
-  const limit = conjuncts.reduce((least, node) => Math.min(least, boundOf(node).limit), Infinity)
-  if (limit === Infinity)
-    throw new InvalidRequestError(
-      "A ranking function in a materialized view needs an integer limit: select it AS n, and add QUALIFY n <= 10",
-    )
-  checkRankLimit(limit)
-  return { limit, rest: conjuncts.filter((node) => !boundOf(node).isExact) }
+  for (const name of [preferred, ...RANKING_FUNCTIONS]) {
+    const limit = conjuncts.reduce((least, node) => Math.min(least, boundOf(node, name).limit), Infinity)
+    if (limit === Infinity) continue
+    checkRankLimit(limit)
+    return { function: name, limit, rest: conjuncts.filter((node) => !boundOf(node, name).isExact) }
+  }
+  return { function: preferred, rest: conjuncts }
 }
 
 export function checkRankLimit(limit: number): void {
@@ -31,11 +38,11 @@ export function checkRankLimit(limit: number): void {
   throw new InvalidRequestError(`The limit of a top-N view must be between 1 and ${MAX_LIMIT} (got ${limit})`)
 }
 
-function boundOf(node: Selectable): Bound {
+function boundOf(node: Selectable, name: RankingFunction): Bound {
   if (node.kind !== "sql" || node.isNegated === true) return UNBOUNDED
   const { operator } = node
   const operands = node.operands.map(withoutParentheses)
-  const at = operands.findIndex(isRankingCall)
+  const at = operands.findIndex((each) => isRankingCall(each) && each.name.name === name)
   const values = operands.flatMap((each) =>
     each.kind === "constant" && each.type === "integer" ? Number(each.text) : [],
   )

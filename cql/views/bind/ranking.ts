@@ -1,63 +1,84 @@
-// Binds DISTINCT ON, ORDER BY, LIMIT, QUALIFY and the ranking functions of one SELECT. All become one Window. A whole
+// Binds DISTINCT ON, ORDER BY, LIMIT, QUALIFY and the window functions of one SELECT, to a Window for each order. A whole
 // term of ORDER BY or DISTINCT ON means an alias before it means a column.
 import { InvalidRequestError } from "../../errors.ts"
 import type { ViewQuery } from "../../language/ast-schema.ts"
-import type { Selectable, Window as Over } from "../../language/ast-terms.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
-import { type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
+import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
 import { bareColumns, hasAggregate, isNativeAggregate } from "../../select/select-having.ts"
-import { columnNode, expressionCql, nodesIn, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
+import {
+  columnNode,
+  columnsIn,
+  expressionCql,
+  nodesIn,
+  parseExpression,
+  replaceNodes,
+} from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
-import { type Operator, nodesOf, replacedOutputs } from "../plan/operator.ts"
+import { type Operator, type Output, nodesOf } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
-import { type Ranking, Window, usesRank } from "../plan/window.ts"
+import { Window, usesWindow } from "../plan/window.ts"
 import { checkRankLimit } from "./rank-limit.ts"
 import type { SelectList } from "./select-list.ts"
+import { type Level, levelsOf, newLevel } from "./window-levels.ts"
 
 /** `input` is the SELECT's Aggregate if it has one, and otherwise its Filter. Throws InvalidRequestError. */
 export function bindRanking(query: ViewQuery, list: SelectList, input: Operator): Window {
-  const { distinctOn, orderBy = [], limit } = query
-  let ranking: Ranking | undefined
-  const rankBy = (name: RankingFunction, over: Over): void => {
-    const next = {
-      function: name,
-      partitionBy: over.partitionBy.map(withoutParentheses),
-      orderBy: over.orderBy.map((key) => ({ ...key, expression: withoutParentheses(key.expression) })),
-    }
-    if (JSON.stringify(ranking ?? next) !== JSON.stringify(next)) throw twoRankings()
-    ranking = next
-  }
-  const withoutWindows = (expression: Selectable): Selectable =>
-    replaceNodes(expression, (node) => {
-      if (!isRankingCall(node)) return usesRank(node) ? null : node
-      const { over, ...call } = node
-      rankBy(node.name.name, over as Over)
-      return call
-    })
-  const outputs = replacedOutputs(list.outputs(), withoutWindows)
-  const qualify = query.qualify === undefined ? [] : conjunctsOf(withoutWindows(list.scope.bind(query.qualify)))
-  if (query.qualify !== undefined && ranking === undefined)
-    throw new InvalidRequestError("QUALIFY needs a ranking function in the same SELECT: write the condition in WHERE")
-  if ((distinctOn ?? limit) !== undefined) {
-    if (query.qualify !== undefined || (distinctOn !== undefined && limit !== undefined)) throw twoRankings()
-    const { count = 1, offset = 0, withTies = false } = limit ?? {}
+  const outputs = list.outputs().map(({ name, node }) => ({ name, node }))
+  const qualify = query.qualify === undefined ? [] : conjunctsOf(list.scope.bind(query.qualify))
+  return stacked(levelsOf(nodesOf(outputs), qualify, limitsOf(query, list)), outputs, input, list.scope.from.plan)
+}
+
+function limitsOf({ distinctOn, orderBy = [], limit }: ViewQuery, list: SelectList): Level[] {
+  if ((distinctOn ?? limit) === undefined) return []
+  const termOf = (node: Selectable): Selectable =>
+    (node.kind === "column" ? list.named(node.name) : list.atPosition(node, "ORDER BY"))?.node ?? list.scope.bind(node)
+  const levelOf = (partitionBy: readonly Selectable[], { count = 1, offset = 0, withTies = false }): Level => {
     const name = withTies ? "rank" : "row_number"
-    const termOf = (node: Selectable): Selectable => {
-      const selected = node.kind === "column" ? list.named(node.name) : list.atPosition(node, "ORDER BY")
-      return withoutWindows(selected?.node ?? list.scope.bind(node))
-    }
-    rankBy(name, {
-      partitionBy: (distinctOn ?? []).map(termOf),
+    const over = {
+      partitionBy: partitionBy.map(termOf),
       orderBy: orderBy.map((key) => ({ ...key, expression: termOf(key.expression) })),
-    })
-    qualify.push(parseExpression(`${name}() <= ${count + offset}`))
-    if (offset > 0) qualify.push(parseExpression(`${name}() > ${offset}`))
+    }
+    const conditions = [`${name}() <= ${count + offset}`, ...(offset > 0 ? [`${name}() > ${offset}`] : [])]
+    return newLevel(name, over, conditions.map(parseExpression))
   }
-  if (ranking === undefined)
-    throw new InvalidRequestError("OVER in a materialized view needs row_number(), rank() or dense_rank()")
-  const window = new Window(input, outputs, ranking, qualify)
-  return input instanceof Aggregate ? overGroups(window, input, list.scope.from.plan) : window
+  return [...(distinctOn === undefined ? [] : [levelOf(distinctOn, {})]), ...(limit ? [levelOf([], limit)] : [])]
+}
+
+/** Returns a Window for the last level, which reads those of the others. Expressions are over the columns of `from`. */
+function stacked(levels: readonly Level[], outputs: readonly Output[], input: Operator, from: Operator): Window {
+  const { ranking, qualify, calls } = levels.at(-1) as Level
+  const written = new Window(input, outputs, ranking, qualify)
+  const ownCall = (node: Selectable): Selectable | null =>
+    isWindowCall(node) ? (calls.get(expressionCql(node)) ?? null) : null
+  if (levels.length === 1) {
+    const window = written.over([input], (node) => replaceNodes(node, ownCall))
+    return input instanceof Aggregate ? overGroups(window, input, from) : window
+  }
+  const keys = new Set(input instanceof Aggregate ? nodesOf(input.keys).map(textOf) : [])
+  const isBelow = (node: Selectable): boolean => !nodesIn(node).some((each) => ownCall(each) !== null)
+  const passed = outputs.filter(
+    ({ node }) => isBelow(node) && (columnsIn(node).length > 0 || usesWindow(node) || hasAggregate(node)),
+  )
+  const below = new Selection(from, passed, [...written.names, "scope"])
+  const lifted = (expression: Selectable): Selectable =>
+    replaceNodes(expression, (node) => {
+      const own = ownCall(node)
+      if (own !== null) return replaceNodes(own, (each) => (each === own ? null : lifted(each)))
+      if (isRankingCall(node) && !isWindowCall(node)) return node
+      if (node.kind === "column") return columnNode(below.select(node))
+      const isWhole =
+        isWindowCall(node) || isNativeAggregate(node) || (node.kind !== "constant" && keys.has(textOf(node)))
+      return isWhole ? columnNode(below.select(node, `value$${below.columns.size}`)) : null
+    })
+  const window = written.selecting([]).over([input], lifted)
+  const selected = outputs.map((each) => ({
+    name: each.name,
+    node: passed.includes(each) ? columnNode(each.name) : lifted(each.node),
+  }))
+  const lower = stacked(levels.slice(0, -1), below.outputs, input, from)
+  return new Window(new Filter(lower, []), selected, window.ranking, window.qualify)
 }
 
 /** Throws InvalidRequestError. */
@@ -79,13 +100,13 @@ export function checkOrderAndLimit({ orderBy, limit, distinctOn }: ViewQuery): v
 
 /** Rewrites a window over the rows of `from` into one over their groups, which gain the aggregates that it needs. */
 function overGroups(window: Window, aggregate: Aggregate, from: Operator): Window {
-  const textOf = (node: Selectable): string => expressionCql(withoutParentheses(node))
   const names = new Map(aggregate.outputs.toReversed().map(({ name, node }) => [textOf(node), name]))
+  const selectedAs = new Map(aggregate.outputs.map(({ name, node }) => [name, textOf(node)]))
   const selected = new Set(nodesOf(aggregate.outputs))
   const added = new Selection(from, [], [...window.names, ...aggregate.names])
   const grouped = (expression: Selectable): Selectable =>
     replaceNodes(expression, (node) => {
-      if (node.kind === "constant" || usesRank(node)) return null
+      if (node.kind === "constant" || usesWindow(node)) return null
       // An expression that names an alias is computed from that column.
       const isNew = (): boolean => bareColumns(node).length === 0 && !nodesIn(node).some((each) => selected.has(each))
       const isWhole = node.kind === "column" || isNativeAggregate(node) || (hasAggregate(node) && isNew())
@@ -96,16 +117,13 @@ function overGroups(window: Window, aggregate: Aggregate, from: Operator): Windo
     })
   const outputs = window.outputs.map(({ name, node }) => ({
     name,
-    node: usesRank(node) ? grouped(node) : columnNode(name),
+    node: selectedAs.get(name) === textOf(node) ? columnNode(name) : grouped(node),
   }))
   const { ranking, qualify } = window.selecting([]).over([aggregate], grouped)
   const groups = aggregate.selecting([...aggregate.outputs, ...added.outputs])
   return new Window(new Filter(groups, []), outputs, ranking, qualify)
 }
 
-function twoRankings(): InvalidRequestError {
-  return new InvalidRequestError(
-    "A materialized view can rank its rows only once: keep one of DISTINCT ON, LIMIT and the ranking functions, " +
-      "and use LIMIT when reading, or create a view for each ranking",
-  )
+function textOf(node: Selectable): string {
+  return expressionCql(withoutParentheses(node))
 }

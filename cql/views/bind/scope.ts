@@ -6,17 +6,18 @@ import { isStateFunction } from "../../functions/partial-states.ts"
 import { QUALIFIER_MARK, type ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { clockCall, clockKeyword } from "../../language/clock-calls.ts"
-import { isRankingCall } from "../../language/parse-windows.ts"
+import { isWindowCall } from "../../language/parse-windows.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { checkExpressionLength } from "../../select/computation.ts"
 import { isNativeAggregate } from "../../select/select-having.ts"
-import { asOperand, columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { undefinedColumn } from "../../terms/find-table.ts"
 import { Expansions } from "../limits.ts"
 import { Join } from "../plan/join.ts"
 import type { Operator } from "../plan/operator.ts"
 import { Scan } from "../plan/scan.ts"
 import { Unnest } from "../plan/unnest.ts"
+import { needsWindow } from "../plan/window-functions.ts"
 
 export interface Bound {
   readonly plan: Operator
@@ -162,10 +163,14 @@ export class Scope {
 }
 
 function checkCall(node: Selectable): void {
+  if (isNativeAggregate(node) && nodesIn(node).some(isWindowCall))
+    throw new InvalidRequestError(
+      `An aggregate cannot contain a window function (got ${expressionCql(node)}): compute the latter in a subquery`,
+    )
   // Only rewrite/aggregate-first.ts may call the aggregates of partial states.
   if (node.kind === "function" && isStateFunction(node.name))
     throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
-  if (isRankingCall(node) && node.over === undefined)
+  if (needsWindow(node) && !isWindowCall(node))
     throw new InvalidRequestError(`${expressionCql(node)} needs a window: add OVER (PARTITION BY ... ORDER BY ...)`)
 }
 

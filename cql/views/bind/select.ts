@@ -18,7 +18,7 @@ import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
 import { takeName } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
-import { usesRank } from "../plan/window.ts"
+import { usesWindow } from "../plan/window.ts"
 import { bindGroups } from "./groups.ts"
 import { checkJoinable, equalities, isAmong, joinKeys } from "./join-keys.ts"
 import { withJoinNulls } from "./null-joins.ts"
@@ -92,7 +92,7 @@ export function passedOn(outputs: readonly Output[]): Output[] {
 }
 
 export function isConstant(node: Selectable): boolean {
-  return columnsIn(node).length === 0 && !hasAggregate(node) && !usesRank(node)
+  return columnsIn(node).length === 0 && !hasAggregate(node) && !usesWindow(node)
 }
 
 /**
@@ -178,7 +178,7 @@ function joinConditions({ where }: ViewQuery, scope: Scope): Selectable[] {
 function bindWhere({ where }: ViewQuery, scope: Scope, isSpelled: boolean): Term[] {
   return where.map(conditionOf).map((written) => {
     const node = scope.bind(written)
-    if (usesRank(node))
+    if (usesWindow(node))
       throw new InvalidRequestError("WHERE applies before rows are ranked: write the condition on the rank in QUALIFY")
     if (!isSpelled || scope.from.plan instanceof Join) return { node }
     const spelling = expressionCql(scope.unqualified(written))

@@ -6,8 +6,8 @@ import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { readsClock } from "../../language/clock-calls.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
-import { asOperand, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
-import { usesRank } from "../plan/window.ts"
+import { asOperand, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import { usesWindow } from "../plan/window.ts"
 import { type IsInterval, trendOf, trendOfComparison } from "./trend.ts"
 
 export class ClockTerms {
@@ -37,8 +37,7 @@ export class ClockTerms {
 
   isTerm(expression: Selectable): boolean {
     const node = withoutParentheses(expression)
-    if (!readsClock(node) || hasAggregate(node) || usesRank(node) || nodesIn(node).some((each) => "over" in each))
-      return false
+    if (!readsClock(node) || hasAggregate(node) || usesWindow(node)) return false
     if (node.kind === "sql" && node.operator !== "=" && node.operator !== "!=" && this.#isOrdering(node)) return true
     return node.kind !== "tuple" && trendOf(node, this.#isInterval) === "constant"
   }

@@ -1,6 +1,6 @@
-// Completes the descriptor of a top-N view (place/ranking.ts) with the rank, the columns that are computed from it, and
-// the conditions on ranked rows. None of them stores cells.
-import { isMultiCell } from "../../../data/cql-type.ts"
+// Completes the descriptor of a window (place/ranking.ts) with the results of its functions, the columns that are
+// computed from them, and the conditions on them. None of them stores cells.
+import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type {
   ColumnDescriptor,
@@ -18,7 +18,7 @@ import { nativeType } from "../../../data/types/type-name.ts"
 import { baseColumnOf } from "../../../data/view-shape.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
-import { isRankingCall } from "../../language/parse-windows.ts"
+import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
 import { checkedType, computationOf } from "../../select/computation.ts"
 import { columnNode, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
@@ -27,6 +27,9 @@ import type { Layout, Rank } from "../place/layout.ts"
 import { qualifiedCql } from "../plan/join.ts"
 import { withKeyPrefixByValue } from "../stored/keys-by-value.ts"
 import { withMasksOf } from "../stored/masks.ts"
+import { reduced, withoutOver } from "../plan/window-functions.ts"
+import { describeCall } from "./window-calls.ts"
+import type { ViewWindowCall } from "../../../data/view-descriptor.ts"
 import { asConjunct, checkBoolean } from "./predicates.ts"
 import { baseWithElements, overBase, userFunctionNames } from "../stored/source.ts"
 
@@ -36,6 +39,13 @@ interface RankScope {
   readonly resolve?: (node: Selectable) => Selectable
   /** Formats an expression for DESCRIBE. */
   readonly textOf: (node: Selectable) => string
+}
+
+interface Results {
+  readonly isRank: (node: Selectable) => boolean
+  /** Receives the other window functions. */
+  readonly calls: ViewWindowCall[]
+  readonly addHidden: (content: Content) => ColumnDescriptor
 }
 
 type Content = Pick<ColumnDescriptor, "type" | "computed">
@@ -106,26 +116,34 @@ function rankColumns(
     columns.push({ id, ...naming, kind: "regular", position: -1, reversed: false, ...content })
     return columns[id] as ColumnDescriptor
   }
-  const [rankName = null] = [...rank.columns].find(([, node]) => isRankingCall(node)) ?? []
+  const isRank = (node: Selectable): boolean => isRankingCall(node) && node.name.name === rank.ranking.function
+  const [rankName = null] = [...rank.columns].find(([, node]) => isRank(node)) ?? []
   const column = add(rankName, { type: nativeType("bigint") })
-  const compile = compilerFor(table, column, sources, schema)
-  for (const [name, node] of rank.columns) if (name !== rankName) add(name, compile(resolve(node)))
+  const calls: ViewWindowCall[] = []
+  const compile = compilerFor(table, column, sources, schema, {
+    isRank,
+    calls,
+    addHidden: (content) => add(null, content),
+  })
+  for (const [name, node] of rank.columns) if (name !== rankName) add(name, compile(resolve(reduced(node))))
   let ranking: ViewRanking = { ...rank.ranking, column: column.id }
   if (rank.conditions.length > 0) {
     const condition = allOf(rank.conditions.map(asConjunct))
-    const filter = add(null, compile(resolve(condition)))
+    const filter = add(null, compile(resolve(reduced(condition))))
     checkBoolean(filter.type, textOf(condition))
     ranking = { ...ranking, filter: filter.id, filterText: textOf(condition) }
   }
+  if (calls.length > 0) ranking = { ...ranking, calls }
   return { columns, ranking, selectors: [...rank.columns].map(([name, node]) => ({ name, text: textOf(node) })) }
 }
 
-/** Returns a function that compiles an expression over `sources` and the rank into a computed column of `table`. */
+/** Returns a function that compiles an expression over `sources` and window functions into a computed column of `table`. */
 function compilerFor(
   table: TableDescriptor,
   rank: ColumnDescriptor,
   sources: RankScope["sources"],
   schema: Schema,
+  { isRank, calls, addHidden }: Results,
 ): (node: Selectable) => Content {
   let rankName = rank.hidden === null ? rank.name : "rank"
   while (sources.has(rankName)) rankName += "_"
@@ -133,10 +151,33 @@ function compilerFor(
   const scope = { ...resolveTable(table), columnByName }
   for (const [name, id] of sources)
     columnByName.set(name, { ...(scope.columnById[id] as ColumnDescriptor), name, hidden: null })
-  return (expression) => {
-    const named = replaceNodes(expression, (node) => (isRankingCall(node) ? columnNode(rankName) : null))
-    // Nodes evaluate the stored text, so it must fit the parser's limits.
-    const type = checkedType(parseExpression(expressionCql(named)), scope, userFunctionNames(schema, table.keyspace))
-    return { type: isMultiCell(type) ? freeze(type) : type, computed: computationOf(named, scope) }
+  const userFunctions = userFunctionNames(schema, table.keyspace)
+  const names = new Map<string, string>()
+  const nameOf = (call: Selectable): string => {
+    const known = names.get(expressionCql(call))
+    if (known !== undefined) return known
+    const compute = (node: Selectable): ColumnId => addHidden(compile(node)).id
+    const { type, ...described } = describeCall(call, { table: scope, userFunctions, compute })
+    const column = addHidden({ type: frozen(type) })
+    calls.push({ column: column.id, ...described })
+    // Errors show the name.
+    let name = expressionCql(isWindowCall(call) ? withoutOver(call) : call)
+    while (columnByName.has(name)) name += "_"
+    columnByName.set(name, { ...column, name, hidden: null })
+    names.set(expressionCql(call), name)
+    return name
   }
+  const compile = (expression: Selectable): Content => {
+    const named = replaceNodes(expression, (node) =>
+      isRank(node) ? columnNode(rankName) : isRankingCall(node) || isWindowCall(node) ? columnNode(nameOf(node)) : null,
+    )
+    // Nodes evaluate the stored text, so it must fit the parser's limits.
+    const type = checkedType(parseExpression(expressionCql(named)), scope, userFunctions)
+    return { type: frozen(type), computed: computationOf(named, scope) }
+  }
+  return compile
+}
+
+function frozen(type: CqlType): CqlType {
+  return isMultiCell(type) ? freeze(type) : type
 }

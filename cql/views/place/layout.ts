@@ -41,7 +41,7 @@ export interface Groups {
 /** Expressions are over the columns of the source and the rank, as in Window. */
 export interface Rank {
   readonly ranking: Pick<ViewRanking, "function" | "limit" | "orderColumns" | "isWhole">
-  /** The selected columns that depend on the rank. */
+  /** The selected columns that depend on window functions. */
   readonly columns: ReadonlyMap<string, Selectable>
   /** The conditions on ranked rows, besides the limit. */
   readonly conditions: readonly Selectable[]

@@ -36,6 +36,7 @@ import { rowsLayout } from "./rows.ts"
 import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
+import { withKeyTerms } from "./window-input.ts"
 
 export interface Stages extends Definition {
   readonly schema: Schema
@@ -75,6 +76,8 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     return place(grouped.plan, grouped.key, stages, isStage)
   }
   const block = merged(plan, stages.expansions)
+  const keyed = block instanceof Window ? withKeyTerms(block, stages) : block
+  if (keyed !== block) return place(keyed, key, stages, isStage)
   const source = sourceOf(block)
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
   if (block instanceof Aggregate)

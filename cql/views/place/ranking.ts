@@ -1,5 +1,5 @@
 // Lays out a Window. Any row may move up when another is deleted or expires, so the view stores all of them, keyed by
-// PARTITION BY, then ORDER BY, then the rest of the source's key. Readers number the rows of a partition and stop at the
+// PARTITION BY, then ORDER BY, then the rest of the source's key. Readers go through a partition in that order, up to any
 // limit. A join can have that key only within its join key (join-prefix.ts).
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { WHOLE_TABLE_KEY } from "../../../data/view-groups.ts"
@@ -13,7 +13,8 @@ import { rowKeyOf } from "../stored/source.ts"
 import { Join } from "../plan/join.ts"
 import { nodesOf } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
-import { type Window, usesRank } from "../plan/window.ts"
+import { reduced } from "../plan/window-functions.ts"
+import { type Window, usesWindow } from "../plan/window.ts"
 import { type Source, filterOf, whereOf } from "../rewrite/merge.ts"
 import { JoinPrefix } from "./join-prefix.ts"
 import { type Layout, type Misfit, relationsIn } from "./layout.ts"
@@ -25,11 +26,11 @@ interface Order extends Over {
 
 /** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
 export function rankingLayout(window: Window, source: Source, given: Key): Layout | Misfit {
-  const { limit, rest: conditions } = rankLimit(window.qualify)
+  const { rest: conditions, ...limit } = rankLimit(window.qualify, window.ranking.function)
   const isJoin = source instanceof Join
   const order = isJoin ? orderOfJoin(window, source) : orderOfTable(window.ranking, rowKeyOf(source.table))
   if (typeof order === "string") return order
-  const ranked = window.outputs.filter(({ node }) => usesRank(node))
+  const ranked = window.outputs.filter(({ node }) => usesWindow(node))
   const rows = new Selection(
     source,
     window.outputs.filter((each) => !ranked.includes(each)),
@@ -47,12 +48,11 @@ export function rankingLayout(window: Window, source: Source, given: Key): Layou
     withKeyNames(given, (name) => rows.keyName(name)),
     key,
   )
-  const inputs = [...new Set([...nodesOf(ranked), ...conditions].flatMap(columnsIn))]
+  const inputs = [...new Set([...nodesOf(ranked), ...conditions].map(reduced).flatMap(columnsIn))]
   const unselected = isJoin ? inputs.filter((name) => rows.find(columnNode(name)) === undefined) : []
   const rank = {
     ranking: {
-      function: window.ranking.function,
-      limit,
+      ...limit,
       orderColumns: order.orderBy.length,
       ...(isWhole ? { isWhole } : {}),
     },

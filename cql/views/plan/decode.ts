@@ -3,7 +3,7 @@
 //
 //   Scan, Unnest of a Scan, Join of Scans, or Union of Projects
 //   Filter, if there is a WHERE clause
-//   Window for a top-N view, and otherwise Project, which an Aggregate may follow
+//   Window for a view with window functions, and otherwise Project, which an Aggregate may follow
 //
 // A plain UNION ALL is only the Union. The Project below an Aggregate names the columns of the stored rows. A `spelling`
 // is the stored text. A column that the view selects twice under its own name is listed twice.
@@ -212,10 +212,16 @@ function window({ inputs: [input], outputs }: Project, ranking: ViewRanking, key
     .slice(0, ranking.orderColumns)
     .map((column) => ({ expression: nodeOf(column), descending: column.reversed }))
   const { function: name, limit, filterText } = ranking
-  const condition = parseExpression([`${name}() <= ${limit}`, filterText ?? []].flat().join(" AND "))
-  const qualify = filterText === undefined ? [condition] : (condition as SqlNode).operands
+  const texts = [limit === undefined ? [] : `${name}() <= ${limit}`, filterText ?? []].flat()
+  const condition = texts.length === 0 ? [] : [parseExpression(texts.join(" AND "))]
+  const qualify = texts.length < 2 ? condition : (condition[0] as SqlNode).operands
   const resolve = resolverFor(input instanceof Filter ? input.inputs[0] : input)
-  return new Window(input, outputs, { function: name, partitionBy, orderBy }, qualify.map(resolve))
+  return new Window(
+    input,
+    outputs,
+    { function: name, partitionBy, orderBy, ...(limit === undefined ? {} : { limit }) },
+    qualify.map(resolve),
+  )
 }
 
 function nodesByName(outputs: readonly Output[]): Map<string, Selectable> {

@@ -1,17 +1,25 @@
-import type { Selectable, SqlNode, Window as Over } from "../../language/ast-terms.ts"
+import type { Selectable, Window as Over } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
-import { type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
-import { expressionCql, nodesIn } from "../../terms/expression-tree.ts"
+import { type RankingFunction, isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
+import { nodesIn } from "../../terms/expression-tree.ts"
 import { type Operator, type Output, type Print, type Replace, nodesOf, replacedOutputs } from "./operator.ts"
 import { outputsText } from "./project.ts"
 
 export interface Ranking extends Over {
   readonly function: RankingFunction
+  /** Set in a decoded top-N view, whose first condition states it too. */
+  readonly limit?: number
+  /**
+   * "kept" if rows with a null in a term are kept under either semantics, and "wrapped" once placement has made the terms
+   * keys that cannot be null.
+   */
+  readonly nulls?: "kept" | "wrapped"
 }
 
 /**
- * Ranks the rows of each partition, and returns those that meet `qualify`. DISTINCT ON and LIMIT are rankings too. In
- * `outputs` and `qualify`, a call of the ranking function without OVER stands for the rank.
+ * Computes window functions over one order of the rows, and returns those that meet `qualify`. DISTINCT ON and LIMIT are
+ * rankings too. In `outputs` and `qualify`, ranking functions have no OVER. The other functions keep theirs, which has the
+ * window's partitions, and its order unless the frame is the whole partition.
  */
 export class Window implements Operator {
   readonly inputs: readonly [Operator]
@@ -39,18 +47,17 @@ export class Window implements Operator {
     return [...this.ranking.partitionBy, ...this.ranking.orderBy.map(({ expression }) => expression)]
   }
 
-  /** Names the last row that readers see. REQUIRES: the first condition is the limit, as in a decoded view. */
+  /** Names the last row that readers see. REQUIRES: the window was decoded. */
   get extent(): string {
-    const limit = expressionCql((this.qualify[0] as SqlNode).operands[1] as Selectable)
+    const { limit } = this.ranking
+    if (limit === undefined) return "the last row"
     const { function: name } = this.ranking
     return name === "row_number" ? `row ${limit}` : `${name}() ${limit}, with all ties`
   }
 
   over([input]: readonly [Operator], replace: Replace): Window {
     const outputs = replacedOutputs(this.outputs, replace)
-    const partitionBy = this.ranking.partitionBy.map(replace)
-    const orderBy = this.ranking.orderBy.map((key) => ({ ...key, expression: replace(key.expression) }))
-    return new Window(input, outputs, { ...this.ranking, partitionBy, orderBy }, this.qualify.map(replace))
+    return new Window(input, outputs, replacedRanking(this.ranking, replace), this.qualify.map(replace))
   }
 
   selecting(outputs: readonly Output[]): Window {
@@ -60,10 +67,17 @@ export class Window implements Operator {
   describe(print: Print): string {
     const { function: name, ...over } = this.ranking
     const call = print({ kind: "function", name: { keyspace: null, name }, arguments: [], over })
-    return `Window ${outputsText(this.outputs, print)} BY ${call} QUALIFY ${print(allOf(this.qualify))}`
+    const qualify = this.qualify.length === 0 ? "" : ` QUALIFY ${print(allOf(this.qualify))}`
+    return `Window ${outputsText(this.outputs, print)} BY ${call}${qualify}`
   }
 }
 
-export function usesRank(node: Selectable): boolean {
-  return nodesIn(node).some(isRankingCall)
+export function replacedRanking(ranking: Ranking, replace: Replace): Ranking {
+  const partitionBy = ranking.partitionBy.map(replace)
+  const orderBy = ranking.orderBy.map((key) => ({ ...key, expression: replace(key.expression) }))
+  return { ...ranking, partitionBy, orderBy }
+}
+
+export function usesWindow(node: Selectable): boolean {
+  return nodesIn(node).some((each) => isRankingCall(each) || isWindowCall(each))
 }

@@ -15,7 +15,7 @@ import { type Operator, type Replace, replacedOutputs, replacedTerms } from "../
 import { Project } from "../plan/project.ts"
 import type { Scan } from "../plan/scan.ts"
 import type { Unnest } from "../plan/unnest.ts"
-import { Window, usesRank } from "../plan/window.ts"
+import { Window, replacedRanking, usesWindow } from "../plan/window.ts"
 
 /** One SELECT. Its input is a Filter, whose input is the block's source. */
 export type Block = Project | Aggregate | Window
@@ -46,10 +46,10 @@ export function withSource(block: Block, source: Operator): Block {
   return block.over([filterOf(block).over([source], same)], same)
 }
 
-/** Returns a block whose source is a Source or an Aggregate. Throws InvalidRequestError. */
+/** Returns a block whose source is a Source, an Aggregate or, below a Window, another one. Throws InvalidRequestError. */
 export function merged(outer: Block, expansions: Expansions): Block {
   const source = sourceOf(outer)
-  if (!(source instanceof Project || source instanceof Window)) return outer
+  if (!(source instanceof Project || (source instanceof Window && !(outer instanceof Window)))) return outer
   assert(!(outer instanceof Aggregate), "the subquery of an Aggregate is stored")
   const inner = merged(source as Block, expansions) as Project | Window
   checkUnusedColumns(outer, inner)
@@ -82,16 +82,14 @@ function substitution({ outputs }: Block, expansions: Expansions): Replace {
 }
 
 function withBareTerms({ inputs, outputs, ranking, qualify }: Window): Window {
-  const partitionBy = ranking.partitionBy.map(withoutParentheses)
-  const orderBy = ranking.orderBy.map((key) => ({ ...key, expression: withoutParentheses(key.expression) }))
-  return new Window(inputs[0], outputs, { ...ranking, partitionBy, orderBy }, qualify)
+  return new Window(inputs[0], outputs, replacedRanking(ranking, withoutParentheses), qualify)
 }
 
 /** The view omits the subquery's unused columns, so no later pass would report their mistakes. */
 function checkUnusedColumns(outer: Block, inner: Block): void {
   const source = sourceOf(inner)
-  if (source instanceof Aggregate) return
+  if (isBlock(source)) return
   const used = new Set([...outer.expressions, ...filterOf(outer).expressions].flatMap(columnsIn))
   for (const { name, node } of inner.outputs)
-    if (!used.has(name) && node.kind !== "column" && !usesRank(node)) checkedType(node, (source as Source).table, [])
+    if (!used.has(name) && node.kind !== "column" && !usesWindow(node)) checkedType(node, (source as Source).table, [])
 }

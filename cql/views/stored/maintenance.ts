@@ -93,7 +93,9 @@ function checkRewritable(table: TableDescriptor): void {
   if (unnest !== undefined)
     throw new ConfigurationError("query_rewrite is not supported with UNNEST or windows: name the view in the query")
   if (ranking !== undefined)
-    throw new ConfigurationError("query_rewrite is not supported for a top-N view: name the view in the query")
+    throw new ConfigurationError(
+      `query_rewrite is not supported for a ${ranking.limit === undefined ? "view with window functions" : "top-N view"}: name the view in the query`,
+    )
   // An aggregate view without GROUP BY may have one computed column: its constant partition key.
   const computes = computed.length > (groups?.isWhole === true ? 1 : 0) || conditionColumn(table) !== null
   if (join === undefined && groups?.having === undefined && !computes) return

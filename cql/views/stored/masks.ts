@@ -94,15 +94,20 @@ function maskOfComputed(sources: readonly ColumnId[], maskOf: MaskOf): MaskDescr
 }
 
 /**
- * Sets the mask of each visible column. Computed columns and the rank derive theirs from the stored columns.
+ * Sets the mask of each visible column. Computed columns and window functions derive theirs from the stored columns.
  */
 function masked(columns: readonly ColumnDescriptor[], ofStored: MaskOf, ranking?: ViewRanking): ColumnDescriptor[] {
   const rankedBy = columns.flatMap(({ id, kind, position }) =>
     kind === "partition_key" || (kind === "clustering" && position < (ranking?.orderColumns ?? 0)) ? [id] : [],
   )
-  const maskOf: MaskOf = (id) => (id === ranking?.column ? maskOfComputed(rankedBy, ofStored) : ofStored(id))
+  const calls = new Map(ranking?.calls?.map(({ column, sources }) => [column, sources]))
+  const maskOf: MaskOf = (id) =>
+    id === ranking?.column || calls.has(id)
+      ? maskOfComputed([...rankedBy, ...(calls.get(id) ?? [])], ofStored)
+      : ofStored(id)
   return columns.map(({ mask: _, ...column }) => {
-    if (column.hidden !== null) return column
+    // The mask of a window function keeps its state out of the paging state.
+    if (column.hidden !== null && !calls.has(column.id)) return column
     const mask = column.computed === undefined ? maskOf(column.id) : maskOfComputed(column.computed.sources, maskOf)
     return mask === undefined ? column : { ...column, mask }
   })
