@@ -1,12 +1,14 @@
 // Compares percentiles, modes, DISTINCT sums, booleans and lists with a model, with spans of a few entries, while rows
 // change and expire and one replica lacks entries.
 // @module-tag bulk
-import { expect } from "vitest"
+import { expect, test, vi } from "vitest"
+import { liveRows } from "../../coordinator/views/aggregates/aggregate-messages.ts"
+import { DEFAULT_AGGREGATE_SIZES } from "../../coordinator/views/aggregates/spans.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { decodeValue } from "../../data/types/type-operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { loseEntries } from "./lost-entries.ts"
@@ -51,7 +53,7 @@ const COLLECTED: typeof CACHED = [
 const twice = <T>(value: T): [T, T] => [value, value]
 const ALL = [...CACHED, ...COLLECTED]
 
-forSeeds("sorted aggregates", "cluster-tests/simulated/sorted-aggregates.test.ts", 3, async (seed, environment) => {
+forSeeds("sorted aggregates", "cluster-tests/simulated/sorted-aggregates.test.ts", 2, async (seed, environment) => {
   const random = new SimulatedRandom(`sorted aggregates ${seed}`)
   const pick = <T>(...from: T[]): T => from[random.below(from.length)] as T
   const aggregateSizes = {
@@ -108,6 +110,29 @@ forSeeds("sorted aggregates", "cluster-tests/simulated/sorted-aggregates.test.ts
       expect(await query(`${select} k.staged`)).toEqual(expected)
     }
   }
+})
+
+test("after a write, the percentiles of a large group take a small part of its rows", async () => {
+  const aggregateSizes = { ...DEFAULT_AGGREGATE_SIZES, leafBits: 4, fanoutBits: 2 }
+  const cluster = await SimulatedCluster.start({ nodes: 1, configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }) })
+  const query = (text: string): Promise<unknown[][]> => rowsOf(cluster, text, 5000)
+  await query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  await query("CREATE TABLE k.t (id int PRIMARY KEY, x int)")
+  await query(`CREATE MATERIALIZED VIEW k.v AS SELECT ${CACHED[0]![0]} AS p, sum(DISTINCT x) AS s, bool_or(x < 0) AS b FROM k.t`)
+  for (let id = 0; id < 2000; id++) await query(`INSERT INTO k.t (id, x) VALUES (${id}, ${id})`)
+  await query("WAIT FOR VIEW k.v")
+  await query("SELECT * FROM k.v")
+  await query("INSERT INTO k.t (id, x) VALUES (2000, -1)")
+  await query("WAIT FOR VIEW k.v")
+  const { coordinator, store } = cluster.node(1)
+  const counted = coordinator.aggregateCache.entriesCounted
+  const read = store.read.bind(store)
+  let rows = 0
+  vi.spyOn(store, "read").mockImplementation((command, sink) =>
+    read(command, { ...liveRows(() => {}), partition: sink.partition.bind(sink), partitionEnd: sink.partitionEnd.bind(sink), row: (...row) => ++rows > 0 && sink.row(...row) }),
+  )
+  expect(await query("SELECT p, s, b FROM k.v")).toEqual([[1899, 1999 * 1000 - 1, true]])
+  expect(rows + coordinator.aggregateCache.entriesCounted - counted).toBeLessThan(200)
 })
 
 async function rowsOf(

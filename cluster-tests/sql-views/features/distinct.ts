@@ -1,4 +1,4 @@
-// SELECT DISTINCT, and count(DISTINCT) beside other aggregates.
+// SELECT DISTINCT, count(DISTINCT) beside other aggregates, and the other aggregates that sort their values.
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
 import { Expressions, both, list, same } from "../harness/expressions.ts"
@@ -18,6 +18,11 @@ export const FEATURE: Feature = {
       "SELECT shop, count(*) AS n, count(DISTINCT customer) AS buyers, count(DISTINCT price) AS prices, " +
         "count(DISTINCT customer) FILTER (WHERE paid) AS payers FROM orders GROUP BY shop",
     ),
+    {
+      name: "spread",
+      ...both`SELECT shop, ${percentile("quantity", 0.5)} AS median, string_agg(status, ',' ORDER BY id) AS statuses
+        FROM orders GROUP BY shop`,
+    },
     sameView("scored", "SELECT author, id, score, title FROM posts WHERE score > 0"),
     sameView(
       "authors",
@@ -43,11 +48,34 @@ function grouped(random: Random, name: string): View {
     return both`count(DISTINCT ${value}) FILTER (WHERE ${condition})`
   }
   const others = [count(), count(), both`count(*) - ${count()}`, same("count(*)"), same("max(6 / quantity)")]
+  for (let left = 3; left > 0; left--) others.push(sorting(random, expressions.draw("boolean", 1)))
   const aggregates = shuffled(random, [count(), ...others.filter(() => oneIn(random, 2))])
   const selectors = list([...keys, ...aggregates.map((each, at) => both`${each} AS ${`v${at}`}`)])
   if (key.length === 0) return view(both`SELECT ${{ cql: "", sql: "'all' AS scope," }} ${selectors} ${from}`)
   const having = oneIn(random, 3) ? both`HAVING ${count()} <> 1 OR ${pick(random, key)} IS NULL` : ""
   return view(both`SELECT ${selectors} ${from} GROUP BY ${key.join(", ")} ${having}`)
+}
+
+function percentile(value: string, fraction: number): Query {
+  return { cql: `percentile_cont(${fraction}) WITHIN GROUP (ORDER BY ${value})`, sql: `percentile_cont(${value}, ${fraction})` }
+}
+
+function sorting(random: Random, condition: Query): Query {
+  const number = pick(random, ["customer", "id", "6 / quantity"])
+  const filter = oneIn(random, 2) ? both`FILTER (WHERE ${condition})` : ""
+  const keys = `${pick(random, ARGUMENTS)} ${pick(random, ["ASC", "DESC"])} NULLS ${pick(random, ["FIRST", "LAST"])}`
+  const array = (inner: string): Query => {
+    const { cql, sql } = both`(${inner}) ${filter}`
+    return { cql: `array_agg${cql}`, sql: `nullif(json_group_array${sql}, '[]')` }
+  }
+  return pick(random, [
+    both`${percentile(number, pick(random, [0, 0.25, 0.9, 1]))} ${filter}`,
+    both`coalesce(sum(DISTINCT ${number}) ${filter}, 0)`,
+    both`string_agg(status, '-' ORDER BY ${keys}, shop, id) ${filter}`,
+    both`${{ cql: "bool_or", sql: "max" }}(paid) ${filter}`,
+    array(`${number} ORDER BY ${keys}, shop, id`),
+    array("DISTINCT status ORDER BY status DESC NULLS FIRST"),
+  ])
 }
 
 function unnested(random: Random, name: string): View {
