@@ -68,7 +68,8 @@ forSeeds("sorted aggregates", "cluster-tests/simulated/sorted-aggregates.test.ts
     simulation: { bodies: { flush, compact } },
     configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
   })
-  const [groups, values] = [pick(1, 2, 20), pick(5, 200, 1000)]
+  // Only a group with many different values needs a search through its spans.
+  const [groups, values] = seed % 2 === 1 ? [pick(1, 2), pick(200, 1000)] : [pick(2, 20), pick(5, 200)]
   const query = (text: string): Promise<unknown[][]> => rowsOf(cluster, text, pick(3, 5000))
   const calls = ALL.map(([call], at) => `${call} AS c${at}`)
   await query(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
