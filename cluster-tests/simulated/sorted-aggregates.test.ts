@@ -115,11 +115,16 @@ forSeeds("sorted aggregates", "cluster-tests/simulated/sorted-aggregates.test.ts
 
 test("after a write, the percentiles of a large group take a small part of its rows", async () => {
   const aggregateSizes = { ...DEFAULT_AGGREGATE_SIZES, leafBits: 4, fanoutBits: 2 }
-  const cluster = await SimulatedCluster.start({ nodes: 1, configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }) })
+  const cluster = await SimulatedCluster.start({
+    nodes: 1,
+    configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
+  })
   const query = (text: string): Promise<unknown[][]> => rowsOf(cluster, text, 5000)
   await query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await query("CREATE TABLE k.t (id int PRIMARY KEY, x int)")
-  await query(`CREATE MATERIALIZED VIEW k.v AS SELECT ${CACHED[0]![0]} AS p, sum(DISTINCT x) AS s, bool_or(x < 0) AS b FROM k.t`)
+  await query(
+    `CREATE MATERIALIZED VIEW k.v AS SELECT ${CACHED[0]![0]} AS p, sum(DISTINCT x) AS s, bool_or(x < 0) AS b FROM k.t`,
+  )
   for (let id = 0; id < 2000; id++) await query(`INSERT INTO k.t (id, x) VALUES (${id}, ${id})`)
   await query("WAIT FOR VIEW k.v")
   await query("SELECT * FROM k.v")
@@ -130,7 +135,12 @@ test("after a write, the percentiles of a large group take a small part of its r
   const read = store.read.bind(store)
   let rows = 0
   vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    read(command, { ...liveRows(() => {}), partition: sink.partition.bind(sink), partitionEnd: sink.partitionEnd.bind(sink), row: (...row) => ++rows > 0 && sink.row(...row) }),
+    read(command, {
+      ...liveRows(() => {}),
+      partition: sink.partition.bind(sink),
+      partitionEnd: sink.partitionEnd.bind(sink),
+      row: (...row) => ++rows > 0 && sink.row(...row),
+    }),
   )
   expect(await query("SELECT p, s, b FROM k.v")).toEqual([[1899, 1999 * 1000 - 1, true]])
   expect(rows + coordinator.aggregateCache.entriesCounted - counted).toBeLessThan(200)

@@ -6,7 +6,15 @@ import { type Feature, type Query, type View, sameView } from "../harness/featur
 import { ORDERS, columnsOf } from "../harness/tables.ts"
 
 const KEYS = ["shop", "id", "customer", "product", "status", "paid", "price", "lower(status)", "quantity % 2"]
-const ARGUMENTS = [...KEYS, "note", "at", "length(note)", "(customer + product)", "6 / quantity"]
+const ARGUMENTS = [
+  ...KEYS,
+  "note",
+  "at",
+  "length(note)",
+  "(customer + product)",
+  "6 / quantity",
+  "coalesce(note, status)",
+]
 
 export const FEATURE: Feature = {
   name: "distinct",
@@ -57,7 +65,10 @@ function grouped(random: Random, name: string): View {
 }
 
 function percentile(value: string, fraction: number): Query {
-  return { cql: `percentile_cont(${fraction}) WITHIN GROUP (ORDER BY ${value})`, sql: `percentile_cont(${value}, ${fraction})` }
+  return {
+    cql: `percentile_cont(${fraction}) WITHIN GROUP (ORDER BY ${value})`,
+    sql: `percentile_cont(${value}, ${fraction})`,
+  }
 }
 
 function sorting(random: Random, condition: Query): Query {

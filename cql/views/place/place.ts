@@ -33,6 +33,7 @@ import { joinGroupsLayout } from "./join-groups.ts"
 import type { Layout, Misfit } from "./layout.ts"
 import { rankingLayout } from "./ranking.ts"
 import { rowsLayout } from "./rows.ts"
+import { argumentsToStore } from "./sorted-arguments.ts"
 import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
@@ -87,6 +88,8 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   const layout = layoutOf(block, key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
   if (!hasComputableKey(layout, whereOf(block), stages.schema)) return inStages(block, key, stages, COMPUTED_KEY)
+  if (block instanceof Aggregate && argumentsToStore(block, stages.schema).length > 0)
+    return inStages(block, key, stages, COMPUTED_KEY)
   const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null
   return cheaper === null ? { layout, hasOwnWarnings: true } : { layout: cheaper, hasOwnWarnings: false }
 }
@@ -156,8 +159,9 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
     const computed = keyTermsOf(block, keyed.key).filter((node) => misfit === COMPUTED_KEY || replacesNulls(node))
     if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store, computed)
     const whole = withoutBareColumns(block, stages.view)
-    if (source instanceof Join) return overStoredRows(aggregatedFirst(whole, stages.store), stages.store)
-    return overStoredRows(whole, stages.store, misfit === COMPUTED_KEY ? computed : [])
+    const rest = source instanceof Join ? aggregatedFirst(whole, stages.store) : whole
+    const keys = misfit === COMPUTED_KEY && !(source instanceof Join) ? computed : []
+    return overStoredRows(rest, stages.store, keys, argumentsToStore(rest, stages.schema))
   }
   const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
   try {

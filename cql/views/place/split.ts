@@ -20,14 +20,20 @@ import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 export type Store = (plan: Operator) => Scan
 
 /**
- * Stores the columns that the block reads, and the values of `computed` and of the terms of GROUP BY, which may therefore
- * read any tables and replace nulls. REQUIRES: an Aggregate has no columns outside its terms and aggregates.
+ * Stores the columns that the block reads, and the values of `computed`, of the arguments `sorted` and of the terms of
+ * GROUP BY, which may therefore read any tables and replace nulls. REQUIRES: an Aggregate has no columns outside its terms
+ * and aggregates.
  */
-export function overStoredRows(block: Block, store: Store, computed: readonly Selectable[] = []): Block {
+export function overStoredRows(
+  block: Block,
+  store: Store,
+  computed: readonly Selectable[] = [],
+  sorted: readonly Selectable[] = [],
+): Block {
   const source = sourceOf(block)
   const terms = new Map(block instanceof Aggregate ? block.keys.map(({ name, node }) => [node, name]) : [])
   const isStored = (node: Selectable): boolean =>
-    node.kind === "column" || isNullableKey(node) || isAmong(node, computed)
+    node.kind === "column" || isNullableKey(node) || isAmong(node, [...computed, ...sorted])
   const named = block.outputs.filter(({ node }) => terms.has(node) || isStored(node))
   const rows = new Selection(source, named, [...block.names, "scope"])
   const rest = block.over(block.inputs, (expression) => {

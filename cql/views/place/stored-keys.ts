@@ -103,7 +103,7 @@ function isOfSide(node: Selectable, side: number, join: Join): boolean {
   return sides.length === 1 && sides[0] === side
 }
 
-function isComputable(
+export function isComputable(
   terms: readonly Selectable[],
   input: Scan | Unnest,
   where: readonly Selectable[],

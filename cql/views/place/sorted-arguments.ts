@@ -1,0 +1,45 @@
+// The argument of a sorted call (cql/select/sorted-calls.ts) is part of a hidden view's key. If that view cannot compute
+// it when a row is written (stored-keys.ts), a stage stores it first.
+import { isMultiCell } from "../../../data/cql-type.ts"
+import type { Schema } from "../../../data/schema.ts"
+import { InvalidRequestError } from "../../errors.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { checkedType } from "../../select/computation.ts"
+import { isSortedCall, splitCall } from "../../select/sorted-calls.ts"
+import { columnNode, columnsIn, isSqlExpression, nodesIn } from "../../terms/expression-tree.ts"
+import { isAmong } from "../bind/join-keys.ts"
+import type { Aggregate } from "../plan/aggregate.ts"
+import { Join } from "../plan/join.ts"
+import { propagatesNull } from "../plan/null-inputs.ts"
+import { canBeNull } from "../plan/nullable-keys.ts"
+import { nodesOf } from "../plan/operator.ts"
+import { type Source, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
+import { isComputable } from "./stored-keys.ts"
+
+export function argumentsToStore(aggregate: Aggregate, schema: Schema): Selectable[] {
+  const [source, filter, keys] = [sourceOf(aggregate) as Source, filterOf(aggregate), nodesOf(aggregate.keys)]
+  const needsStage = (value: Selectable): boolean => {
+    if (isMultiCell(checkedType(value, source.table, []))) return true
+    // A key that is a tuple needs all its fields, but in SQL a row with a null is a value.
+    if (value.kind === "tuple" && source.table.semantics === "sql")
+      return value.elements.some((each) => canBeNull(each, filter))
+    if (value.kind === "column" && source.table.view === null) return false
+    if (source instanceof Join) {
+      const isReplaced = (name: string): boolean =>
+        !propagatesNull(value, name) && canBeNull(columnNode(name), filter) && !isAmong(columnNode(name), keys)
+      return isSqlExpression(value) && columnsIn(value).some(isReplaced)
+    }
+    const canKey = (terms: readonly Selectable[]): boolean => isComputable(terms, source, whereOf(aggregate), schema)
+    return !canKey(canKey(keys) ? [...keys, value] : [value])
+  }
+  const calls = aggregate.expressions.flatMap(nodesIn).filter(isSortedCall)
+  try {
+    return calls
+      .flatMap((call) => ((call.orderBy ?? call.arguments).length === 1 ? splitCall(call).value : []))
+      .filter(needsStage)
+  } catch (error) {
+    // A mistake in a call is reported when it is emitted.
+    if (error instanceof InvalidRequestError) return []
+    throw error
+  }
+}
