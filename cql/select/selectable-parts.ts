@@ -5,6 +5,7 @@ import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packCollection, unpackNullable } from "../../data/types/collections.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { minLengthOf } from "../functions/view-function-call.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
@@ -83,13 +84,16 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
 export function listElement(operand: Expression, key: (type: CqlType) => number, text: string): Expression | null {
   if (operand.type.kind !== "list") return null
   const index = key(nativeType("int"))
+  const minLength = minLengthOf(operand.type.element)
   return {
     type: operand.type.element,
     name: `${operand.name}[${text}]`,
     evaluate: (scope) => {
       const [list, position] = [operand.evaluate(scope), scope.terms[index] ?? null]
       if (list === null || list.length === 0 || position === null || position.length === 0) return null
-      return unpackNullable(asBuffer(list))[asBuffer(position).readInt32BE(0) - 1] ?? null
+      const element = unpackNullable(asBuffer(list))[asBuffer(position).readInt32BE(0) - 1] ?? null
+      // array_agg stores a null as an empty value.
+      return element !== null && element.length >= minLength ? element : null
     },
   }
 }
