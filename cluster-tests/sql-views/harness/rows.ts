@@ -2,7 +2,7 @@
 // milliseconds, a date is 'YYYY-MM-DD', a boolean is 0 or 1, and a collection is JSON.
 import type { CqlValue, DecimalValue } from "../../../data/types/operations.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import { decodeValue } from "../../../data/types/type-operations.ts"
+import { decodeValue, operationsOf } from "../../../data/types/type-operations.ts"
 import type { ClientResult } from "../../../simulation/cluster/simulated-client.ts"
 import { DAY_MS } from "../../../simulation/operator/world.ts"
 
@@ -17,7 +17,9 @@ export function rowsOf({ metadata, rows }: Pick<ClientResult, "metadata" | "rows
     Object.fromEntries(
       metadata!.columns.map(({ name, type }, index) => {
         const bytes = row[index] ?? null
-        return [name, valueOf(typeName(type), bytes === null ? null : decodeValue(type, bytes))]
+        // A list that a view computes may have nulls, unlike one that a client writes.
+        const value = bytes && (type.kind === "list" ? operationsOf(type).decode(bytes) : decodeValue(type, bytes))
+        return [name, valueOf(typeName(type), value)]
       }),
     ),
   )
