@@ -87,7 +87,12 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   if (joined !== null) return place(joined, key, stages, isStage)
   const layout = layoutOf(block, key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
-  if (!hasComputableKey(layout, whereOf(block), stages.schema)) return inStages(block, key, stages, COMPUTED_KEY)
+  if (!hasComputableKey(layout, whereOf(block), stages.schema)) {
+    // Only a top-N view that needs no stage for its key leaves out rows with a null there.
+    if (block instanceof Window && block.ranking.nulls === undefined)
+      return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
+    return inStages(block, key, stages, COMPUTED_KEY)
+  }
   if (block instanceof Aggregate && argumentsToStore(block, stages.schema).length > 0)
     return inStages(block, key, stages, COMPUTED_KEY)
   const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null

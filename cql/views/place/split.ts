@@ -10,7 +10,7 @@ import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
 import { canBeNull, isNullableKey } from "../plan/nullable-keys.ts"
-import { type Operator, type Replace, replacedOutputs } from "../plan/operator.ts"
+import { type Operator, type Replace, nodesOf, replacedOutputs } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import type { Scan } from "../plan/scan.ts"
 import { Selection, takeName } from "../plan/selection.ts"
@@ -32,8 +32,10 @@ export function overStoredRows(
 ): Block {
   const source = sourceOf(block)
   const terms = new Map(block instanceof Aggregate ? block.keys.map(({ name, node }) => [node, name]) : [])
+  // Groups may compute the wrapped keys of a block above them, which are not values of a row.
+  const ofGroups = new Set(block instanceof Aggregate ? nodesOf(block.values).filter(isNullableKey) : [])
   const isStored = (node: Selectable): boolean =>
-    node.kind === "column" || isNullableKey(node) || isAmong(node, [...computed, ...sorted])
+    node.kind === "column" || (isNullableKey(node) && !ofGroups.has(node)) || isAmong(node, [...computed, ...sorted])
   const named = block.outputs.filter(({ node }) => terms.has(node) || isStored(node))
   const rows = new Selection(source, named, [...block.names, "scope"])
   const rest = block.over(block.inputs, (expression) => {

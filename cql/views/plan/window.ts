@@ -64,6 +64,10 @@ export class Window implements Operator {
     return new Window(this.inputs[0], outputs, this.ranking, this.qualify)
   }
 
+  withRanking(ranking: Ranking): Window {
+    return new Window(this.inputs[0], this.outputs, ranking, this.qualify)
+  }
+
   describe(print: Print): string {
     const { function: name, ...over } = this.ranking
     const call = print({ kind: "function", name: { keyspace: null, name }, arguments: [], over })
