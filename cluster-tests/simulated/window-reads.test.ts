@@ -44,8 +44,14 @@ test("a paged forward read takes each row a bounded number of times", async () =
     const rows = await readAll(session, `SELECT ${name} AS n FROM k.v WHERE p = 0`, 20)
     expect(rows).toEqual(Array.from({ length: 600 }, (_, c) => ({ n: expected(c) })))
     const commands = read.mock.calls.map(([command]) => command).filter(({ table }) => table.kind === "view")
+    const taken = commands.map(({ limit, after, reversed }) =>
+      reversed ? limit : Math.min(limit, 599 - (after?.clustering ? Buffer.from(after.clustering).readInt32BE(4) : -1)),
+    )
     // Starting each of the 30 pages at the head would take 9,000 rows.
-    expect(commands.reduce((sum, { limit }) => sum + Math.min(limit, 600), 0), name).toBeLessThan(4 * 600)
+    expect(
+      taken.reduce((sum, count) => sum + count, 0),
+      name,
+    ).toBeLessThan(3 * 600)
   }
 })
 
@@ -91,7 +97,7 @@ test("a subscriber to a slice sees the changes that rows outside it cause", asyn
   const copy = new SubscriberCopy()
   const text = "SUBSCRIBE TO (SELECT c, total, later FROM k.v WHERE p = 0 AND c = 3)"
   const follow = async (): Promise<unknown> => {
-    copy.apply(await session.run(text, { pagingState: copy.pagingState }))
+    copy.apply(await session.run(text, { pageSize: 10, pagingState: copy.pagingState }))
     return copy.rows
   }
   expect(await follow()).toEqual([{ c: 3, total: 6, later: 7 }])

@@ -298,6 +298,7 @@ export class FloatingSum extends Sum {
     super.read(reader)
     this.#digits = decodeVarint(readSized(reader))
     this.#exponent = reader.int32("exponent")
+    if (this.#exponent < -1074 || this.#exponent > 0) reader.fail("the exponent of a double")
     this.#above = readCount(reader)
     this.#below = readCount(reader)
   }

@@ -183,12 +183,11 @@ export class RankedRead {
     const { sizes } = this.#plan
     // The size of the next page in each direction.
     const limits = [0, SPARE_ROWS]
-    return new PartitionRows(this.#plan, partition, this.#command.nowSeconds, (clustering, reversed) => {
+    const read = (clustering: Buffer | null, reversed: boolean): Reads<SourcePage> => {
       const wanted =
         limits[Number(reversed)] ||
         this.#estimate(counter.ranksLeft, this.#output.room) + (this.#isExact ? 0 : SPARE_ROWS)
       const limit = Math.min(wanted, sizes.selectCommandRows, this.#isExact ? counter.ranksLeft : NO_LIMIT)
-      limits[Number(reversed)] = limit * GROWTH
       const command = {
         ...this.#command,
         target: { kind: "partition", ...partition } as const,
@@ -198,8 +197,15 @@ export class RankedRead {
         limit,
         perPartitionLimit: NO_LIMIT,
       }
-      return readPage(this.#input, command, sizes.rankCommandBytes)
-    })
+      return this.#readPage(command, () => (limits[Number(reversed)] = limit * GROWTH))
+    }
+    return new PartitionRows(this.#plan, partition, this.#command.nowSeconds, read)
+  }
+
+  *#readPage(command: ReadCommand, onMore: () => void): Reads<SourcePage> {
+    const page = yield* readPage(this.#input, command, this.#plan.sizes.rankCommandBytes)
+    if (page.hasMore) onMore()
+    return page
   }
 
   /** Estimates the input rows that a partition needs, if the sink accepts `room` rows of it. */

@@ -116,6 +116,7 @@ export class WindowFrames {
       for (const frame of this.#frames) {
         if (frame.state instanceof MovingFrame) continue
         const last = readSized(reader)
+        if (last.length > 0) checkClustering(last, this.#scope.plan)
         if (frame.state.read === undefined) throw invalidPagingState()
         frame.state.read(new ByteReader(readSized(reader)))
         frame.isBehind = last.length > 0
@@ -143,4 +144,12 @@ export class WindowFrames {
       if (tests.every((test) => test(next.row) < 0)) return next.clustering
     }
   }
+}
+
+/** Throws CorruptionError unless the bytes have a value, or a null, for each clustering column. */
+function checkClustering(bytes: Buffer, { table }: RankingPlan): void {
+  const reader = new ByteReader(bytes)
+  // Key forms and joins add components.
+  for (let left = table.clustering.length; left > 0 || reader.remaining > 0; left--)
+    reader.skip(Math.max(reader.int32("size"), 0), "value")
 }

@@ -34,7 +34,7 @@ export const FEATURE: Feature = {
     },
     sameView(
       "peaks",
-      "SELECT shop, max(a) AS a FROM (SELECT shop, count(*) OVER (PARTITION BY customer) AS a FROM orders) GROUP BY shop",
+      "SELECT id, max(a) AS a FROM (SELECT id, count(*) OVER (PARTITION BY customer) AS a FROM orders) GROUP BY id",
     ),
   ],
 }
