@@ -22,6 +22,8 @@ import { WindowFrames } from "./window-frames.ts"
 const ROWS_PER_COMMAND = 256
 /** Rows that a partition read requests beyond its estimate, so that a few ties need no second command. */
 const SPARE_ROWS = 4
+/** The same for the rows that frames need before and after a page. */
+const SPARE_FRAME_ROWS = 12
 const GROWTH = 4
 const NO_VALUES: readonly null[] = []
 const FROM_HEAD = { start: new Uint8Array(0), startInclusive: true }
@@ -182,11 +184,10 @@ export class RankedRead {
   #rowsOf(partition: Partition, counter: RankCounter): PartitionRows {
     const { sizes } = this.#plan
     // The size of the next page in each direction.
-    const limits = [0, SPARE_ROWS]
+    const limits = [0, SPARE_FRAME_ROWS]
+    const spare = this.#isExact ? 0 : this.#plan.frames.length === 0 ? SPARE_ROWS : SPARE_FRAME_ROWS
     const read = (clustering: Buffer | null, reversed: boolean): Reads<SourcePage> => {
-      const wanted =
-        limits[Number(reversed)] ||
-        this.#estimate(counter.ranksLeft, this.#output.room) + (this.#isExact ? 0 : SPARE_ROWS)
+      const wanted = limits[Number(reversed)] || this.#estimate(counter.ranksLeft, this.#output.room) + spare
       const limit = Math.min(wanted, sizes.selectCommandRows, this.#isExact ? counter.ranksLeft : NO_LIMIT)
       const command = {
         ...this.#command,
