@@ -52,7 +52,8 @@ const PARTS: Readonly<Record<string, string>> = {
     "statements explain guardrails moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs stages view-manager.ts refresh scrub backfill outbox aggregates entries state",
   cql: "compile.ts explain subscribe describe roles rewrite schema views catalog writes constraints select views/plan terms functions scripts java values protocol plan.ts copy-bound-values.ts request.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
-  "cql/views": "compile.ts refusals.ts query-text.ts draft.ts clock emit place rewrite bind limits.ts stored plan",
+  "cql/views":
+    "compile.ts refusals.ts query-text.ts draft.ts lower clock emit place rewrite bind limits.ts stored plan",
   storage:
     "open-store.ts store.ts store-operations.ts snapshot-rows.ts snapshot-columns.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }

@@ -4,12 +4,15 @@ import type { Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../..
 import { type TableLookup, lookupIn } from "../../data/stages.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
+import { conjunctsOf } from "../language/conditions.ts"
 import type { ExplainRow } from "../plan.ts"
 import { type SortedCall, isSortedCall } from "../select/sorted-calls.ts"
 import { collectsRows } from "../select/view-aggregates.ts"
 import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { isKeyedByConstant } from "../views/bind/join-keys.ts"
 import { Aggregate } from "../views/plan/aggregate.ts"
 import { decodeView } from "../views/plan/decode.ts"
+import { Filter } from "../views/plan/filter.ts"
 import { Join } from "../views/plan/join.ts"
 import { type Operator, type Print, operatorsIn } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
@@ -85,12 +88,22 @@ function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
   ]
   if (conditionColumn(descriptor) !== null) parts.push("part of WHERE is tested only when reading")
   if (side !== undefined) parts.push(`joined as ${quoteIdentifier(side.alias)} when reading`)
+  if (side !== undefined && partOf === undefined && isProduct(operators))
+    parts.push(
+      "the join has no equality, so all its rows are in one partition and every pair is tested; if the result is stored, a change of a later table rereads all of it",
+    )
   if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")
   const lists = operators[0] instanceof Aggregate ? operators[0].expressions.flatMap(nodesIn).filter(collectsRows) : []
   if (lists.length > 0) parts.push("a read of array_agg or string_agg collects all rows of the group")
   return parts.join("; ")
+}
+
+function isProduct(operators: readonly Operator[]): boolean {
+  const join = operators.find((each) => each instanceof Join)
+  const where = operators.flatMap((each) => (each instanceof Filter ? each.expressions.flatMap(conjunctsOf) : []))
+  return join !== undefined && isKeyedByConstant(where, join)
 }
 
 function sortedFor(selectors: readonly string[]): string {

@@ -2,6 +2,7 @@
 // function that exists only in view definitions and in queries on views (view-functions.ts).
 import type { FunctionName } from "./function.ts"
 import { NULLS_FIRST_KEY, NULLS_LAST_KEY } from "./key-functions.ts"
+import { SINGLE_VALUE } from "./single-value.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction } from "./partial-states.ts"
@@ -12,6 +13,7 @@ const NULL_TOLERANT: ReadonlySet<string> = new Set([
   "concat_ws",
   "greatest",
   "least",
+  SINGLE_VALUE,
   NULLS_LAST_KEY,
   NULLS_FIRST_KEY,
 ])

@@ -7,6 +7,7 @@
 import { DATE_FUNCTIONS } from "./date-functions.ts"
 import { KEY_FUNCTIONS } from "./key-functions.ts"
 import { NUMBER_FUNCTIONS } from "./number-functions.ts"
+import { SINGLE_VALUE, singleValue } from "./single-value.ts"
 import { DURATION_LENGTH, durationLength } from "./sort-order.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { STRING_FUNCTIONS } from "./string-functions.ts"
@@ -18,6 +19,7 @@ import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
+  [SINGLE_VALUE, singleValue],
   ...STRING_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
   ...DATE_FUNCTIONS,

@@ -137,8 +137,12 @@ export interface JoinClause {
   readonly starred?: string
 }
 export interface JoinStep {
-  /** True for LEFT JOIN. */
+  /** True for LEFT JOIN and FULL JOIN. */
   readonly isOuter: boolean
+  /** Set for RIGHT JOIN and FULL JOIN. */
+  readonly keepsRight?: true
+  readonly isNatural?: true
+  readonly isLateral?: true
   readonly table: TableName
   readonly alias: string | null
   /** Null after a comma, and with CROSS JOIN or USING. */
@@ -153,6 +157,8 @@ export interface ViewQuery {
   readonly selectors: readonly Selector[] | null
   /** Set if the select list has `*` in addition to `selectors`. */
   readonly hasStar?: true
+  /** The number of selectors before that `*`. */
+  readonly starIndex?: number
   /** The index of the token `*`, if the token stream `marksStars`. */
   readonly starAt?: number
   readonly distinctOn?: readonly Selectable[]
@@ -165,6 +171,10 @@ export interface ViewQuery {
   readonly subquery?: ViewQuery
   /** The branches of UNION ALL. The query then has no other clauses, and the first branch's `baseTable`. */
   readonly unionAll?: readonly ViewQuery[]
+  /** Set if another operator than UNION ALL combines the branches. */
+  readonly setOperator?: "union" | "intersect" | "intersect all" | "except" | "except all"
+  /** Set for a SELECT without FROM. Its `baseTable` has no name, except in a statement, where it is the first table of the query. */
+  readonly hasNoFrom?: true
   /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
   readonly alias?: string
   readonly join?: JoinClause

@@ -4,6 +4,7 @@
 // A Term appears where a value is expected (VALUES, WHERE, SET, LIMIT) and never refers to a column. A Selectable
 // appears in a SELECT clause; it can be any kind of Term node, or a node that reads a column. Composite nodes are
 // therefore generic in the type of their children, and every Term is a Selectable.
+import type { ComparisonOperator } from "../../data/comparison.ts"
 
 /** A type as written. User-defined types are not yet resolved. */
 export type TypeNode =
@@ -206,6 +207,14 @@ export interface SqlNode {
   readonly isNegated?: true
 }
 
+/** A subquery in an expression of a view definition. It is replaced before the definition is bound (cql/views/lower). */
+export interface SubqueryNode<Query = unknown> {
+  readonly kind: "subquery"
+  readonly query: Query
+  /** `EXISTS (query)`, or `operand operator ANY (query)`. Without a test, the node is the query's only value. */
+  readonly test?: "exists" | { readonly operand: Selectable; readonly operator: ComparisonOperator }
+}
+
 export type SqlOperator =
   | "or"
   | "and"
@@ -255,3 +264,4 @@ export type Selectable =
   | ElementNode
   | SliceNode
   | SqlNode
+  | SubqueryNode

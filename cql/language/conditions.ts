@@ -8,7 +8,7 @@ import { isCqlTerm } from "./term-nodes.ts"
 export { isCqlTerm }
 
 /** For each comparison, the one that means the same with its operands swapped. */
-const MIRRORED = { "=": "=", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" } as const
+export const MIRRORED = { "=": "=", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" } as const
 
 export const TRUE_NODE: Term = { kind: "constant", type: "boolean", text: "true" }
 

@@ -1,4 +1,5 @@
 // Parses JOIN in a view definition.
+import { SyntaxError } from "../errors.ts"
 import { QUALIFIER_MARK, type JoinStep, type ViewQuery } from "./ast-schema.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import { isWindowClause } from "./parse-windows.ts"
@@ -34,29 +35,48 @@ export function parseFrom(
 
 export function takeJoins(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep[] {
   const steps: JoinStep[] = []
-  const take = (): JoinStep | null => takeJoin(stream, parseSubquery)
-  for (let step = take(); step !== null; step = stream.isSql ? take() : null) steps.push(step)
+  for (let hasComma = false; stream.isSql || steps.length === 0;) {
+    hasComma ||= stream.isSymbol(",")
+    const step = takeJoin(stream, parseSubquery)
+    if (step === null) break
+    // A comma binds more loosely than JOIN, which matters only here.
+    if (hasComma && step.keepsRight === true)
+      throw new SyntaxError(
+        "Materialized views cannot have RIGHT JOIN or FULL JOIN after a comma: move the tables before the comma to the end of FROM",
+      )
+    steps.push(step)
+  }
   return steps
 }
 
-/** Parses `[INNER | LEFT [OUTER]] JOIN t [[AS] b] {ON ... | USING (...)}`, or `{, | CROSS JOIN} t [[AS] b]`. */
+/**
+ * Parses `[NATURAL] [INNER | {LEFT | RIGHT | FULL} [OUTER]] JOIN t [[AS] b] [ON ... | USING (...)]`, or
+ * `{, | CROSS JOIN} t [[AS] b]`. A subquery may follow LATERAL.
+ */
 function takeJoin(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep | null {
-  const parseTable = (): Pick<JoinStep, "table" | "subquery"> => {
+  const parseTable = (): Pick<JoinStep, "table" | "subquery" | "isLateral"> => {
+    const isLateral = stream.isSql && stream.isSymbol("(", 1) && stream.takeWord("lateral")
     if (!stream.isSql || !stream.isSymbol("(")) return { table: parseQualifiedName(stream, "table") }
     const subquery = parseSubquery(stream)
-    return { table: subquery.baseTable, subquery }
+    return { table: subquery.baseTable, subquery, ...(isLateral ? { isLateral } : {}) }
   }
   if (stream.isSql && (stream.takeSymbol(",") || stream.takeWords("cross", "join"))) {
     return { isOuter: false, ...parseTable(), alias: takeLastAlias(stream).alias ?? null, on: null }
   }
   const start = stream.at
-  const isOuter = stream.takeWord("left")
-  stream.takeWord(isOuter ? "outer" : "inner")
+  const isNatural = stream.isSql && stream.takeWord("natural")
+  const kind = (stream.isSql ? ["left", "right", "full"] : ["left"]).find((word) => stream.takeWord(word))
+  stream.takeWord(kind === undefined ? "inner" : "outer")
   if (!stream.takeWord("join")) {
     stream.reset(start)
     return null
   }
-  const step = { isOuter, ...parseTable(), alias: takeAlias(stream) }
+  const sides = {
+    isOuter: kind === "left" || kind === "full",
+    ...(kind === "right" || kind === "full" ? { keepsRight: true as const } : {}),
+  }
+  if (isNatural) return { ...sides, isNatural, ...parseTable(), alias: takeLastAlias(stream).alias ?? null, on: null }
+  const step = { ...sides, ...parseTable(), alias: takeAlias(stream) }
   if (stream.isSql && stream.takeWord("using")) {
     stream.expectSymbol("(")
     const using = stream.list(() => stream.identifier())

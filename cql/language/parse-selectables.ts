@@ -13,6 +13,7 @@ import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
 import { parseSqlCast, takeCastOperator } from "./parse-sql-types.ts"
+import { takeSubquery } from "./parse-subqueries.ts"
 import { withWindow } from "./parse-windows.ts"
 import { skipArrayWord, takeTimeZone } from "./parse-sql-operators.ts"
 
@@ -82,7 +83,7 @@ function parseSubSelection(stream: TokenStream, operand: Selectable): Selectable
 }
 
 function parseOperand(stream: TokenStream): Selectable {
-  const leaf = parseLeaf(stream)
+  const leaf = parseLeaf(stream) ?? takeSubquery(stream)
   if (leaf !== null) return leaf
   if (stream.kind() !== TOKEN.symbol) {
     if (!stream.isSql) return parseColumnOrCall(stream)

@@ -11,6 +11,7 @@
 import type { Selectable, SqlNode, SqlOperator } from "./ast-terms.ts"
 import { isComparison, isCqlTerm, sqlNode } from "./conditions.ts"
 import { parseInterval } from "./parse-sql-types.ts"
+import { takeInSubquery, takeQuantified } from "./parse-subqueries.ts"
 import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
 import { parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
@@ -101,12 +102,17 @@ function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
   const symbol = stream.isSymbol("<>") ? "!=" : stream.text()
   if (stream.kind() === TOKEN.symbol && isComparison(symbol)) {
     stream.next()
-    return takeArrayTest(stream, left, symbol, false, operand) ?? operation(symbol, [left, operand()])
+    return (
+      takeQuantified(stream, left, symbol) ??
+      takeArrayTest(stream, left, symbol, false, operand) ??
+      operation(symbol, [left, operand()])
+    )
   }
   const other = takeOtherOperator(stream, left, operand)
   if (other !== null) return other
   const isNegated = stream.takeWord("not")
-  if (stream.takeWord("in")) return parseIn(stream, left, isNegated, parseSum)
+  if (stream.takeWord("in"))
+    return takeInSubquery(stream, left, isNegated) ?? parseIn(stream, left, isNegated, parseSum)
   if (stream.takeWord("between")) {
     const lower = operand()
     stream.expectWord("and")

@@ -1,6 +1,6 @@
 // Parses the query of a view definition.
 import { SyntaxError } from "../errors.ts"
-import type { Selector, TableName } from "./ast-dml.ts"
+import type { Selector } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
 import { parseFrom, parseQualifiedColumn, takeJoins, takeLastAlias } from "./parse-joins.ts"
 import { parseWhere } from "./parse-relations.ts"
@@ -17,33 +17,37 @@ import {
 } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { parseUnnestedFrom, takeUnnest } from "./parse-unnest.ts"
-import { parseUnion } from "./parse-union.ts"
+import { parseSetOperators } from "./parse-set-operators.ts"
+import { TOKEN } from "./tokens.ts"
 import { parseWith } from "./parse-with.ts"
 
-type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest">
+export { queriesIn, tablesIn } from "./query-tree.ts"
 
+type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest" | "hasNoFrom">
+
+const WORDS_AFTER_FROM = ["where", "union", "intersect", "except", "order", "with"]
 const DISTINCT_STAR = "A materialized view cannot SELECT DISTINCT *: list the columns, or remove DISTINCT"
 
-interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar" | "starAt"> {
+interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar" | "starIndex" | "starAt"> {
   /** The `t` of `t.*`. */
   readonly starred: string | null
 }
 
 export function parseViewQuery(stream: TokenStream): ViewQuery {
   if (!stream.isSql) return parseOneSelect(stream)
-  const parseBody = (): ViewQuery => parseUnion(stream, parseOneSelect)
-  return stream.takeWord("with") ? parseWith(stream, parseSubquery, parseBody) : parseBody()
+  const parseBody = (): ViewQuery => parseSetOperators(stream, parseOneSelect, parseSubquery)
+  const { parseSubquery: outer, allowsWindows } = stream
+  Object.assign(stream, { parseSubquery, allowsWindows: false })
+  const query = stream.takeWord("with") ? parseWith(stream, parseSubquery, parseBody) : parseBody()
+  Object.assign(stream, { parseSubquery: outer, allowsWindows })
+  return query
 }
 
 function parseOneSelect(stream: TokenStream): ViewQuery {
   stream.expectWord("select")
   const distinct = parseDistinct(stream)
   const { starred, ...selection } = parseSelectList(stream)
-  stream.expectWord("from")
-  const from: From =
-    stream.isSql && stream.isSymbol("(")
-      ? parseFromSubquery(stream)
-      : (parseUnnestedFrom(stream) ?? parseFrom(stream, parseSubquery))
+  const from = parseFromClause(stream)
   if (starred !== null && from.join === undefined && starred !== (from.alias ?? from.baseTable.name))
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
@@ -61,18 +65,13 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
   return { ...query, ...withNamedWindows({ ...selection, ...ranking }, windows) }
 }
 
-/** Returns the tables and views that a query and its subqueries select from. */
-export function tablesIn({ subquery, baseTable, join, unionAll }: ViewQuery): TableName[] {
-  if (unionAll !== undefined) return unionAll.flatMap(tablesIn)
-  const sources = [{ table: baseTable, subquery: subquery ?? join?.leftSubquery }, ...(join?.steps ?? [])]
-  return sources.flatMap((each) => (each.subquery === undefined ? each.table : tablesIn(each.subquery)))
-}
-
-/** Returns the query and all queries within it. */
-export function queriesIn(query: ViewQuery): ViewQuery[] {
-  const { subquery, join, unionAll = [] } = query
-  const inner = [subquery, join?.leftSubquery, ...unionAll, ...(join?.steps ?? []).map((step) => step.subquery)]
-  return [query, ...inner.flatMap((each) => (each === undefined ? [] : queriesIn(each)))]
+function parseFromClause(stream: TokenStream): From {
+  const isEnd = stream.kind() === TOKEN.end || stream.isSymbol(")") || stream.isSymbol(";")
+  if (stream.isSql && (isEnd || WORDS_AFTER_FROM.some((word) => stream.isWord(word))))
+    return { baseTable: { keyspace: null, name: "" }, hasNoFrom: true }
+  stream.expectWord("from")
+  if (stream.isSql && stream.isSymbol("(")) return parseFromSubquery(stream)
+  return parseUnnestedFrom(stream) ?? parseFrom(stream, parseSubquery)
 }
 
 /** SELECT DISTINCT is a GROUP BY of everything that is selected. */
@@ -105,6 +104,7 @@ export function parseSelectList(stream: TokenStream): SelectList {
   const selectors: Selector[] = []
   let starred: string | null = null
   let hasStar = false
+  let starIndex = 0
   let mark = {}
   do {
     if (!hasStar && stream.isSymbol(".", 1) && stream.isSymbol("*", 2)) {
@@ -112,11 +112,12 @@ export function parseSelectList(stream: TokenStream): SelectList {
       stream.next()
     }
     if (!hasStar) mark = markOfStar()
+    if (!hasStar) starIndex = selectors.length
     if (!hasStar && stream.takeSymbol("*")) hasStar = true
     else selectors.push(parseSqlSelector(stream))
   } while (stream.takeSymbol(","))
   if (selectors.length === 0) return { selectors: null, starred, ...mark }
-  return hasStar ? { selectors, hasStar, starred, ...mark } : { selectors, starred }
+  return hasStar ? { selectors, hasStar, starIndex, starred, ...mark } : { selectors, starred }
 }
 
 /** A window function needs no AS before its alias. Without an alias, its column is named after the function. */
@@ -139,7 +140,7 @@ function parseFromSubquery(stream: TokenStream): From {
   return { baseTable, join: { leftAlias: named.alias ?? null, leftSubquery: subquery, steps } }
 }
 
-function parseSubquery(stream: TokenStream): ViewQuery {
+export function parseSubquery(stream: TokenStream): ViewQuery {
   stream.expectSymbol("(")
   stream.enter()
   const subquery = parseViewQuery(stream)

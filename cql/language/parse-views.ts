@@ -8,7 +8,7 @@ import { parseDataClause, parseRefreshClauses } from "./parse-refresh-clauses.ts
 import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import { TokenStream } from "./token-stream.ts"
-import { parseViewQuery } from "./parse-view-query.ts"
+import { parseViewQuery, tablesIn } from "./parse-view-query.ts"
 import { withAdvice } from "./view-advice.ts"
 import { withColumnNames } from "./view-column-list.ts"
 
@@ -42,6 +42,8 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const source = stream.sourceSince(start)
   const named = names === null ? source : withColumnNames(source, names)
   const query = names === null ? written : parseViewQuery(new TokenStream(named, true))
+  const [baseTable] = tablesIn(query)
+  if (baseTable === undefined) throw new SyntaxError("A materialized view must select from a table: add FROM")
   const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
   const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))
   if (hasKey) stream.expectWord("primary")
@@ -55,7 +57,18 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   // (`withAdvice`).
   stream.expectEnd()
   const grammar = stream.isSql ? { isSql: true as const } : {}
-  return { kind: "createView", view, ifNotExists, ...grammar, ...query, ...text, primaryKey, ...options, properties }
+  return {
+    kind: "createView",
+    view,
+    ifNotExists,
+    ...grammar,
+    ...query,
+    baseTable,
+    ...text,
+    primaryKey,
+    ...options,
+    properties,
+  }
 }
 
 /** Without the SQL grammar, only these views may omit their PRIMARY KEY. */

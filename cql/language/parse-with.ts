@@ -3,6 +3,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { TableName } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
+import { queriesIn, withSubqueries } from "./query-tree.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
@@ -39,7 +40,8 @@ export function parseWith(stream: TokenStream, parseSubquery: Parse, parseBody: 
   return query
 }
 
-function inlined(query: ViewQuery, lookup: Lookup): ViewQuery {
+function inlined(written: ViewQuery, lookup: Lookup): ViewQuery {
+  const query = withSubqueries(written, (each) => inlined(each, lookup))
   const source = (table: TableName, subquery: ViewQuery | undefined): ViewQuery | undefined =>
     subquery === undefined ? lookup(table) : inlined(subquery, lookup)
   const { baseTable, join } = query
@@ -65,11 +67,6 @@ function inlined(query: ViewQuery, lookup: Lookup): ViewQuery {
 }
 
 function bounded(query: ViewQuery): ViewQuery {
-  if (selectCount(query) <= MAX_SELECTS) return query
+  if (queriesIn(query).length <= MAX_SELECTS) return query
   throw new SyntaxError(`WITH expands to more than ${MAX_SELECTS} queries: make some of them views of their own`)
-}
-
-function selectCount({ subquery, join, unionAll = [] }: ViewQuery): number {
-  const inner = [subquery, join?.leftSubquery, ...unionAll, ...(join?.steps ?? []).map((step) => step.subquery)]
-  return inner.reduce((count, each) => count + (each === undefined ? 0 : selectCount(each)), 1)
 }

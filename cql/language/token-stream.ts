@@ -25,6 +25,8 @@ export class TokenStream {
   tableAlias: string | null = null
   /** Whether a ranking function may have OVER at this point (parse-windows.ts). */
   allowsWindows = false
+  /** Parses a query in parentheses. Null unless expressions may have subqueries (parse-subqueries.ts). */
+  parseSubquery: ((stream: TokenStream) => object) | null = null
   /** Whether each SELECT of a view records the position of its `*`. */
   marksStars = false
   /** Collects the LET variables that a transaction refers to. Null outside a transaction. */

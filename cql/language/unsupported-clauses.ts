@@ -10,9 +10,6 @@ export interface Refusal {
   readonly example: string
 }
 
-const BOTH_SIDES =
-  "SELECT id FROM (SELECT id, 1 AS side FROM customers UNION ALL SELECT customer, 2 FROM orders) GROUP BY id"
-
 /** The first match wins. */
 export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
   {
@@ -34,36 +31,10 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "WITH t AS (SELECT customer, count(*) AS n FROM orders GROUP BY customer) SELECT * FROM t WHERE n > 1",
   },
   {
-    pattern: / not (exists|in) \( select /,
-    name: "NOT EXISTS or NOT IN with a subquery",
-    advice: "use LEFT JOIN, and keep the rows without a match",
-    example: "SELECT c.id, c.name FROM customers c LEFT JOIN orders o ON o.customer = c.id WHERE o.id IS NULL",
-  },
-  {
-    pattern: / (exists|in|= any|= some) \( select /,
-    name: "EXISTS, IN or ANY with a subquery",
-    advice: "join the subquery's distinct values",
-    example: "SELECT c.id, c.name FROM customers c JOIN (SELECT DISTINCT customer FROM orders) o ON o.customer = c.id",
-  },
-  {
-    pattern: / (lateral|cross apply|outer apply) \( select /,
-    advice: "rank or group the subquery by the joined column, and join it",
+    pattern: / (cross apply|outer apply) \( select /,
+    advice: "use CROSS JOIN LATERAL, or LEFT JOIN LATERAL with ON true",
     example:
-      "SELECT c.id, o.amount FROM customers c JOIN (SELECT DISTINCT ON (customer) customer, amount FROM orders ORDER BY customer, amount DESC) o ON o.customer = c.id",
-  },
-  {
-    pattern: /(?<! (from|join|union all|union|as|materialized|\()) (\( ){1,9}select /,
-    name: "a subquery as a value",
-    advice:
-      "group it by the column that it shares with the outer query, and join it. If it shares none, make it a view of its own, and read that first",
-    example:
-      "SELECT c.id, coalesce(o.n, 0) AS n FROM customers c LEFT JOIN (SELECT customer, count(*) AS n FROM orders GROUP BY customer) o ON o.customer = c.id",
-  },
-  {
-    pattern: / right( outer)? join /,
-    name: "RIGHT JOIN",
-    advice: "swap the tables and use LEFT JOIN",
-    example: "SELECT c.name, o.amount FROM customers c LEFT JOIN orders o ON o.customer = c.id",
+      "SELECT c.id, o.amount FROM customers c CROSS JOIN LATERAL (SELECT amount FROM orders WHERE customer = c.id ORDER BY amount DESC LIMIT 1) o",
   },
   {
     pattern: / \( \+ \) /,
@@ -72,26 +43,16 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT c.name, o.amount FROM customers c LEFT JOIN orders o ON o.customer = c.id",
   },
   {
-    pattern: / full( outer)? join /,
-    name: "FULL JOIN",
-    advice:
-      "read two views, a LEFT JOIN and the other table's unmatched rows. Both leave out rows whose joined column is null",
-    example:
-      "SELECT c.name, o.amount FROM customers c LEFT JOIN orders o ON o.customer = c.id; CREATE MATERIALIZED VIEW unmatched AS SELECT o.amount FROM orders o LEFT JOIN customers c ON o.customer = c.id WHERE c.id IS NULL",
-  },
-  {
-    pattern: / natural( \w+){0,2} join /,
-    name: "NATURAL JOIN",
-    advice: "name the columns with USING",
-    example: "SELECT name, amount FROM customers JOIN orders USING (id)",
-  },
-  {
     pattern: / from (\( ){1,9}(?!select )\w+( \. \w+)?( \w+){0,4} join /,
     name: "a join in parentheses",
     advice: "remove them",
     example: "SELECT name, amount FROM orders o JOIN customers c ON o.customer = c.id",
   },
-  { pattern: / (minus) (\( )?select /, advice: "group a UNION ALL", example: `${BOTH_SIDES} HAVING max(side) = 1` },
+  {
+    pattern: / (minus) (\( )?select /,
+    advice: "use EXCEPT",
+    example: "SELECT id FROM customers EXCEPT SELECT customer FROM orders",
+  },
   {
     pattern: / (rollup|cube|grouping sets) \(/,
     advice: "group by all the columns, and add up the groups when reading, or create a view for each grouping",
@@ -144,16 +105,6 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
 
 /** Examples for the errors that the parser and the compiler raise by name. */
 export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]])[] = [
-  [
-    /^Materialized views cannot have UNION/,
-    "SELECT DISTINCT id FROM (SELECT id FROM customers UNION ALL SELECT customer FROM orders)",
-  ],
-  [/^Materialized views cannot have INTERSECT/, `${BOTH_SIDES} HAVING min(side) = 1 AND max(side) = 2`],
-  [/^Materialized views cannot have EXCEPT/, `${BOTH_SIDES} HAVING max(side) = 1`],
-  [
-    /^The join of \S+ needs an equality with another/,
-    "SELECT name, amount FROM (SELECT name, 1 AS k FROM customers) c JOIN (SELECT amount, 1 AS k FROM orders) o ON c.k = o.k",
-  ],
   [/^Cannot cast to (?!json|char)/, "SELECT id, CAST(amount AS decimal) AS exact FROM orders"],
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],

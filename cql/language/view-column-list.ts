@@ -3,7 +3,7 @@
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { SyntaxError } from "../errors.ts"
 import type { Selector } from "./ast-dml.ts"
-import { parseDistinct, parseSelectList } from "./parse-view-query.ts"
+import { parseDistinct, parseSelectList, parseSubquery } from "./parse-view-query.ts"
 import { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
@@ -11,10 +11,14 @@ import { TOKEN } from "./tokens.ts"
 export function withColumnNames(query: string, names: readonly string[]): string {
   const stream = new TokenStream(query, true)
   for (let depth = 0; depth > 0 || !stream.takeWord("select"); stream.next()) {
-    if (stream.kind() === TOKEN.end || (depth === 0 && stream.takeWords("union", "all")))
+    if (
+      stream.kind() === TOKEN.end ||
+      (depth === 0 && ["union", "intersect", "except"].some((word) => stream.isWord(word)))
+    )
       throw refusal("cannot apply to a query in parentheses")
     depth += Number(stream.isSymbol("(")) - Number(stream.isSymbol(")"))
   }
+  stream.parseSubquery = parseSubquery
   parseDistinct(stream)
   const before = stream.sourceSince(0)
   const { selectors, hasStar } = parseSelectList(stream)

@@ -166,6 +166,8 @@ function printed(node: Selectable, isInSql: boolean): string {
           sqlText(node, (operand) => printed(operand, true)),
         )
       return sqlTexts.get(node) as string
+    case "subquery":
+      return "(SELECT ...)"
     case "countRows":
       return `count(*)${filterText(node.filter)}${windowText(node.over)}`
     case "cellAttribute":

@@ -18,6 +18,8 @@ import type { Target } from "./emit/rows.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { Expansions } from "./limits.ts"
+import { lowered } from "./lower/lower.ts"
+import { constantKeyWarning, hasConstantKey } from "./place/constant-key.ts"
 import { type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
 import { branchesOf } from "./place/union-branches.ts"
@@ -66,6 +68,8 @@ class Compilation implements Sources, Stages {
   readonly #request: Request
   /** The names of the hidden views. */
   readonly #stored: string[] = []
+  /** Warnings that hold for the view if they hold for any of its stages. */
+  readonly #costs = new Set<string>()
 
   constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
     this.view = request.statement.view.name
@@ -111,20 +115,25 @@ class Compilation implements Sources, Stages {
     const isCql =
       (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
     const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
+    const low = lowered(statement, this)
     const from = this.named(statement.baseTable.name)
     const isPlain = from.branches.length === 0 && this.#descriptorOf(from)?.listed === undefined
     if (isCql && hasOnlyColumns && isPlain && this.semantics === "cql") return this.#addCassandraView()
     try {
       const binder = new Binder(this)
-      const { plan, unselected } = binder.bind(statement)
+      const { plan, unselected } = binder.bind(low?.query ?? statement)
       const compiled = this.#emit(plan, bindKey(statement, plan), false)
       const selected = plan.names.filter((name) => !unselected.has(name))
       const tables = tablesIn(statement).map(({ name }) => this.named(name).table)
       const listed = listedColumnsOf(compiled.views[0] as TableDescriptor, selected, tables)
-      const keepsText = this.#stored.length > 0 || listed.listed !== undefined
-      this.#draft.add(compiled, keepsText ? { ...listed, queryText: withoutStars(statement, binder.stars) } : {})
+      const keepsText = low !== null || this.#stored.length > 0 || listed.listed !== undefined
+      this.#draft.add(
+        compiled,
+        keepsText ? { ...listed, queryText: withoutStars(statement, (low ?? binder).stars) } : {},
+      )
+      pushAll(this.#draft.warnings, [...(low?.warnings ?? []), ...this.#costs])
     } catch (error) {
-      if (!(error instanceof InvalidRequestError) || this.#stored.length === 0) throw error
+      if (!(error instanceof InvalidRequestError) || (low === null && this.#stored.length === 0)) throw error
       // A corrected statement would be that of one stage.
       throw new InvalidRequestError(
         this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), problemOf(error)),
@@ -198,6 +207,7 @@ class Compilation implements Sources, Stages {
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key) : { plan, key }
     const { layout, hasOwnWarnings } = place(keyed.plan, keyed.key, this, isStage)
+    if (hasConstantKey(layout)) this.#costs.add(constantKeyWarning(this.view))
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
     const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.#descriptorOf(scan)?.wrappedColumns ?? [])

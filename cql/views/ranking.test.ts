@@ -8,7 +8,6 @@ const RANKED = `SELECT *, ${RANK} AS n FROM t`
 const TOP = `${RANKED} QUALIFY n <= 10`
 const LIMITED = "SELECT * FROM t ORDER BY b LIMIT 3"
 const GROUPED = "SELECT a, count(*) AS n FROM t GROUP BY a"
-const JOINED = "SELECT x.k, y.b FROM t x JOIN t y ON x.a = y.a"
 
 let sandbox: SchemaSandbox
 beforeEach(() => {
@@ -79,7 +78,6 @@ test.each([
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
   [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
   ["SELECT *, count(*) FROM t GROUP BY a", "k must be in the GROUP BY", GROUPED],
-  ["SELECT * FROM t WHERE a IN (SELECT b FROM t)", "IN or ANY with a subquery", JOINED],
   ["SELECT b FROM (SELECT a FROM t)", "the subquery does not select it", "SELECT b FROM (SELECT b FROM t)"],
   ["SELECT a FROM (SELECT a, lowr(d) AS e FROM t)", "lowr", "SELECT a FROM (SELECT a, lower(d) AS e, 1 AS f FROM t)"],
   ["SELECT * FROM (SELECT * FROM other.t)", "different keyspace", TOP],

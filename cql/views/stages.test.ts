@@ -115,7 +115,6 @@ test.each([
   ["SELECT name FROM o LEFT JOIN p ON o.product = p.id LEFT JOIN c ON p.maker = c.id", "cannot LEFT JOIN on p.maker"],
   [`SELECT * FROM (SELECT n FROM o GROUP BY n HAVING "sum$merge"(0x00, x) > 0)`, "Unknown function"],
   [`SELECT -x AS y, o.* ${SOLD} ORDER BY 1 LIMIT 2`, "Position 1 is not in a select list without *"],
-  ["SELECT name FROM c, p, o WHERE o.product = p.id AND o.customer = c.id", "change the order of the tables"],
 ])("%s is refused", (query, message) => {
   expect(() => create(query)).toThrow(message)
 })

@@ -122,7 +122,6 @@ test.each([
   [`${BOTH} UNION ALL SELECT x FROM other.a`, "different keyspace", BOTH],
   [`${BOTH} UNION ALL SELECT NULL FROM a PRIMARY KEY (x)`, "null in branch 3", BOTH],
   [`${JOINED} UNION ALL ${TAGGED}`, "several rows with equal keys", JOINED],
-  ["SELECT 1 AS z, * FROM a UNION ALL SELECT *, 2 FROM a", "list the columns", TAGGED],
   [`${BOTH} UNION ALL SELECT e FROM a, UNNEST(l) e`, "use a set", `${BOTH} UNION ALL SELECT e FROM a, UNNEST(s) e`],
   [
     "SELECT d FROM (SELECT d FROM a UNION ALL SELECT id FROM b) GROUP BY d",

@@ -2,6 +2,7 @@
 import { FunctionFailureError } from "../../errors.ts"
 
 export type Condition =
+  | "cardinality_violation"
   | "division_by_zero"
   | "numeric_value_out_of_range"
   | "datetime_field_overflow"

@@ -1,4 +1,5 @@
 // The functions that differ from CQL's under the semantics 'sql', by name. The registry tries them before any other.
+import { SINGLE_VALUE, sqlSingleValue } from "../single-value.ts"
 import type { SqlOverload } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
 import { SQL_NUMBER_FUNCTIONS } from "./number-functions.ts"
@@ -7,6 +8,7 @@ import { datePart } from "./time-functions.ts"
 
 /** Scalar and aggregate functions. */
 export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
+  [SINGLE_VALUE, sqlSingleValue],
   ...SQL_AGGREGATES,
   ...SQL_NUMBER_FUNCTIONS,
   ...SQL_TEXT_FUNCTIONS,

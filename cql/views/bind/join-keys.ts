@@ -1,11 +1,15 @@
 // Finds the keys of a join: the values that its equalities require to be the same in every table. Only those can
 // partition all sides alike. All other conditions are tested on rows (emit/join-where.ts).
+import type { CqlType } from "../../../data/cql-type.ts"
 import { typeName } from "../../../data/types/type-name.ts"
+import { WHOLE_TABLE_KEY } from "../../../data/view-groups.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
-import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
+import { commonType } from "../../select/sql-types.ts"
+import { columnNode, columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
+import { numericName } from "../../values/numbers.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
 
@@ -46,42 +50,52 @@ interface EqualOperands {
   readonly equalities: readonly Equality[]
 }
 
+/** The key of tables that no equality joins. All their rows are in one partition. */
+export const CONSTANT_KEY = parseExpression(`(text) '${WHOLE_TABLE_KEY}'`)
+
 /** `given` are the conjuncts of WHERE. */
 export function joinKeys(given: readonly Selectable[], join: Join): JoinKeys {
   const on = join.on.map((conjuncts) => [...conjuncts])
+  const hasNoEquality = equalities(join.expressions, join).length === 0
   const where = given.filter((conjunct) => {
     const sides = operandsOf(conjunct, join)?.map(({ side }) => side) ?? []
-    if (!sides.some((side) => side > 0 && join.on[side]?.length === 0) || join.isOuter(sides[1] as number)) return true
+    const isOpen = (side: number): boolean => side > 0 && (hasNoEquality || join.on[side]?.length === 0)
+    if (!sides.some(isOpen) || join.isOuter(sides[1] as number)) return true
     on[sides[1] as number]?.push(conjunct)
     return false
   })
+  if (hasNoEquality && where.length === given.length)
+    return { keys: [{ expressions: on.map(() => CONSTANT_KEY), equalities: [] }], on, where }
+  // Numbers of different types are a key only if there is no other, and are otherwise compared row by row.
+  const keys = keysOf(on, join, operandsOf)
+  return { keys: keys.length > 0 ? keys : keysOf(on, join, widenedOperandsOf), on, where }
+}
+
+function keysOf(on: JoinKeys["on"], join: Join, pairOf: typeof operandsOf): JoinKey[] {
   let sets: readonly EqualOperands[] = []
   for (const [side, conjuncts] of on.entries())
-    for (const conjunct of conjuncts) sets = withEquality(sets, conjunct, side, join)
-  const keys = sets
+    for (const conjunct of conjuncts) sets = withEquality(sets, conjunct, pairOf(conjunct, join), side, join)
+  return sets
     .filter(({ operands }) => operands.length === on.length)
     .map(({ operands, equalities }) => ({
       expressions: operands.toSorted((a, b) => a.side - b.side).map(({ node }) => node),
       equalities,
     }))
-  return { keys, on, where }
+}
+
+export function isKeyedByConstant(where: readonly Selectable[], join: Join): boolean {
+  return joinKeys(where, join).keys[0]?.expressions[0] === CONSTANT_KEY
 }
 
 /** Throws InvalidRequestError if tables without a common key cannot be joined in stages either. */
 export function checkJoinable({ on }: JoinKeys, join: Join): void {
   for (const conjunct of on.flat()) {
-    const [first, second] = operandsOf(conjunct, join)?.map((each) => typeOf(each, join)) ?? []
+    const [first, second] = widenedOperandsOf(conjunct, join)?.map((each) => typeOf(each, join)) ?? []
     if (first === second) continue
     throw new InvalidRequestError(
       `Joined columns must be of the same type, not ${first} and ${second} (got ${qualifiedCql(conjunct)}): convert one with CAST`,
     )
   }
-  const joined = new Set(on.flat().flatMap((conjunct) => operandsOf(conjunct, join)?.map(({ side }) => side) ?? []))
-  const alone = join.aliases.findLast((_, side) => !joined.has(side))
-  if (alone === undefined) return
-  throw new InvalidRequestError(
-    `The join of ${alone} needs an equality with another table: write ON a.x = b.y, and add other conditions with AND. For a CROSS JOIN of small tables, join on a constant`,
-  )
 }
 
 /** Returns the operands of each equality between two tables, in the order of FROM. */
@@ -90,6 +104,11 @@ export function equalities(conditions: readonly Selectable[], join: Join): [Sele
     const pair = operandsOf(conjunct, join)
     return pair === null ? [] : [[pair[0].node, pair[1].node]]
   })
+}
+
+/** Like `equalities` for one condition, with both operands of one type if they are numbers. */
+export function comparedKeys(conjunct: Selectable, join: Join): Selectable[] {
+  return widenedOperandsOf(conjunct, join)?.map(({ node }) => node) ?? []
 }
 
 /** Whether the terms include the whole primary key of one table. */
@@ -120,10 +139,10 @@ function plainColumns(expressions: readonly Selectable[]): string[] {
 function withEquality(
   sets: readonly EqualOperands[],
   conjunct: Selectable,
+  pair: [Operand, Operand] | null,
   side: number,
   join: Join,
 ): readonly EqualOperands[] {
-  const pair = operandsOf(conjunct, join)
   if (pair === null || typeOf(pair[0], join) !== typeOf(pair[1], join)) return sets
   const setOf = ({ text }: Operand): EqualOperands | undefined =>
     sets.find(({ operands }) => operands.some((each) => each.text === text))
@@ -152,6 +171,20 @@ function operandsOf(conjunct: Selectable, join: Join): [Operand, Operand] | null
   })
   if (a === undefined || b === undefined || a.side === b.side) return null
   return a.side < b.side ? [a, b] : [b, a]
+}
+
+/** Keys are compared by their bytes, so numbers of different types are converted to the type that compares them. */
+function widenedOperandsOf(conjunct: Selectable, join: Join): [Operand, Operand] | null {
+  const pair = operandsOf(conjunct, join)
+  if (pair === null) return null
+  const [a, b] = pair.map(({ node }) => checkedType(node, join.table, [])) as [CqlType, CqlType]
+  const common = numericName(a) === null || numericName(b) === null ? null : commonType(a, b)
+  if (common === null) return pair
+  const converted = (operand: Operand, own: CqlType): Operand => {
+    const node: Selectable = { kind: "cast", operand: operand.node, type: { kind: "native", name: typeName(common) } }
+    return typeName(own) === typeName(common) ? operand : { ...operand, node, text: qualifiedCql(node) }
+  }
+  return [converted(pair[0], a), converted(pair[1], b)]
 }
 
 function typeOf({ node }: Operand, join: Join): string {

@@ -5,7 +5,7 @@ import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import { canBeNull, nullableKey } from "../plan/nullable-keys.ts"
 import type { Scan } from "../plan/scan.ts"
-import { equalities } from "./join-keys.ts"
+import { comparedKeys, equalities } from "./join-keys.ts"
 
 /** Returns the same Filter over a join with wrapped keys, if its input is a join. */
 export function withJoinNulls(filter: Filter, keepsNulls: boolean): Filter {
@@ -26,7 +26,7 @@ export function withNullReferences(
 ): Join {
   const sides = join.sides.map((each, side) => {
     const on = each.on.flatMap((conjunct) => {
-      const [left, right] = equalities([conjunct], join)[0] ?? []
+      const [left, right] = comparedKeys(conjunct, join)
       if (!each.isOuter || left === undefined || right === undefined || !join.sidesOf(right).includes(side))
         return [conjunct]
       if (!canBeNull(left, where) || !isKept(left, side)) return [conjunct]
@@ -44,7 +44,7 @@ function withNullMatches(join: Join, isEvery: boolean): Join {
     if (!isEvery && equalities(side.on, join).length > 0) return side
     const on = side.on.map((conjunct) => {
       if (conjunct.kind !== "sql" || conjunct.operator !== "isDistinct" || conjunct.isNegated !== true) return conjunct
-      const [left, right] = equalities([sqlNode("=", conjunct.operands)], join)[0] ?? []
+      const [left, right] = comparedKeys(sqlNode("=", conjunct.operands), join)
       if (left === undefined || right === undefined) return conjunct
       const isOptional =
         canBeNull(left, join) || canBeNull(join.unqualify(right), join.inputs[join.sidesOf(right)[0] as number] as Scan)

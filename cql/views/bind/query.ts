@@ -38,7 +38,7 @@ export interface Sources extends Definition {
 }
 
 /** A read holds a page of each table in memory. */
-const MAX_TABLES = 8
+export const MAX_TABLES = 8
 const NONE: ReadonlySet<string> = new Set()
 
 /** Methods throw InvalidRequestError. */
@@ -99,8 +99,7 @@ export class Binder {
   }
 
   #join(query: ViewQuery, { leftAlias, leftSubquery, steps }: JoinClause): Bound {
-    if (steps.length >= MAX_TABLES)
-      throw new InvalidRequestError(`A materialized view can join at most ${MAX_TABLES} tables: create several views`)
+    if (steps.length >= MAX_TABLES) throw tooManyTables()
     const first = { isOuter: false, table: query.baseTable, alias: leftAlias, on: null }
     const all: JoinStep[] = [leftSubquery === undefined ? first : { ...first, subquery: leftSubquery }, ...steps]
     const inputs = all.map(({ table, subquery }) => {
@@ -141,6 +140,10 @@ export class Binder {
     })
     return { plan: new Union(branches.map(({ plan }) => plan)), unselected: (branches[0] as Bound).unselected }
   }
+}
+
+export function tooManyTables(): InvalidRequestError {
+  return new InvalidRequestError(`A materialized view can join at most ${MAX_TABLES} tables: create several views`)
 }
 
 /** Identifies the clauses that determine the columns of a query's `*`. */

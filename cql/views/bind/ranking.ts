@@ -27,7 +27,10 @@ import { type Level, levelsOf, newLevel } from "./window-levels.ts"
 export function bindRanking(query: ViewQuery, list: SelectList, input: Operator): Window {
   const outputs = list.outputs().map(({ name, node }) => ({ name, node }))
   const qualify = query.qualify === undefined ? [] : conjunctsOf(list.scope.bind(query.qualify))
-  return stacked(levelsOf(nodesOf(outputs), qualify, limitsOf(query, list)), outputs, input, list.scope.from.plan)
+  const levels = levelsOf(nodesOf(outputs), qualify, limitsOf(query, list)).map((level): Level =>
+    query.keepsNulls === true ? { ...level, ranking: { ...level.ranking, nulls: "kept" } } : level,
+  )
+  return stacked(levels, outputs, input, list.scope.from.plan)
 }
 
 function limitsOf({ distinctOn, orderBy = [], limit }: ViewQuery, list: SelectList): Level[] {

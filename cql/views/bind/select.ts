@@ -56,7 +56,12 @@ export function bindSelect(
   const all = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
   const starred = all.filter(({ node }) => !isSql || !from.unselected.has(columnsIn(node)[0] ?? ""))
   const written = query.selectors ?? []
-  const selectors = namedSelectors(isSql ? withSqlNames(written, starred) : written, scope, isSpelled, role)
+  const selectors = namedSelectors(
+    isSql && role !== "branch" ? withSqlNames(written, starred) : written,
+    scope,
+    isSpelled,
+    role,
+  )
   const list = new SelectList(scope, starred, selectors, view)
   const groups = isGrouped ? bindGroups(query, list, keepsNulls) : null
   const outputs = list.outputs()

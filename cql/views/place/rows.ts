@@ -6,7 +6,7 @@ import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { columnNode } from "../../terms/expression-tree.ts"
 import { isElement } from "../../../data/view-shape.ts"
-import { isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
+import { CONSTANT_KEY, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
 import { Join } from "../plan/join.ts"
 import type { Project } from "../plan/project.ts"
@@ -63,6 +63,7 @@ export function keyOfTable(table: TableSchema): PrimaryKeyDefinition {
 function keyOfJoin(project: Project, join: Join, rows: Selection): PrimaryKeyDefinition {
   const nameOf = (equal: readonly Selectable[]): string => {
     const [selected] = equal.flatMap((each) => project.outputs.filter(({ node }) => isSameExpression(node, each)))
+    if (selected === undefined && equal[0] === CONSTANT_KEY) return rows.add(CONSTANT_KEY, "all$key")
     return selected?.name ?? rows.add(equal.find(({ kind }) => kind === "column") ?? (equal[0] as Selectable))
   }
   const { keys } = joinKeys(whereOf(project), join)

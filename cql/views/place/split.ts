@@ -4,7 +4,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { columnNode, replaceNodes } from "../../terms/expression-tree.ts"
-import { isAmong, joinKeys } from "../bind/join-keys.ts"
+import { isAmong, isKeyedByConstant, joinKeys } from "../bind/join-keys.ts"
 import { withNullReferences } from "../bind/null-joins.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
@@ -15,6 +15,7 @@ import { Project } from "../plan/project.ts"
 import type { Scan } from "../plan/scan.ts"
 import { Selection, takeName } from "../plan/selection.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
+import { inJoinableOrder } from "./constant-key.ts"
 
 /** Makes the plan a hidden view, and returns the Scan of its result. Throws InvalidRequestError. */
 export type Store = (plan: Operator) => Scan
@@ -56,6 +57,12 @@ export function overStoredPrefix(project: Block, store: Store): Project {
   assert(project instanceof Project && written instanceof Join, "only the rows of a join are joined in stages")
   const where = whereOf(project)
   const count = prefixLength(written, where)
+  const isProduct = isKeyedByConstant(
+    prefixOf(written, where, count).expressions,
+    prefixOf(written, where, count).inputs[0] as Join,
+  )
+  const reordered = isProduct ? inJoinableOrder(written, where) : null
+  if (reordered !== null) return new Project(reordered, project.outputs)
   // Leaving out the rows with a null key would undo an earlier LEFT JOIN.
   const isOptional = (key: Selectable): boolean =>
     written.sidesOf(key).some((side) => side < count && written.isOuter(side))

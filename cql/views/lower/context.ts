@@ -1,0 +1,41 @@
+import { InvalidRequestError } from "../../errors.ts"
+
+/** Lowering copies parts of a query, and each level of nesting can multiply the copies. */
+const MAX_LENGTH = 4_000_000
+const MAX_NAMES = 2000
+
+/** What the steps of one definition's lowering share. Methods throw InvalidRequestError. */
+export class Context {
+  readonly isSql: boolean
+  readonly warnings = new Set<string>()
+  #names = 0
+  #length = 0
+
+  constructor(isSql: boolean) {
+    this.isSql = isSql
+  }
+
+  /** Returns a new name for a table or column. */
+  name(stem: string): string {
+    if (++this.#names > MAX_NAMES) throw tooLarge()
+    return `${stem}$${this.#names}`
+  }
+
+  /** Counts a part of a query that is about to be copied or traversed, and returns its text. */
+  measure(part: object): string {
+    let count = 0
+    // A part that is shared counts each time, and may be too large to print.
+    const text = JSON.stringify(part, (_, value: unknown) => {
+      if (++count > MAX_LENGTH / 8) throw tooLarge()
+      return value
+    })
+    if ((this.#length += text.length) > MAX_LENGTH) throw tooLarge()
+    return text
+  }
+}
+
+function tooLarge(): InvalidRequestError {
+  return new InvalidRequestError(
+    "The subqueries, set operators and outer joins of this materialized view expand to too large a query: make some of them views of their own",
+  )
+}

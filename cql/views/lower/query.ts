@@ -1,0 +1,199 @@
+// The form in which queries are lowered. Its names are resolved, so that a clause can be moved without changing its
+// meaning: there are no stars, positions or references to the select list, and every column is written `alias.name`.
+//
+// Invariant: no table has the alias of a table of an enclosing query that it can refer to.
+import type { UnnestClause, ViewQuery } from "../../language/ast-schema.ts"
+import type { TableName } from "../../language/ast-dml.ts"
+import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
+import { withoutParentheses } from "../../language/conditions.ts"
+import { isWindowCall } from "../../language/parse-windows.ts"
+import { isNativeAggregate } from "../../select/select-having.ts"
+import { asOperand, columnNode, replaceNodes } from "../../terms/expression-tree.ts"
+import type { Output } from "../plan/operator.ts"
+
+export type Query = Select | UnionAll
+
+export interface Select {
+  readonly columns: readonly Output[]
+  /** Without sources, the SELECT reads one row. */
+  readonly from: readonly Source[]
+  readonly where: readonly Selectable[]
+  readonly groupBy: readonly Selectable[]
+  readonly having: readonly Selectable[]
+  readonly ranking: Pick<ViewQuery, "distinctOn" | "qualify" | "orderBy" | "limit">
+}
+
+export interface UnionAll {
+  readonly branches: readonly Select[]
+}
+
+/** An item of FROM, and its join with those before it. A query may refer to those, as after LATERAL. */
+export interface Source {
+  readonly alias: string
+  readonly rows: Table | Query
+  /** Its columns are among those of `alias`. */
+  readonly unnest?: UnnestClause
+  readonly isOuter: boolean
+  readonly on: readonly Selectable[]
+}
+
+export interface Table {
+  readonly table: TableName
+  /** The primary key. Null for a view, whose visible columns may not identify a row. */
+  readonly key: readonly string[] | null
+}
+
+export interface Reference {
+  readonly kind: "field"
+  readonly operand: { readonly kind: "column"; readonly name: string }
+  readonly field: string
+}
+
+export type Subquery = SubqueryNode<Query>
+type Replace = (node: Selectable) => Selectable
+
+export function selectOf(parts: Partial<Select>): Select {
+  return { columns: [], from: [], where: [], groupBy: [], having: [], ranking: {}, ...parts }
+}
+
+export function sourceOf(alias: string, rows: Source["rows"]): Source {
+  return { alias, rows, isOuter: false, on: [] }
+}
+
+export function columnsOf(query: Query): readonly Output[] {
+  return "branches" in query ? (query.branches[0] as Select).columns : query.columns
+}
+
+/** Selects all columns of a query. Constants are repeated, because they take their type from their use. */
+export function selectFrom(alias: string, query: Query): Select {
+  const columns = columnsOf(query).map(({ name, node }) => ({
+    name,
+    node: "columns" in query && ["constant", "null"].includes(node.kind) ? node : reference(alias, name),
+  }))
+  return selectOf({ columns, from: [sourceOf(alias, query)] })
+}
+
+export function reference(alias: string, name: string): Selectable {
+  return { kind: "field", operand: columnNode(alias), field: name }
+}
+
+export function isReference(node: Selectable): node is Reference {
+  return node.kind === "field" && node.operand.kind === "column"
+}
+
+/** Equal expressions have the same key. */
+export function keyOf(node: Selectable): string {
+  return JSON.stringify(withoutParentheses(node))
+}
+
+/** Replaces the expressions of one SELECT, but not those of the queries in its FROM. */
+export function mapSelect(select: Select, replace: Replace): Select {
+  const from = select.from.map(({ unnest, on, ...source }) => ({
+    ...source,
+    on: on.map(replace),
+    ...(unnest === undefined ? {} : { unnest: { ...unnest, argument: replace(unnest.argument) } }),
+  }))
+  const [where, groupBy] = [select.where.map(replace), select.groupBy.map(replace)]
+  return { ...mapResults(select, replace), from, where, groupBy }
+}
+
+/** Replaces the expressions that are evaluated after any grouping. */
+export function mapResults(select: Select, replace: Replace): Select {
+  const { distinctOn, qualify, orderBy } = select.ranking
+  const columns = select.columns.map(({ name, node }) => ({ name, node: replace(node) }))
+  const ranking = {
+    ...select.ranking,
+    ...(distinctOn && { distinctOn: distinctOn.map(replace) }),
+    ...(qualify && { qualify: replace(qualify) }),
+    ...(orderBy && { orderBy: orderBy.map((key) => ({ ...key, expression: replace(key.expression) })) }),
+  }
+  return { ...select, columns, having: select.having.map(replace), ranking }
+}
+
+export function resultsOf(select: Select): Selectable[] {
+  const nodes: Selectable[] = []
+  mapResults(select, (node) => (nodes[nodes.length] = node))
+  return nodes
+}
+
+/** Like `replaceNodes`, but within a subquery it visits only the operand of ANY. `replaceQuery` gets the rest. */
+export function replaceOwn(
+  root: Selectable,
+  replace: (node: Selectable) => Selectable | null,
+  replaceQuery = (query: Query): Query => query,
+): Selectable {
+  return replaceNodes(root, (node) => {
+    const replaced = replace(node)
+    if (replaced !== null) return node === root ? replaced : asOperand(replaced)
+    if (node.kind !== "subquery") return null
+    const { test } = node
+    const query = replaceQuery(node.query as Query)
+    if (typeof test !== "object") return { ...node, query }
+    return { ...node, query, test: { ...test, operand: replaceOwn(test.operand, replace, replaceQuery) } }
+  })
+}
+
+/** Whether a node that `replaceOwn` visits passes the test. */
+export function hasOwn(root: Selectable, test: (node: Selectable) => boolean): boolean {
+  let isFound = false
+  replaceOwn(root, (node) => {
+    isFound ||= test(node)
+    return isFound ? node : null
+  })
+  return isFound
+}
+
+export function hasSubquery(node: Selectable): boolean {
+  return hasOwn(node, ({ kind }) => kind === "subquery")
+}
+
+export function isAggregateCall(node: Selectable): boolean {
+  return isNativeAggregate(node) && !isWindowCall(node)
+}
+
+export function isGrouped(select: Select): boolean {
+  const { groupBy, having } = select
+  return groupBy.length + having.length > 0 || resultsOf(select).some((node) => hasOwn(node, isAggregateCall))
+}
+
+export function isRanked(select: Select): boolean {
+  const { distinctOn, limit } = select.ranking
+  return (distinctOn ?? limit) !== undefined || resultsOf(select).some((node) => hasOwn(node, isWindowCall))
+}
+
+/** Replaces the references to tables outside the expression. A null keeps the reference. */
+export function replaceReferences(root: Selectable, replace: (node: Reference) => Selectable | null): Selectable {
+  return replaceOwn(
+    root,
+    (node) => (isReference(node) ? (replace(node) ?? node) : null),
+    (query) => replaceOuter(query, replace),
+  )
+}
+
+/** Replaces the references to tables outside the query. */
+export function replaceOuter<Q extends Query>(query: Q, replace: (node: Reference) => Selectable | null): Q {
+  if ("branches" in query) return { ...query, branches: query.branches.map((each) => replaceOuter(each, replace)) }
+  const from = query.from.map((source, at) => {
+    if ("table" in source.rows) return source
+    const earlier = query.from.slice(0, at)
+    return { ...source, rows: replaceOuter(source.rows, (node) => (isIn(node, earlier) ? null : replace(node))) }
+  })
+  const ofOuter = (node: Reference): Selectable | null => (isIn(node, from) ? null : replace(node))
+  return mapSelect({ ...query, from }, (node) => replaceReferences(node, ofOuter)) as Q
+}
+
+/** Returns the distinct references to tables outside an expression or a query. */
+export function referencesOf(part: Selectable | Source["rows"]): Reference[] {
+  const found = new Map<string, Reference>()
+  const add = (node: Reference): null => {
+    found.set(keyOf(node), node)
+    return null
+  }
+  if ("kind" in part) replaceReferences(part, add)
+  else if (!("table" in part)) replaceOuter(part, add)
+  return [...found.values()]
+}
+
+export function isIn({ operand }: Reference, from: readonly Source[]): boolean {
+  return from.some(({ alias }) => alias === operand.name)
+}
