@@ -9,8 +9,18 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
  * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
  * "rank" is an unselected result of a window, or a value that the window needs. "match" is the ON of a LEFT JOIN.
+ * "failure" is the error that a result table's row stands for (docs/internals/view-errors.md).
  */
-export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact" | "condition" | "rank" | "match"
+export type HiddenRole =
+  | "context"
+  | "witness"
+  | "virtual"
+  | "source"
+  | "compact"
+  | "condition"
+  | "rank"
+  | "match"
+  | "failure"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId

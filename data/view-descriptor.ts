@@ -102,6 +102,13 @@ export interface ViewDescriptor {
    * texts do not reveal that, so this field makes the view need a later release.
    */
   readonly hasAddedOperators?: true
+  /** Set if reading a row can raise the error of an expression, so that a stored result needs a column for it. */
+  readonly canFail?: true
+  /**
+   * Never stored. A stage sets it on a copy of the descriptor, to read the rows that fail: expressions then yield
+   * placeholders, and HAVING does not apply.
+   */
+  readonly toleratesFailures?: true
   /**
    * If set, only the values count towards the size limit of the view's clustering. Otherwise each column counts four
    * more bytes.

@@ -11,11 +11,11 @@ interface Database {
   view(name: string, query: string): Promise<readonly string[]>
 }
 
-async function start(): Promise<Database> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
+async function start(nodes = 1): Promise<Database> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, configure: () => ({ hasViewExtensions: true }) })
   const session = new Session(cluster)
   const run: Database["run"] = async (text) => (await cluster.wait(session.rows(text))).map(Object.values)
-  await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  await run(`CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
   await run("CREATE TABLE t (id int PRIMARY KEY, g int, n int, x double, opened timestamp, closed timestamp)")
   await run("INSERT INTO t (id, g, n, x, opened, closed) VALUES (1, 1, 1, 2.7, '2024-01-01', '2024-01-02 01:00Z')")
   await run("INSERT INTO t (id, g, n, x, opened, closed) VALUES (2, 1, 2, 0.6, '2024-01-03', '2024-01-03 02:00Z')")
@@ -80,4 +80,89 @@ test.for(["", SQL])("views subtract and compare times %s", async (option) => {
   await view("spans", `SELECT g, ${span} AS took FROM t WHERE g > 0 GROUP BY g HAVING ${span} >= 50h ${option}`)
   expect(await run("SELECT id, took::text AS took FROM slow")).toEqual([[1, "1 day 01:00:00"]])
   expect(await run("SELECT took::text AS took FROM spans WHERE took < '3 days'")).toEqual([["2 days 02:00:00"]])
+})
+
+const GROUPS = "SELECT g, sum(n) AS total, 10 / min(n) AS r FROM t WHERE g > 0 GROUP BY g"
+
+// Each query divides by n, and has a column r.
+test.for([
+  ["a column", "SELECT id, 10 / n AS r FROM t"],
+  ["an operand of coalesce", "SELECT id, coalesce(10 / n, 0) AS r FROM t"],
+  ["WHERE", "SELECT id, n AS r FROM t WHERE 10 / n > 6"],
+  ["a key", "SELECT id, 10 / n AS r FROM t WHERE n IS NOT NULL PRIMARY KEY (r, id)"],
+  ["a grouping term", "SELECT 10 / n AS r, count(*) FROM t GROUP BY 1"],
+  ["an aggregate's argument", "SELECT g, sum(10 / n) AS r FROM t WHERE g > 0 GROUP BY g"],
+  ["a distinct count", "SELECT g, count(DISTINCT 10 / n) AS r FROM t WHERE g > 0 GROUP BY g"],
+  ["HAVING", "SELECT g, count(*) AS r FROM t WHERE g > 0 GROUP BY g HAVING 10 / min(n) > 6"],
+  ["a ranking", "SELECT id, n AS r FROM t ORDER BY 10 / n LIMIT 2"],
+  ["a window", "SELECT id, sum(10 / n) OVER (ORDER BY id) AS r FROM t"],
+  ["a join's WHERE", "SELECT a.id, b.n AS r FROM t a JOIN t b ON a.id = b.id WHERE 10 / a.n > 6"],
+  ["a LEFT JOIN's key", "SELECT a.id, b.n AS r FROM t a LEFT JOIN t b ON 1 / a.n = b.id"],
+  ["a branch", "SELECT id, n AS r FROM t WHERE 10 / n > 6 UNION ALL SELECT id, g FROM t"],
+  ["a stage that is filtered", `SELECT g, r FROM (${GROUPS}) WHERE r > 6`],
+  ["a stage that is ranked", `${GROUPS} ORDER BY r DESC LIMIT 1`],
+  ["a stage with HAVING", `SELECT g, r FROM (${GROUPS} HAVING 10 / min(n) > 6)`],
+  ["a stage that is joined", `SELECT t.id, s.r FROM t JOIN (${GROUPS}) s ON t.g = s.g WHERE s.r > 6`],
+  [
+    "the first of three stages",
+    `SELECT max(c) AS r FROM (SELECT total, count(*) AS c FROM (${GROUPS}) WHERE r > 6 GROUP BY total)`,
+  ],
+  ["a named view", "SELECT * FROM named WHERE r > 6"],
+] as const)("a division by zero in %s fails reads until the row is corrected", async ([, query]) => {
+  const { run, view } = await start(2)
+  await view("named", `${GROUPS} ${SQL}`)
+  await view("v", `${query} ${SQL}`)
+  const read = async (): Promise<unknown[][]> => {
+    await run("WAIT FOR VIEW v")
+    return await run("SELECT r FROM v")
+  }
+  const before = await read()
+  expect(before).not.toEqual([])
+  await run("UPDATE t SET n = 0 WHERE id = 2")
+  await run("WAIT FOR VIEW v")
+  await expect(run("SELECT r FROM v")).rejects.toMatchObject({ functionName: "division_by_zero" })
+  await run("UPDATE t SET n = 2 WHERE id = 2")
+  expect(await read()).toEqual(before)
+})
+
+test("other rows can be read, and keep changing, while one fails", async () => {
+  const { run, view } = await start()
+  await run("INSERT INTO t (id, g, n) VALUES (3, 2, 0)")
+  await run("INSERT INTO t (id, g, n) VALUES (4, 3, 20)")
+  await view("named", `${GROUPS} HAVING 10 / min(n) > 0 ${SQL}`)
+  await view("v", `SELECT g, r FROM named PRIMARY KEY (g) ${SQL}`)
+  await view("c", "SELECT g, r FROM named PRIMARY KEY (g)")
+  await run("UPDATE t SET n = 5 WHERE id = 1")
+  await run("WAIT FOR VIEW v")
+  expect(await run("SELECT * FROM v WHERE g IN (1, 3)")).toEqual([[1, 5]])
+  await expect(run("SELECT * FROM v WHERE g = 2")).rejects.toThrow("division by zero (division_by_zero)")
+  // Under 'cql' a condition that fails is not met.
+  expect(await run("SELECT * FROM c")).toEqual([[1, 5]])
+  await run("DELETE FROM t WHERE id = 3")
+  await run("WAIT FOR VIEW v")
+  expect(await run("SELECT * FROM v")).toEqual([[1, 5]])
+})
+
+test("a condition guards against a failure", async () => {
+  const { run, view } = await start()
+  await run("UPDATE t SET n = 0 WHERE id = 2")
+  await view("v", `SELECT id, 10 / n AS r FROM t WHERE 10 / n > 1 AND n <> 0 ${SQL}`)
+  await view("w", `SELECT id, 10 / n AS r FROM t WHERE n <> 0 OR n IS NULL ${SQL}`)
+  expect(await run("SELECT * FROM v")).toEqual([[1, 10]])
+  expect(await run("SELECT * FROM w WHERE r > 1 ALLOW FILTERING")).toEqual([[1, 10]])
+})
+
+test.for([
+  [
+    "SELECT id, n * 0.1 AS a, x::int AS b, log(x) AS c FROM t",
+    "for decimal literals, int * decimal, CAST(double AS int), log(double). Create it WITH semantics = 'sql'",
+  ],
+  ["SELECT id FROM t WHERE x > 1 / 2", "for int / int."],
+  ["SELECT g, avg(n) FROM t WHERE g > 0 GROUP BY g ORDER BY 2 LIMIT 1", "for avg(int)."],
+  ["SELECT id, coalesce(x, 0.5) AS a, closed - opened AS b FROM t WHERE n > 1.5", undefined],
+  ["SELECT * FROM t WHERE id = 1 / 2 PRIMARY KEY (id)", undefined],
+  [`SELECT id, n * 0.1 AS a FROM t ${SQL}`, undefined],
+] as const)("warns where %s may differ from SQL", async ([query, expected]) => {
+  const warnings = (await (await start()).view("v", query)).filter((text) => text.includes("follows CQL"))
+  expect(warnings).toEqual(expected === undefined ? [] : [expect.stringContaining(expected)])
 })

@@ -155,7 +155,7 @@ const NATIVE_MASKS: Partial<Record<NativeTypeName, Buffer>> = {
   timeuuid: Buffer.from("138140001dd211b28080808080808080", "hex"),
 }
 
-function defaultMask(type: CqlType): Buffer {
+export function defaultMask(type: CqlType): Buffer {
   switch (type.kind) {
     case "native":
       return NATIVE_MASKS[type.name] ?? Buffer.alloc(0)

@@ -6,6 +6,7 @@ import { SINGLE_VALUE } from "./single-value.ts"
 import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction } from "./partial-states.ts"
+import { CHECK_FAILURE } from "./failure-functions.ts"
 
 const CASSANDRA_AGGREGATES: ReadonlySet<string> = new Set(["count", "sum", "avg", "min", "max"])
 const NULL_TOLERANT: ReadonlySet<string> = new Set([
@@ -14,6 +15,7 @@ const NULL_TOLERANT: ReadonlySet<string> = new Set([
   "greatest",
   "least",
   SINGLE_VALUE,
+  CHECK_FAILURE,
   NULLS_LAST_KEY,
   NULLS_FIRST_KEY,
 ])

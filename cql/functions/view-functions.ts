@@ -16,6 +16,7 @@ import { ADDED_NUMBER_FUNCTIONS } from "./sql/number-functions.ts"
 import { REGEXP_FUNCTIONS } from "./sql/regular-expressions.ts"
 import { ADDED_TEXT_FUNCTIONS } from "./sql/text-functions.ts"
 import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
+import { CHECK_FAILURE, checkFailure } from "./failure-functions.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
@@ -23,6 +24,7 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...STRING_FUNCTIONS,
   ...NUMBER_FUNCTIONS,
   ...DATE_FUNCTIONS,
+  [CHECK_FAILURE, checkFailure],
   ...ADDED_NUMBER_FUNCTIONS,
   ...ADDED_TEXT_FUNCTIONS,
   ...ADDED_TIME_FUNCTIONS,

@@ -10,7 +10,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { isEvaluationFailure } from "./failing-expressions.ts"
+import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
@@ -100,6 +100,11 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   return expression.type
 }
 
+/** Returns the type of any expression over `table`, including one with aggregates. Throws InvalidRequestError. */
+export function typeIn(node: Selectable, table: TableSchema): CqlType {
+  return new SelectableCompiler(table, contextFor(node, table)).compile(node).type
+}
+
 /** Returns false if the expression needs SQL's rules, as the untyped constant in `CAST(1 AS text)` does. */
 export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
   if (nodesIn(node).some(({ kind }) => kind === "sql")) return false
@@ -179,8 +184,9 @@ export function sourceTable(table: TableSchema, { sources, semantics }: Computat
 
 function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const sources = sourceTable(table, computation)
+  const isWritten = "id" in computation
   // The keys and filters of stored rows must keep the results with which those rows were written.
-  const keepsFaults = "id" in computation && !("isCorrected" in computation)
+  const keepsFaults = isWritten && !("isCorrected" in computation)
   const columns = [...sources.columnByName.values()]
   const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, { keepsFaults })
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
@@ -190,10 +196,11 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
       const value = expression.evaluate({ row, terms, aggregates: [], nowSeconds: 0 })
       return value === null ? null : Buffer.from(value)
     } catch (error) {
-      // An error such as division by zero yields null, so that it fails neither the write nor reads of other rows.
-      if (!isEvaluationFailure(error) || (computation.semantics === "sql" && !("id" in computation))) throw error
+      // An error such as division by zero never fails a write, and under 'cql' it does not fail a read either.
+      const isSql = computation.semantics === "sql"
+      if (!isEvaluationFailure(error) || (isSql && !isWritten && table.view?.toleratesFailures !== true)) throw error
       failures++
-      return null
+      return isSql ? placeholderOf(expression.type) : null
     }
   }
 }
@@ -204,7 +211,13 @@ export function compileExpression(
   table: TableSchema,
   rules: SemanticRules & { readonly allowsSql?: boolean } = {},
 ): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
-  const context: TermContext = {
+  const compiler = new SelectableCompiler(table, { ...contextFor(node, table), ...rules })
+  const expression = compiler.compile(node)
+  return { compiler, expression, terms: compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null) }
+}
+
+function contextFor(node: Selectable, table: TableSchema): TermContext {
+  return {
     schema: resolveSchema({ keyspaces: [], nextTableId: 0 }, []),
     keyspace: table.keyspace,
     table: null,
@@ -212,12 +225,8 @@ export function compileExpression(
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
     semantics: table.semantics,
-    ...rules,
     viewNodes: sqlOperandsIn(node),
   }
-  const compiler = new SelectableCompiler(table, context)
-  const expression = compiler.compile(node)
-  return { compiler, expression, terms: compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null) }
 }
 
 function notConstant(): never {

@@ -1,7 +1,13 @@
-// An expression in a view definition yields null when it fails, so that one row or group does not fail every read of
-// the view. An expression in a query fails the query, as in Cassandra.
+// Under the semantics 'cql', an expression in a view definition yields null when it fails, so that one row or group does
+// not fail every read of the view. Under 'sql' it fails the read (docs/internals/view-errors.md), as an expression in a
+// query always does.
 import { RequestError, ResultTooLargeError } from "../errors.ts"
 import type { Expression } from "./select-expression.ts"
+import type { CqlType } from "../../data/cql-type.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { defaultMask } from "../functions/mask-functions.ts"
+import type { TableSchema } from "../../data/schema.ts"
 
 /**
  * Returns true if evaluation failed because of its input values, such as a zero divisor. A RangeError means that a
@@ -11,15 +17,30 @@ export function isEvaluationFailure(error: unknown): boolean {
   return (error instanceof RequestError && !(error instanceof ResultTooLargeError)) || error instanceof RangeError
 }
 
+/** Returns the value that is stored for a failed expression under 'sql'. A condition is true, so that its row is kept. */
+export function placeholderOf(type: CqlType): Buffer {
+  return typeName(type) === "boolean" ? Buffer.of(1) : Buffer.from(defaultMask(type))
+}
+
+/** Gives an expression of a view's definition the behaviour on failure that its semantics require. */
+export function ofDefinition(expression: Expression, table: TableSchema, semantics = table.semantics): Expression {
+  if (semantics === "cql") return nullOnFailure(expression)
+  return table.view?.toleratesFailures === true ? withoutFailure(expression, "placeholder") : expression
+}
+
 /** Wraps an expression so that it yields null instead of failing. */
 export function nullOnFailure(expression: Expression): Expression {
+  return withoutFailure(expression, "null")
+}
+
+function withoutFailure(expression: Expression, result: "null" | "placeholder"): Expression {
   return {
     ...expression,
     evaluate: (scope) => {
       try {
         return expression.evaluate(scope)
       } catch (error) {
-        if (isEvaluationFailure(error)) return null
+        if (isEvaluationFailure(error)) return result === "null" ? null : placeholderOf(expression.type)
         throw error
       }
     },

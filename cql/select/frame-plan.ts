@@ -8,7 +8,7 @@ import type { Constant, Selectable } from "../language/ast-terms.ts"
 import { isListCall } from "../language/parse-aggregate-calls.ts"
 import { parseExpression } from "../terms/expression-tree.ts"
 import { compileExpression, sourceTable } from "./computation.ts"
-import { nullOnFailure } from "./failing-expressions.ts"
+import { ofDefinition } from "./failing-expressions.ts"
 import { type Arguments, type FrameState, ValueAt } from "./frame-states.ts"
 import { type RowsPlan, type WindowRow, comparePeers } from "./partition-rows.ts"
 import type { AggregateCall } from "./select-expression.ts"
@@ -76,12 +76,17 @@ export function compileCall(node: Selectable, table: TableSchema): CompiledCall 
     const [value, position] = node.arguments as [Selectable, Constant?]
     const compiled = compileExpression(value, table)
     const newState = (): ValueAt => new ValueAt(position === undefined ? "last" : Number(position.text))
-    return { type: compiled.expression.type, newState, operands: [nullOnFailure(compiled.expression)], compiled }
+    return { type: compiled.expression.type, newState, operands: [ofDefinition(compiled.expression, table)], compiled }
   }
   const compiled = compileExpression(node, table)
   const call = compiled.compiler.aggregates[0] as AggregateCall
   const newState = (): FrameState => call.function.newState()
-  return { type: compiled.expression.type, newState, operands: call.arguments.map(nullOnFailure), compiled }
+  return {
+    type: compiled.expression.type,
+    newState,
+    operands: call.arguments.map((each) => ofDefinition(each, table)),
+    compiled,
+  }
 }
 
 function boundOf(table: TableSchema, unit: ViewFrame["unit"], bound: ViewFrameBound): Bound | null {

@@ -70,7 +70,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
   const computed = (selectable: Selectable): Selectable =>
     replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
   const having = [
-    ...definition.having,
+    ...(table.view?.toleratesFailures === true ? [] : definition.having),
     ...havingOf(query, { ...context, table: clientSchema }).map((condition) => ({
       ...condition,
       operand: computed(condition.operand),

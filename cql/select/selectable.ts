@@ -15,7 +15,7 @@ import { resolveFunction } from "../functions/registry.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
 import type { BoundValues } from "../request.ts"
-import { nullOnFailure } from "./failing-expressions.ts"
+import { nullOnFailure, ofDefinition } from "./failing-expressions.ts"
 import { elementExpression, fieldExpression, listElement, sliceExpression } from "./selectable-parts.ts"
 import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
@@ -110,7 +110,7 @@ export class SelectableCompiler {
   }
 
   /**
-   * Compiles a selector. A node from a view's definition yields null if its evaluation fails. `original` is the node
+   * Compiles a selector. A node from a view's definition under 'cql' yields null if it fails. `original` is the node
    * that `node` is a copy of. Throws InvalidRequestError.
    */
   compile(node: Selectable, original: Selectable = node): Expression {
@@ -118,7 +118,7 @@ export class SelectableCompiler {
     const compiled = this.#compile(node)
     const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
     const { viewNodes, semantics } = this.#context
-    return semantics !== "sql" && viewNodes?.has(original) === true ? nullOnFailure(expression) : expression
+    return viewNodes?.has(original) === true ? ofDefinition(expression, this.#table, semantics ?? "cql") : expression
   }
 
   /** Like `compile`, for an expression that must be a boolean. */

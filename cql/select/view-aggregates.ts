@@ -165,6 +165,8 @@ export function collectsRows(node: Selectable): boolean {
 
 /** Returns false if partial aggregates would be wrong, or no faster than reading rows. REQUIRES: the view has groups. */
 export function hasPartialAggregates(view: TableSchema): boolean {
+  // The replicas cache no placeholders.
+  if (view.view?.toleratesFailures === true) return false
   // Each group has one row, so reading it is just as fast.
   if (groupDepth(view) === view.clustering.length) return false
   // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which

@@ -35,6 +35,7 @@ import { isBlock } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
+import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -70,6 +71,8 @@ class Compilation implements Sources, Stages {
   readonly #stored: string[] = []
   /** Warnings that hold for the view if they hold for any of its stages. */
   readonly #costs = new Set<string>()
+  /** The constructs that would mean something else under the semantics 'sql'. */
+  readonly #differences: string[] = []
 
   constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
     this.view = request.statement.view.name
@@ -88,6 +91,7 @@ class Compilation implements Sources, Stages {
     if (functions.hasViewExtensions === true) {
       for (const { name } of tablesIn(statement)) this.#draft.source(name)
       explainingRefusals(statement, this.#draft.stored, () => this.#addView())
+      pushAll(this.#draft.warnings, differenceWarnings(this.view, this.#differences))
       return this.#draft
     }
     if (statement.join !== undefined)
@@ -203,19 +207,29 @@ class Compilation implements Sources, Stages {
   #emit(plan: Operator, key: Key, isStage: boolean, clock?: ClockStage): CompiledView {
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
-    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
+    if (plan instanceof Union) {
+      const branches = branchesOf(plan, this.store, this.expansions)
+      const union = emitUnion(branches, key, target())
+      this.#noteDifferences(branches, union.views)
+      return union
+    }
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key) : { plan, key }
     const { layout, hasOwnWarnings } = place(keyed.plan, keyed.key, this, isStage)
     if (hasConstantKey(layout)) this.#costs.add(constantKeyWarning(this.view))
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
+    this.#noteDifferences([layout], views)
     const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.#descriptorOf(scan)?.wrappedColumns ?? [])
     const first = views[0] as TableDescriptor
     return {
       views: wrappedColumns.length === 0 ? views : views.with(0, withFields(first, { wrappedColumns })),
       warnings: hasOwnWarnings ? warnings : [],
     }
+  }
+
+  #noteDifferences(selects: Parameters<typeof differencesIn>[0], views: CompiledView["views"]): void {
+    if (this.semantics === "cql") pushAll(this.#differences, differencesIn(selects, views, this.schema))
   }
 
   /** A hidden view gets its options from the finished view. */

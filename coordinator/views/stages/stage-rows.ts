@@ -22,6 +22,10 @@ import { ClockColumns } from "./clock-columns.ts"
 import { resultClustering, sourceExtent } from "./result-keys.ts"
 import { type StageDeps, secondsOf } from "./stage-deps.ts"
 import { sourceOf } from "./stage-inputs.ts"
+import { storedFailure } from "../../../cql/functions/failure-functions.ts"
+import { storesFailures } from "../../../cql/views/stored/failures.ts"
+import { pushAll } from "../../../data/arrays.ts"
+import { tolerantSchema } from "./tolerant-schema.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -35,6 +39,14 @@ export interface ResultRow extends GroupPosition {
 /** A row with all values that the source's SELECT returns. */
 interface SourceRow extends GroupPosition {
   readonly all: readonly (Buffer | null)[]
+  /** The error that reading the row raises. Its values then include placeholders. */
+  readonly failure?: Buffer
+}
+
+interface SourcePage extends Pick<RowPage, "end"> {
+  readonly rows: readonly SourceRow[]
+  readonly bytes: number
+  readonly inputRows: number
 }
 
 export type PageEnd = ScanPosition & { readonly key: Buffer }
@@ -60,25 +72,29 @@ export interface ChangeTracker extends ReadTracker {
 export class StageRows {
   readonly schema: Schema
   readonly result: TableSchema
-  /** The regular columns of the result table, in the order of their ids. */
+  /** The regular columns of the result table, in the order of their ids. Any column for failures is the last. */
   readonly columns: readonly ColumnSchema[]
   readonly #deps: StageDeps
   readonly #source: TableSchema
   readonly #select: StageSelect
   readonly #clock: ClockColumns
   readonly #selectIndexes: readonly number[]
+  readonly #storesFailures: boolean
+  #tolerant: StageSelect | null = null
   #pageRows: number
 
   constructor(deps: StageDeps, schema: Schema, result: TableSchema) {
     this.schema = schema
     this.result = result
-    this.columns = result.regulars.toSorted((a, b) => a.id - b.id)
+    const regulars = result.regulars.toSorted((a, b) => a.id - b.id)
+    this.columns = [...regulars, ...result.hidden]
+    this.#storesFailures = storesFailures(result)
     this.#deps = deps
     this.#source = sourceOf(schema, result) as TableSchema
     this.#select = new StageSelect(this.#source, schema, deps.functions)
     this.#clock = new ClockColumns(this.#source, this.#select.names)
     const names = [...this.#select.names, ...this.#clock.names]
-    this.#selectIndexes = this.columns.map(({ name }) => names.indexOf(name))
+    this.#selectIndexes = regulars.map(({ name }) => names.indexOf(name))
     assert(!this.#selectIndexes.includes(-1), "a view has every column of its result table")
     this.#pageRows = Math.min(FIRST_PAGE_ROWS, deps.sizes.stagePageRows)
   }
@@ -108,14 +124,52 @@ export class StageRows {
   }
 
   /** Runs the source's SELECT. `inputRows` is the number of stored rows that it took. */
-  async computed(
-    { extent, nodes, nowMs }: PageRequest,
-    tracker: ChangeTracker,
-  ): Promise<RowPage & { readonly inputRows: number }> {
-    const { coordinator, sizes, clock } = this.#deps
+  async computed(request: PageRequest, tracker: ChangeTracker): Promise<RowPage & { readonly inputRows: number }> {
+    const { rows, bytes, end, inputRows } = await this.#readWithFailures(request, tracker)
+    const { sizes } = this.#deps
+    if (rows.length > 0)
+      this.#pageRows = Math.min(
+        4 * this.#pageRows,
+        sizes.stagePageRows,
+        Math.ceil((sizes.stagePageBytes * rows.length) / bytes),
+      )
+    return { rows: rows.flatMap((row) => this.#resultOf(row, request.nowMs, tracker) ?? []), end, inputRows }
+  }
+
+  /**
+   * If an expression fails, reads the page again with placeholders, and then each of its rows alone. That finds the rows
+   * that fail, and those that HAVING excludes.
+   */
+  async #readWithFailures(request: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
+    const read = (each: PageRequest): Promise<SourcePage | Buffer> =>
+      this.#read(this.#select, each, tracker).catch((error: unknown) => {
+        const failure = this.#storesFailures ? storedFailure(error) : null
+        if (failure === null) throw error
+        return failure
+      })
+    const exact = await read(request)
+    if (!Buffer.isBuffer(exact)) return exact
+    this.#tolerant ??= new StageSelect(this.#source, tolerantSchema(this.schema), this.#deps.functions)
+    const page = await this.#read(this.#tolerant, request, tracker)
+    const rows: SourceRow[] = []
+    for (const row of page.rows) {
+      const { token, key, prefix } = row
+      const slices = [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }]
+      const alone = await read({
+        ...request,
+        extent: { target: { kind: "partition", token, key }, slices, after: null },
+      })
+      if (Buffer.isBuffer(alone)) rows.push({ ...row, failure: alone })
+      else pushAll(rows, alone.rows.slice(0, 1))
+    }
+    return { ...page, rows }
+  }
+
+  async #read(source: StageSelect, { extent, nodes, nowMs }: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
+    const { coordinator, clock } = this.#deps
     const nowSeconds = secondsOf(nowMs)
-    const bound = this.#select.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds)
-    if (bound === null) return { rows: [], end: null, inputRows: 0 }
+    const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds)
+    if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
     const select = new TrackedSelect(bound, tracker, nowSeconds, true)
     for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
       await coordinator.readFrom(command, nodes, select)
@@ -125,23 +179,20 @@ export class StageRows {
     }
     const page = select.result()
     const rows = this.#decode(page)
-    if (rows.length > 0)
-      this.#pageRows = Math.min(
-        4 * this.#pageRows,
-        sizes.stagePageRows,
-        Math.ceil((sizes.stagePageBytes * rows.length) / page.rows.length),
-      )
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
     const end = page.pagingState === null ? null : (rows.at(-1) as SourceRow)
-    return { rows: rows.flatMap((row) => this.#resultOf(row, nowMs, tracker) ?? []), end, inputRows: select.rows }
+    return { rows, bytes: page.rows.length, end, inputRows: select.rows }
   }
 
   #resultOf(row: SourceRow, nowMs: number, tracker: ChangeTracker): ResultRow | null {
-    const { token, key, prefix, side } = row
+    const { token, key, prefix, side, failure = null } = row
     const changeMs = tracker.changes === undefined ? Infinity : this.#clock.nextChangeMs(row.all, nowMs)
     if (changeMs < Infinity) tracker.changes?.(row, changeMs)
-    const all = this.#clock.apply(row.all, nowMs)
-    return all === null ? null : { token, key, prefix, side, values: this.#selectIndexes.map((at) => all[at] ?? null) }
+    // The clock must not drop a row by a placeholder.
+    const all = this.#clock.apply(row.all, nowMs) ?? (failure === null ? null : row.all)
+    if (all === null) return null
+    const values = this.#selectIndexes.map((at) => all[at] ?? null)
+    return { token, key, prefix, side, values: this.#storesFailures ? [...values, failure] : values }
   }
 
   #decode(page: ReturnType<Select["result"]>): SourceRow[] {

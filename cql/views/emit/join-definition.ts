@@ -6,14 +6,17 @@
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { conditionOf } from "../../language/conditions.ts"
+import { allOf, conditionOf } from "../../language/conditions.ts"
 import { columnsIn, selectorName } from "../../terms/expression-tree.ts"
 import { type JoinKey, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
 import type { Rows } from "../place/layout.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
-import type { Output } from "../plan/operator.ts"
+import { type Output, nodesOf } from "../plan/operator.ts"
 import { type JoinWhere, joinWhere } from "./join-where.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
+import { FAILURE_COLUMN, evaluationCheck, failureCheck } from "../stored/failures.ts"
 
 export interface JoinDefinition {
   readonly outputs: readonly Output[]
@@ -62,11 +65,24 @@ export function joinDefinition(view: string, rows: Rows, join: Join): JoinDefini
   if (ordered.length > 0 && JSON.stringify(ordered) !== JSON.stringify(clustering.map(({ name }) => name))) {
     throw new InvalidRequestError("Clustering key columns must exactly match columns in CLUSTERING ORDER BY directive")
   }
-  const where = joinWhere(view, { ...conditions, keys: partitionKey }, join)
+  const keyTerms = [...partitionKey.flatMap(({ expressions }) => expressions), ...nodesOf(clustering)]
+  const where = withFailureChecks(joinWhere(view, { ...conditions, keys: partitionKey }, join), keyTerms, join)
   const definition = { outputs, where, partitionKey, clustering }
   checkUnmatchedKey(definition, join)
   checkOuterClustering(definition, join)
   return definition
+}
+
+/** Makes the read condition raise the failures of earlier stages, and those of the key. */
+function withFailureChecks(where: JoinWhere, keyTerms: readonly Selectable[], join: Join): JoinWhere {
+  const conditions = [
+    ...join.columns
+      .filter(({ column }) => column.name === FAILURE_COLUMN)
+      .map(({ fullName }) => failureCheck(fullName)),
+    ...keyTerms.filter((node) => canFail(node, join.table)).map(evaluationCheck),
+  ]
+  if (conditions.length === 0) return where
+  return { ...where, readCondition: allOf(conditions.concat(where.readCondition ?? [])) }
 }
 
 /** In an unmatched row, the right side's clustering columns are null. An expression must agree with that. */

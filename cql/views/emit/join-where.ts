@@ -16,6 +16,9 @@ import { isPredicate } from "./sql-features.ts"
 import { asConjunct } from "./predicates.ts"
 import { checkedRelation } from "./where.ts"
 import type { JoinKey, JoinKeys } from "../bind/join-keys.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
+import { storesFailures } from "../stored/failures.ts"
 
 /** The lists are indexed by side. Expressions refer to columns by their full names. */
 export interface JoinWhere {
@@ -38,6 +41,10 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
   const predicates = tested.flatMap((all, side) => (join.isOuter(side) ? [] : all))
   const restricted = new Set<JoinColumn>()
   const keyInputs = keys.flatMap(({ expressions }) => expressions.flatMap(columnsIn))
+  const restrict = (found: JoinColumn, relation: ViewRelation): void => {
+    restricted.add(found)
+    sides[found.side]?.push({ ...relation, column: found.column.name })
+  }
   const texts = where.flatMap(relationsOf).map((given) => {
     if (isPredicate(given) || comparesElements(given, join)) {
       const predicate = asConjunct(conditionOf(given))
@@ -46,12 +53,15 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     }
     const relation = checkedRelation(view, given)
     const found = join.named(relation.column)
+    if (relation.kind !== "isNotNull" && mayBePlaceholder(found, join)) {
+      predicates.push(conditionOf(relation))
+      if (!join.isOuter(found.side) || keyInputs.includes(found.fullName))
+        restrict(found, { kind: "isNotNull", column: relation.column })
+      return relationCql(relation, found)
+    }
     if (join.isOuter(found.side)) predicates.push(conditionOf(relation))
     // A computed key may need the filter to exclude nulls. The predicate then rejects the rows left unmatched by it.
-    if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) {
-      restricted.add(found)
-      sides[found.side]?.push({ ...relation, column: found.column.name })
-    }
+    if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) restrict(found, relation)
     return relationCql(relation, found)
   })
   // Adds conditions to the filters of the sides that `mayFilter` allows, and returns the others.
@@ -62,12 +72,14 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
       const side = inputs[0]?.side ?? 0
       const isPresent = (input: JoinColumn): boolean =>
         input.column.position >= 0 || restricted.has(input) || rejectsNull(condition, input.fullName)
-      if (
+      const isFilter =
         mayFilter(side) &&
         inputs.every((each) => each.side === side && isPresent(each) && !isMultiCell(each.column.type))
-      )
-        sides[side]?.push({ kind: "predicate", expression: join.unqualify(condition) })
-      else deferred.push(condition)
+      const isSound = !inputs.some((each) => mayBePlaceholder(each, join))
+      if (isFilter && isSound) sides[side]?.push({ kind: "predicate", expression: join.unqualify(condition) })
+      else if (isFilter) for (const each of inputs) restrict(each, { kind: "isNotNull", column: each.fullName })
+      // A filter keeps the rows for which it fails, and the condition on joined rows then raises the error.
+      if (!isFilter || !isSound || canFail(condition, join.table)) deferred.push(condition)
     }
     return deferred.length === 0 ? null : allOf(deferred)
   }
@@ -90,6 +102,11 @@ function withKeysFirst(conjuncts: readonly Selectable[], keys: readonly JoinKey[
   const ofKeys = keys.flatMap(({ equalities }) => equalities.filter(({ conjunct }) => conjuncts.includes(conjunct)))
   const others = conjuncts.filter((node) => !ofKeys.some(({ conjunct }) => conjunct === node))
   return [...ofKeys.map(({ ordered }) => ordered), ...others]
+}
+
+/** Whether an earlier stage may have failed to compute the column, so that it must not decide which rows are stored. */
+function mayBePlaceholder({ side, column }: JoinColumn, join: Join): boolean {
+  return column.kind === "regular" && storesFailures(join.tables[side] as TableSchema)
 }
 
 function comparesElements(relation: Relation, join: Join): boolean {

@@ -142,6 +142,7 @@ function sideRows({ join, definition }: JoinInput, side: number): Rows {
     .filter((name) => join.named(name).side === side)
   const expressions = [...partitionKey, ...read.map(columnNode), ...clustering.map(({ node }) => node)]
   return {
+    isSide: true,
     where: definition.where.sides[side] ?? [],
     selectors: expressions.map((expression) => selectorOf(join.unqualify(expression), qualifiedCql(expression))),
     primaryKey: {

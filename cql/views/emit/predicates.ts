@@ -5,12 +5,15 @@
 // column, and rows that fail it are not stored. The other predicates form the read condition
 // (cql/select/read-condition.ts).
 import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
-import type { ColumnSchema, ViewFilter } from "../../../data/schema.ts"
+import type { ColumnId, ColumnSchema, ViewFilter } from "../../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
 import { type RowConditions, presenceIn } from "../stored/key-inputs.ts"
+import type { ViewSource } from "../stored/source.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
+import { FAILURE_COLUMN, evaluationCheck, failureCheck, storesFailures } from "../stored/failures.ts"
 
 const TRUE_BASE64 = "AQ=="
 
@@ -22,6 +25,8 @@ export interface ViewConditions {
 
 export interface PredicateInput extends RowConditions {
   readonly key: readonly Pick<ColumnSchema, "id" | "name">[]
+  /** True for a side of a join, whose failures are raised by the read condition of the joined rows. */
+  readonly isSide: boolean
   /** The table's alias, for error messages. */
   readonly alias: string | undefined
 }
@@ -36,13 +41,32 @@ export function placePredicates(input: PredicateInput): ViewConditions {
   }
   const filters = [...input.filters]
   const deferred: Selectable[] = []
-  for (const id of new Set(predicates)) {
-    const inputs = source.sourcesOf(id)
-    if (inputs.every((column) => isPresent(column) && !isMultiCell(column.type)))
-      filters.push({ column: id, operator: "=", value: TRUE_BASE64 })
-    else deferred.push(source.definitionOf(id))
+  const checks = input.isSide ? { first: [], last: [] } : failureChecks(input)
+  for (const id of new Set([...checks.first, ...predicates, ...checks.last])) {
+    const node = source.definitionOf(id)
+    const isFilter =
+      !checks.last.includes(id) &&
+      (input.isSide || !readsPlaceholders(id, source)) &&
+      source.sourcesOf(id).every((column) => isPresent(column) && !isMultiCell(column.type))
+    if (isFilter) filters.push({ column: id, operator: "=", value: TRUE_BASE64 })
+    // A filter keeps the rows for which it fails, and the read condition then raises the error.
+    if (!isFilter || (!input.isSide && canFail(node, source.base))) deferred.push(node)
   }
   return { filters, readCondition: deferred.length === 0 ? null : source.compute(allOf(deferred)) }
+}
+
+/** Whether a base or computed column depends on values that an earlier stage may have failed to compute. */
+export function readsPlaceholders(id: ColumnId, source: ViewSource): boolean {
+  return storesFailures(source.base) && source.sourcesOf(id).some(({ kind }) => kind === "regular")
+}
+
+/** Returns the conditions that raise the failure of an earlier stage, and those that raise the failures of the key. */
+function failureChecks({ source, key }: PredicateInput): Record<"first" | "last", ColumnId[]> {
+  const failing = key.map(({ id }) => source.definitionOf(id)).filter((node) => canFail(node, source.base))
+  return {
+    first: storesFailures(source.base) ? [source.compute(failureCheck(FAILURE_COLUMN)).id] : [],
+    last: failing.map((node) => source.compute(evaluationCheck(node)).id),
+  }
 }
 
 export function checkBoolean(type: CqlType, text: string): void {

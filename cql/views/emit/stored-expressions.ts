@@ -8,6 +8,7 @@ import { sourceTable } from "../../select/computation.ts"
 import { groupsDefinition } from "../../select/view-aggregates.ts"
 import { parseExpression } from "../../terms/expression-tree.ts"
 import { baseWithElements } from "../stored/source.ts"
+import { isAggregateName } from "../../functions/view-function-names.ts"
 
 export interface StoredExpression {
   readonly node: Selectable
@@ -30,6 +31,8 @@ export function storedExpressions(part: TableDescriptor, schema: Schema): Stored
   return [
     ...(view.computed ?? []).map((computed) => over(base, computed)),
     ...rows.descriptor.columns.flatMap(({ computed }) => (computed === undefined ? [] : [over(rows, computed)])),
+    // The calls without a frame are rankings, which have no arguments that depend on the row.
+    ...(view.ranking?.calls ?? []).flatMap((call) => (call.frame === undefined ? [] : callParts(over(rows, call)))),
     ...[...(groups?.selectors.values() ?? [])].map((node) => ({ node, table: rows })),
     ...(groups?.having ?? []).map(({ operand, operator, values }) => ({
       node: operand,
@@ -37,4 +40,10 @@ export function storedExpressions(part: TableDescriptor, schema: Schema): Stored
       condition: sqlNode(values.length === 1 ? operator : "in", [operand, ...values]),
     })),
   ]
+}
+
+/** last_value and nth_value exist only in windows, so their argument stands for them. */
+function callParts({ node, table }: StoredExpression): StoredExpression[] {
+  if (node.kind !== "function" || isAggregateName(node.name)) return [{ node, table }]
+  return node.arguments.slice(0, 1).map((argument) => ({ node: argument, table }))
 }

@@ -1,5 +1,5 @@
 // The last pass: writes the descriptors of one placed view, which are the view and its hidden parts.
-import type { TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
+import type { Schema, TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { withTables } from "../../catalog/edit.ts"
 import { CorrectableError, InvalidRequestError, RequestError, problemOf } from "../../errors.ts"
@@ -20,6 +20,9 @@ import { withJoinRanking, withRanking } from "./ranking.ts"
 import { type Target, partTarget, rowsView } from "./rows.ts"
 import { withFeatureLevel } from "./sql-features.ts"
 import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
+import { withFailureColumn } from "../stored/failures.ts"
+import { type StoredExpression, storedExpressions } from "./stored-expressions.ts"
 
 export interface CompiledView {
   /** The view, followed by its hidden parts. */
@@ -38,7 +41,7 @@ export function emitView(layout: Layout, target: Target): CompiledView {
     "a view and its parts have consecutive ids",
   )
   const maintained = withFeatureLevel(built.views, layout, statement.isSql === true, from, schema).map((view) =>
-    withSqlNotNull(withMaintenance(view, statement.properties, target.nowMicros), from),
+    withSqlNotNull(withMaintenance(withFailureFlag(view, schema), statement.properties, target.nowMicros), from),
   )
   const keyspace = withTables(target.keyspace, maintained)
   const created = maintained[0] as TableDescriptor
@@ -64,6 +67,13 @@ export function withCorrection<T>(build: () => T, advise: (problem: string) => I
     }
     throw refusal
   }
+}
+
+function withFailureFlag(part: TableDescriptor, schema: Schema): TableDescriptor {
+  const view = part.view as ViewDescriptor
+  const isFallible = ({ node, condition = node, table }: StoredExpression): boolean => canFail(condition, table)
+  if (view.semantics !== "sql" || !storedExpressions(part, schema).some(isFallible)) return part
+  return { ...part, view: { ...view, canFail: true } }
 }
 
 function ofTable(layout: Layout, source: Scan | Unnest, target: Target): CompiledView {
@@ -92,7 +102,9 @@ function storedViews(layout: Layout, source: Scan | Unnest, target: Target): Tab
   return [withCorrection(rows, advise)]
 }
 
-function ofJoin(layout: Layout, join: Join, target: Target): CompiledView {
+function ofJoin(layout: Layout, source: Join, target: Target): CompiledView {
+  const inputs = source.inputs.map(({ table, alias }) => new Scan(withFailureColumn(table), alias))
+  const join = source.over(inputs, (node) => node)
   const { groups, rank } = layout
   const { schema } = target
   const definition = joinDefinition(target.statement.view.name, layout, join)

@@ -34,9 +34,17 @@ import { type ViewSource, notNull, refuseStaticCondition } from "../stored/sourc
 import { hasSqlTypedValue, nullTestFor } from "../../select/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { isPredicate } from "./sql-features.ts"
-import { type PredicateInput, type ViewConditions, asConjunct, checkBoolean, placePredicates } from "./predicates.ts"
+import {
+  type PredicateInput,
+  type ViewConditions,
+  asConjunct,
+  checkBoolean,
+  placePredicates,
+  readsPlaceholders,
+} from "./predicates.ts"
 import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -68,7 +76,11 @@ export function viewWhere(
   if (isExtended) rows.where.forEach(refuseWithAdvice)
   const general = new Set(
     isExtended
-      ? rows.where.filter((each) => needsPredicate(each, source, selection, scope))
+      ? rows.where.filter(
+          (each) =>
+            needsPredicate(each, source, selection, scope) ||
+            (rows.isSide !== true && testsPlaceholders(each, source, selection)),
+        )
       : dialectPredicates(rows, scope),
   )
   const relations = rows.where.filter((each) => !general.has(each)).map((each) => checkedRelation(rows.view, each))
@@ -121,6 +133,7 @@ export function viewWhere(
     filters: [...source.inheritedFilters(), ...filters],
     predicates: [...source.inheritedPredicates(), ...predicates.map((node) => predicateId(node, rows, source))],
     alias: rows.alias,
+    isSide: rows.isSide === true,
   })
   const keyIds = key.map(({ id }) => id)
   return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
@@ -173,6 +186,13 @@ function needsPredicate(relation: Relation, source: ViewSource, selection: ViewS
   const node = source.definitionOf(id)
   if (node.kind === "column" && relation.kind === "isNotNull") return false
   return isSqlExpression(node) || source.sourcesOf(id).some((column) => isMultiCell(column.type))
+}
+
+/** A filter would drop a row by the placeholder of a failed value, so that its error would never be raised. */
+function testsPlaceholders(relation: Relation, source: ViewSource, selection: ViewSelection): boolean {
+  if (relation.kind !== "comparison" && relation.kind !== "in") return false
+  const { id } = columnNamed(relation.column, source, selection)
+  return readsPlaceholders(id, source) || canFail(source.definitionOf(id), source.base)
 }
 
 /** Validates a predicate, and returns the id of the column that computes it. */

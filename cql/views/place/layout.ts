@@ -12,6 +12,8 @@ import type { Source } from "../rewrite/merge.ts"
 
 /** A view without aggregates or a ranking. Its key is complete. */
 export interface Rows extends Key {
+  /** Set on a side of a join. */
+  readonly isSide?: true
   /** Null for `*`. */
   readonly selectors: readonly Selector[] | null
   /** Over a table, these may name the selectors. */

@@ -28,6 +28,8 @@ import { takeName } from "../plan/selection.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"
 import { MASK_NULL } from "./masks.ts"
 import { withCurrentRules } from "./rules.ts"
+import { FAILURE_COLUMN } from "./failures.ts"
+import { nativeType } from "../../../data/types/type-name.ts"
 
 /** Returns true if a row of the view can depend on several base rows, so that views on it need its stored result. */
 export function needsResult({ view }: TableDescriptor): boolean {
@@ -104,7 +106,10 @@ export function resultColumns(
     id,
     ...column,
   }))
-  return [...columns, ...clockColumns(source, columns)]
+  const visible = [...columns, ...clockColumns(source, columns)]
+  if (!storedParts(keyspace, source).some(({ view }) => view?.canFail === true)) return visible
+  const failure = { name: FAILURE_COLUMN, type: nativeType("text"), kind: "regular", hidden: "failure" } as const
+  return [...visible, { id: visible.length, ...failure, position: -1, reversed: false }]
 }
 
 function clockColumns({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {

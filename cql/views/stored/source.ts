@@ -35,6 +35,7 @@ import { withElementColumns } from "../../../data/view-elements.ts"
 import { takeName } from "../plan/selection.ts"
 import { underSemantics } from "../../../data/resolve-schema.ts"
 import { inherit } from "../../terms/inherited-expressions.ts"
+import { withFailureColumn } from "./failures.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
@@ -60,7 +61,7 @@ export class ViewSource {
     this.unnesting = unnesting
     const { view } = from
     const base = underSemantics(schema.tableById(view?.baseTable ?? from.id) as TableSchema, from.semantics)
-    this.base = baseWithElements(base, unnesting ?? view?.unnest)
+    this.base = withFailureColumn(baseWithElements(base, unnesting ?? view?.unnest))
     this.#userFunctions = userFunctionNames(schema, from.keyspace)
     if (unnesting !== null) {
       const { written, ...unnest } = unnesting

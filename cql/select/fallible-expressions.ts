@@ -1,0 +1,85 @@
+// Decides whether an expression can fail under the semantics 'sql', where a view has to report that failure to readers.
+//
+// A wrong "yes" costs a read condition, so the common expressions are recognized. The limits on the sizes of values, and
+// times more than a million years away, do not count.
+import type { TableSchema } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { arithmeticType } from "../functions/arithmetic.ts"
+import { DURATION_LENGTH } from "../functions/sort-order.ts"
+import { isAggregateName } from "../functions/view-function-names.ts"
+import type { ArithmeticNode, CastNode, FunctionNode, Selectable } from "../language/ast-terms.ts"
+import { withoutParentheses } from "../language/conditions.ts"
+import { columnsIn, nodesIn, replaceNodes } from "../terms/expression-tree.ts"
+import { inheritedIn } from "../terms/inherited-expressions.ts"
+import { isInteger, numericName } from "../values/numbers.ts"
+import { typeIn } from "./computation.ts"
+
+const wordsOf = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/))
+
+const TOTAL = wordsOf(`
+  coalesce nullif greatest least floor ceil ceiling sign pi lower upper initcap length char_length character_length
+  octet_length left right trim btrim ltrim rtrim replace strpos instr starts_with concat concat_ws reverse md5 translate
+  cardinality array_length array_to_string string_to_array year month day hour minute second day_of_week date age to_date
+  token ${DURATION_LENGTH}`)
+/** These fail only for an invalid unit, format or the like, which CREATE rejects if it is a constant. */
+const TOTAL_WITH_CONSTANTS = wordsOf(`
+  date_trunc date_part date_bin to_char timezone round trunc substr substring split_part regexp_like`)
+const UNBOUNDED_TYPES = wordsOf("decimal varint text ascii timestamp time")
+
+export function canFail(node: Selectable, table: TableSchema): boolean {
+  if (table.semantics !== "sql") return false
+  let isFound = false
+  replaceNodes(node, (each) => {
+    // An expression that is inherited from a view under 'cql' is null if it fails.
+    if (isFound || inheritedIn(each)?.semantics === "cql") return each
+    isFound = failsItself(each, table)
+    return null
+  })
+  return isFound
+}
+
+function failsItself(node: Selectable, table: TableSchema): boolean {
+  switch (node.kind) {
+    case "arithmetic":
+      return arithmeticFails(node, table)
+    case "negation":
+      return /int$/.test(typeName(typeIn(node, table)))
+    case "cast":
+      return castFails(node, table)
+    case "function":
+      return callFails(node)
+    case "sql":
+      return /like$/.test(node.operator) && node.operands.slice(1).some(isVariable)
+    default:
+      return false
+  }
+}
+
+function arithmeticFails(node: ArithmeticNode<Selectable>, table: TableSchema): boolean {
+  const divisor = withoutParentheses(node.right)
+  if (node.operator === "/" || node.operator === "%") return divisor.kind !== "constant" || !(Number(divisor.text) >= 1)
+  if (UNBOUNDED_TYPES.has(typeName(typeIn(node, table)))) return false
+  const isTime = (operand: Selectable): boolean =>
+    isVariable(operand) && /^(time|date)/.test(typeName(typeIn(operand, table)))
+  return !isTime(node.left) || !isTime(node.right)
+}
+
+function castFails(node: CastNode<Selectable>, table: TableSchema): boolean {
+  if (node.operand.kind === "null") return false
+  const [from, to] = [typeIn(node.operand, table), typeIn(node, table)]
+  if (typeName(from) === typeName(to) || typeName(to) === "text") return false
+  const [source, target] = [numericName(from), numericName(to)]
+  if (source === null || target === null) return ["text", "ascii"].includes(typeName(from))
+  return target !== "double" && !(isInteger(source) && arithmeticType(source, target) === target)
+}
+
+function callFails({ name, arguments: args }: FunctionNode<Selectable>): boolean {
+  if (isAggregateName(name) || name.name.startsWith("key$")) return false
+  if (TOTAL.has(name.name)) return name.name === "floor" && args.length > 1
+  const data = name.name.startsWith("date_") || name.name === "timezone" ? 1 : 0
+  return !TOTAL_WITH_CONSTANTS.has(name.name) || args.some((each, at) => at !== data && isVariable(each))
+}
+
+function isVariable(node: Selectable): boolean {
+  return columnsIn(node).length > 0 || nodesIn(node).some(({ kind }) => kind === "countRows")
+}

@@ -1,0 +1,34 @@
+// The warning that a view under the semantics 'cql' may compute other values than SQL. It lists the operators, casts,
+// literals and functions that would resolve differently under 'sql' (cql/functions/semantics.ts).
+import { underSemantics } from "../../../data/resolve-schema.ts"
+import type { Schema, TableDescriptor } from "../../../data/schema.ts"
+import { conditionOf } from "../../language/conditions.ts"
+import { constructsIn } from "../../select/computation.ts"
+import type { Layout } from "../place/layout.ts"
+import { storedExpressions } from "./stored-expressions.ts"
+
+const MAX_LISTED = 8
+
+/** `views` were emitted for `selects`, which are one layout or the branches of a union. */
+export function differencesIn(
+  selects: readonly Pick<Layout, "where" | "source">[],
+  views: readonly TableDescriptor[],
+  schema: Schema,
+): string[] {
+  const stored = views.flatMap((view) => storedExpressions(view, schema))
+  return [
+    // A view stores only the value of an expression that WHERE compares a column with.
+    ...selects.flatMap(({ where, source }) => where.map((each) => ({ node: conditionOf(each), table: source.table }))),
+    ...stored.map(({ node, condition = node, table }) => ({ node: condition, table })),
+  ].flatMap(({ node, table }) => [...constructsIn(node, underSemantics(table, "sql")).differences])
+}
+
+export function differenceWarnings(view: string, differences: readonly string[]): string[] {
+  const constructs = [...new Set(differences)]
+  if (constructs.length === 0) return []
+  const rest = constructs.length > MAX_LISTED ? `, and ${constructs.length - MAX_LISTED} more` : ""
+  return [
+    `Materialized view '${view}' follows CQL, whose results can differ from SQL's for ` +
+      `${constructs.slice(0, MAX_LISTED).join(", ")}${rest}. Create it WITH semantics = 'sql' for PostgreSQL's results`,
+  ]
+}

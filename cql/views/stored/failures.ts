@@ -1,0 +1,38 @@
+// The conditions through which a view under the semantics 'sql' reports a failure that happened when a row was stored, or
+// in an earlier stage (docs/internals/view-errors.md).
+import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
+import { CHECK_FAILURE } from "../../functions/failure-functions.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"
+import { asOperand, callNode, columnNode } from "../../terms/expression-tree.ts"
+
+/** The name of a result table's hidden column for failures. */
+export const FAILURE_COLUMN = "row$failure"
+
+/** Whether this is a result table in which the regular columns of a row may hold placeholders. */
+export function storesFailures({ descriptor }: TableSchema): boolean {
+  return descriptor.columns.some(({ hidden }) => hidden === "failure")
+}
+
+/** Returns the table with its column for failures, if it has one, as a column that expressions can name. */
+export function withFailureColumn(table: TableSchema): TableSchema {
+  const hidden = table.hidden.find((column) => column.hidden === "failure")
+  if (hidden === undefined || table.columnByName.has(hidden.name)) return table
+  const column: ColumnSchema = { ...hidden, hidden: null }
+  return {
+    ...table,
+    columns: [...table.columns, column],
+    columnByName: new Map([...table.columnByName, [column.name, column]]),
+    columnById: table.columnById.with(column.id, column),
+  }
+}
+
+/** Returns a condition that raises the failure in this column, and is otherwise true. */
+export function failureCheck(column: string): Selectable {
+  return callNode(CHECK_FAILURE, [columnNode(column)])
+}
+
+/** Returns a condition that fails if the expression does, and is otherwise true. */
+export function evaluationCheck(node: Selectable): Selectable {
+  return asOperand(sqlNode("or", [sqlNode("isNull", [node]), TRUE_NODE]))
+}
