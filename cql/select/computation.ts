@@ -183,7 +183,8 @@ export function sourceTable(table: TableSchema, { sources, semantics }: Computat
 }
 
 function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
-  const sources = sourceTable(table, computation)
+  // Only the whole expression gets a placeholder. One for an operand could make a condition false, and drop its row.
+  const sources = { ...sourceTable(table, computation), view: null }
   const isWritten = "id" in computation
   // The keys and filters of stored rows must keep the results with which those rows were written.
   const keepsFaults = isWritten && !("isCorrected" in computation)

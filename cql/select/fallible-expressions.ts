@@ -43,13 +43,13 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
     case "arithmetic":
       return arithmeticFails(node, table)
     case "negation":
-      return /int$/.test(typeName(typeIn(node, table)))
+      return typeName(typeIn(node, table)).endsWith("int")
     case "cast":
       return castFails(node, table)
     case "function":
       return callFails(node)
     case "sql":
-      return /like$/.test(node.operator) && node.operands.slice(1).some(isVariable)
+      return node.operator.endsWith("like") && node.operands.slice(1).some(isVariable)
     default:
       return false
   }

@@ -64,25 +64,8 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) restrict(found, relation)
     return relationCql(relation, found)
   })
-  // Adds conditions to the filters of the sides that `mayFilter` allows, and returns the others.
-  const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null => {
-    const deferred: Selectable[] = []
-    for (const condition of conditions) {
-      const inputs = columnsIn(condition).map((name) => join.named(name))
-      const side = inputs[0]?.side ?? 0
-      const isPresent = (input: JoinColumn): boolean =>
-        input.column.position >= 0 || restricted.has(input) || rejectsNull(condition, input.fullName)
-      const isFilter =
-        mayFilter(side) &&
-        inputs.every((each) => each.side === side && isPresent(each) && !isMultiCell(each.column.type))
-      const isSound = !inputs.some((each) => mayBePlaceholder(each, join))
-      if (isFilter && isSound) sides[side]?.push({ kind: "predicate", expression: join.unqualify(condition) })
-      else if (isFilter) for (const each of inputs) restrict(each, { kind: "isNotNull", column: each.fullName })
-      // A filter keeps the rows for which it fails, and the condition on joined rows then raises the error.
-      if (!isFilter || !isSound || canFail(condition, join.table)) deferred.push(condition)
-    }
-    return deferred.length === 0 ? null : allOf(deferred)
-  }
+  const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null =>
+    placeConditions(conditions, mayFilter, { join, sides, restricted, restrict })
   return {
     text: texts.join(" AND "),
     onTexts: normalized.map((conjuncts) => qualifiedCql(allOf(conjuncts))),
@@ -95,6 +78,37 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
       restricted.has(input) ||
       [...predicates, ...(tested[input.side] ?? [])].some((node) => rejectsNull(node, input.fullName)),
   }
+}
+
+interface SideFilters {
+  readonly join: Join
+  readonly sides: Relation[][]
+  /** The columns that a filter already requires to be non-null. */
+  readonly restricted: ReadonlySet<JoinColumn>
+  readonly restrict: (found: JoinColumn, relation: ViewRelation) => void
+}
+
+/** Adds conditions to the filters of the sides that `mayFilter` allows, and returns those to test on joined rows. */
+function placeConditions(
+  conditions: readonly Selectable[],
+  mayFilter: (side: number) => boolean,
+  { join, sides, restricted, restrict }: SideFilters,
+): Selectable | null {
+  const deferred: Selectable[] = []
+  for (const condition of conditions) {
+    const inputs = columnsIn(condition).map((name) => join.named(name))
+    const side = inputs[0]?.side ?? 0
+    const isPresent = (input: JoinColumn): boolean =>
+      input.column.position >= 0 || restricted.has(input) || rejectsNull(condition, input.fullName)
+    const isFilter =
+      mayFilter(side) && inputs.every((each) => each.side === side && isPresent(each) && !isMultiCell(each.column.type))
+    const isSound = !inputs.some((each) => mayBePlaceholder(each, join))
+    if (isFilter && isSound) sides[side]?.push({ kind: "predicate", expression: join.unqualify(condition) })
+    else if (isFilter) for (const each of inputs) restrict(each, { kind: "isNotNull", column: each.fullName })
+    // A filter keeps the rows for which it fails, and the condition on joined rows then raises the error.
+    if (!isFilter || !isSound || canFail(condition, join.table)) deferred.push(condition)
+  }
+  return deferred.length === 0 ? null : allOf(deferred)
 }
 
 /** Returns the conjuncts of an ON as DESCRIBE prints them. */
