@@ -74,15 +74,9 @@ export function viewWhere(
   const isExtended = scope.functions.hasViewExtensions === true
   const withEquality = new Set<string>()
   if (isExtended) rows.where.forEach(refuseWithAdvice)
-  const general = new Set(
-    isExtended
-      ? rows.where.filter(
-          (each) =>
-            needsPredicate(each, source, selection, scope) ||
-            (rows.isSide !== true && testsPlaceholders(each, source, selection)),
-        )
-      : dialectPredicates(rows, scope),
-  )
+  const isGeneral = (each: Relation): boolean =>
+    needsPredicate(each, source, selection, scope) || (!rows.isSide && testsPlaceholders(each, source, selection))
+  const general = new Set(isExtended ? rows.where.filter(isGeneral) : dialectPredicates(rows, scope))
   const relations = rows.where.filter((each) => !general.has(each)).map((each) => checkedRelation(rows.view, each))
   const predicates = [...general].map((relation) => asConjunct(conditionOf(relation)))
   const filters: ViewFilter[] = []
