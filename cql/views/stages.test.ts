@@ -105,6 +105,7 @@ test("warnings are about the query as written", () => {
   expect(create(`SELECT category, count(*), sum(n) ${SOLD} GROUP BY category`).warnings).toEqual([
     expect.stringContaining("WHERE p.category IS NOT NULL"),
     expect.stringContaining("sum(CAST(o.n AS bigint))"),
+    expect.stringContaining("sum(int)"),
   ])
 })
 
