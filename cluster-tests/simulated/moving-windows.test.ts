@@ -67,6 +67,8 @@ const CONDITIONS: readonly [string, (at: number, now: number) => boolean][] = [
   ["at + interval '1 day' >= current_timestamp", (at, now) => at + DAY >= now],
   ["now() - at < interval '1 hour'", (at, now) => now - at < HOUR],
   ["at::date >= current_date - 1", (at, now) => at >= midnight(now) - DAY],
+  ["extract(day FROM now() - at) >= 1", (at, now) => now - at >= DAY],
+  ["extract(day FROM now() - at) IN (1, 2)", (at, now) => now - at >= DAY && now - at < 3 * DAY],
   ["at < now()", (at, now) => at < now],
   ["at BETWEEN now() - 1h AND now()", (at, now) => at >= now - HOUR && at <= now],
   ["NOT (at > now() - 1d) OR at > now() + 1h", (at, now) => at <= now - DAY || at > now + HOUR],

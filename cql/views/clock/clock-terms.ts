@@ -1,6 +1,6 @@
 // Finds the clock terms of an expression: the parts that read the clock, and whose value for a given row changes at most
-// once within a day in UTC. They are ordering comparisons with a monotonic function of the time, and any expressions
-// that read only the date. A stage can therefore store them, and find their next change by bisection.
+// once within a day in UTC. They are ordering comparisons with a monotonic function of the time, counts of whole days,
+// and any expressions that read only the date. A stage can therefore store them, and find their next change by bisection.
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { readsClock } from "../../language/clock-calls.ts"
@@ -8,7 +8,7 @@ import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
 import { asOperand, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { usesWindow } from "../plan/window.ts"
-import { type IsInterval, trendOf, trendOfComparison } from "./trend.ts"
+import { type IsInterval, countsDays, trendOf, trendOfComparison } from "./trend.ts"
 
 export class ClockTerms {
   readonly #isInterval: IsInterval
@@ -39,6 +39,7 @@ export class ClockTerms {
     const node = withoutParentheses(expression)
     if (!readsClock(node) || hasAggregate(node) || usesWindow(node)) return false
     if (node.kind === "sql" && node.operator !== "=" && node.operator !== "!=" && this.#isOrdering(node)) return true
+    if (countsDays(node, this.#isInterval)) return true
     return node.kind !== "tuple" && trendOf(node, this.#isInterval) === "constant"
   }
 

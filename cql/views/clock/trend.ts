@@ -41,6 +41,20 @@ export function trendOfComparison(node: Selectable, isInterval: IsInterval): Tre
   return ofArithmetic("-", left, right)
 }
 
+/**
+ * Whether the node counts the whole days, months or years between the clock and a fixed time. It can then change only at
+ * that time of day, and at midnight.
+ */
+export function countsDays(node: Selectable, isInterval: IsInterval): boolean {
+  if (node.kind !== "function" || node.name.name !== "date_part") return false
+  const span = withoutParentheses(node.arguments[1] ?? node)
+  const isDifference = span.kind === "arithmetic" && span.operator === "-"
+  const isAge = span.kind === "function" && span.name.name === "age"
+  const times = (isDifference ? [span.left, span.right] : isAge ? span.arguments : []).filter(readsClock)
+  if (times.length !== 1 || !["day", "month", "year"].includes(unitOf(node.arguments[0]))) return false
+  return trendOf(times[0] as Selectable, isInterval) === "clock" && isInterval(span)
+}
+
 function ofArithmetic(operator: string, left: Trend, right: Trend): Trend {
   if (operator === "+") return sum(left, right)
   if (operator === "-") return sum(left, reversed(right))
@@ -63,7 +77,7 @@ function ofCall(name: string, args: readonly Selectable[], isInterval: IsInterva
   if (at !== trends.findLastIndex((each) => each !== "constant")) return "unknown"
   const trend = trends[at] as Trend
   const isClock = trend === "clock"
-  const unit = textOf(args[0])?.toLowerCase().replace(/s$/, "") ?? ""
+  const unit = unitOf(args[0])
   if (name === "date_trunc" && at === 1) return isClock && CALENDAR_FIELDS.test(unit) ? "constant" : derived(trend)
   if (name === "date_bin" && at === 1) return derived(trend)
   if (name === "date_part" && at === 1)
@@ -92,6 +106,10 @@ function reversed(trend: Trend): Trend {
 
 function derived(trend: Trend): Trend {
   return trend === "clock" ? "rising" : trend
+}
+
+function unitOf(node: Selectable | undefined): string {
+  return textOf(node)?.toLowerCase().replace(/s$/, "") ?? ""
 }
 
 function textOf(node: Selectable | undefined): string | null {
