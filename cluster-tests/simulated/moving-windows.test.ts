@@ -204,6 +204,14 @@ test("a window survives restarts and wrong clocks, and a wait covers the current
   expect(await scrub(cluster, "v", false)).toMatchObject(NOTHING_FOUND)
 })
 
+test("under SQL's semantics, groups that are compared with the clock include the null group", async () => {
+  const events = await Events.start({ nodes: 1 })
+  await events.add([null, 0])
+  await events.session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT at, max(id) AS id FROM k.events GROUP BY at
+    HAVING coalesce(max(at), '2000-01-01') < now() WITH semantics = 'sql'`)
+  expect(await events.read("v", "id")).toEqual(["0", "1"])
+})
+
 test("a subscriber sees a row leave", async () => {
   const events = await Events.start()
   const { session } = events

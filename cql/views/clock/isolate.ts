@@ -135,7 +135,7 @@ function overGroups(block: Block): Block | null {
   const having = nodesOf(block.having).flatMap(conjunctsOf)
   const conditions = having.filter(readsClock).map(grouped)
   const kept = having.flatMap((node) => (readsClock(node) ? [] : { node }))
-  const aggregate = new Aggregate(block.inputs[0], groups.outputs, block.groupBy, kept)
+  const aggregate = new Aggregate(block.inputs[0], groups.outputs, block.groupBy, kept, block.keepsNulls)
   return new Project(Filter.of(aggregate, conditions), outputs)
 }
 
