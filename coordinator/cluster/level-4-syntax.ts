@@ -43,10 +43,10 @@ const SYMBOLS = wordSet("( ) [ ] { } , . .. : + - * / % = != <> < <= > >= ||")
 const PROPERTIES = wordSet(`
   kind type text name keyspace elements entries key value fields arguments filter isDistinct over partitionBy orderBy
   expression descending operand operator left right attribute field from to operands isNegated element dimension
-  className column columns values isBetween selectors selectable alias hasStar distinctOn baseTable subquery unionAll
-  join leftAlias leftSubquery steps starred isOuter table on using unnest argument names hasOrdinality hop slide size
-  isOutsideStar where groupBy having qualify limit count offset withTies view ifNotExists isSql queryText primaryKey
-  partitionKey clustering clusteringOrder compactStorage properties`)
+  className column columns values isBetween selectors selectable alias hasStar starIndex distinctOn baseTable subquery
+  unionAll join leftAlias leftSubquery steps starred isOuter table on using unnest argument names hasOrdinality hop
+  slide size isOutsideStar where groupBy having qualify limit count offset withTies view ifNotExists isSql
+  queryText primaryKey partitionKey clustering clusteringOrder compactStorage properties`)
 const VALUES: Readonly<Record<string, ReadonlySet<string>>> = {
   kind: wordSet(`
     constant null list set map udt tuple function typeHint cast arithmetic negation column countRows cellAttribute field
