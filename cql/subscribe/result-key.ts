@@ -44,6 +44,8 @@ export function resultKey(
     if (!key.includes(-1)) return { key, isKeyUnique: isComplete && !needed.flatMap(columnsIn).some(isMasked) }
     missing = needed.filter((_, index) => key[index] === -1).map((part) => valueOf(part, table))
   }
+  // The user did not choose the key of such a view, and SQL's rows need none.
+  if (table.view?.semantics === "sql") return { key: [...selected.keys()], isKeyUnique: false }
   throw new InvalidRequestError(
     `SUBSCRIBE needs the columns that identify a row: add ${missing.map(expressionCql).join(", ")} to the SELECT clause`,
   )
