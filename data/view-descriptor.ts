@@ -81,6 +81,8 @@ export interface ViewDescriptor {
   readonly innerOf?: TableId
   /** The columns of `SELECT *`. If absent, it returns all of them in a table's order. */
   readonly listed?: readonly string[]
+  /** From ORDER BY without LIMIT: the order of the reads that have none of their own. */
+  readonly order?: readonly { readonly column: string; readonly descending: boolean; readonly nullsFirst?: boolean }[]
   /** The columns that can be null, and the column that holds each in wrapped form (cql/views/plan/nullable-keys.ts). */
   readonly wrappedColumns?: readonly { readonly column: string; readonly key: string; readonly nullsFirst?: true }[]
   /** Set on a view with inner views or `listed`: its query and any PRIMARY KEY as they were written, for DESCRIBE. */

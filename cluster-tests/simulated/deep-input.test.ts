@@ -6,6 +6,7 @@ import { type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
+import { newSandbox } from "../view-compiler/outcome.ts"
 
 let query: (text: string) => Promise<ClientResult>
 
@@ -32,6 +33,11 @@ test.each([
 ])("%s", async (_, text) => {
   const message: unknown = expect.stringContaining("nested too deeply")
   await expect(query(text)).rejects.toMatchObject({ code: ERROR_CODE.syntax, message })
+})
+
+test("chains in a view with SQL", () => {
+  const text = `CREATE MATERIALIZED VIEW e AS SELECT 1::int, ${chains("v", 60, 100)} AS e FROM deep`
+  expect(() => newSandbox(true).run(text)).toThrow("nested too deeply")
 })
 
 test("expressions just below the limit are evaluated", async () => {

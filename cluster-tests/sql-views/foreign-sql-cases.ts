@@ -2,6 +2,9 @@
 
 /** A definition, and the same query for SQLite if that differs. */
 export const ACCEPTED: readonly (readonly [string, string?])[] = [
+  ["WITH t (customer, n) AS (SELECT customer, count(*) FROM orders GROUP BY 1) SELECT * FROM t WHERE n > 1"],
+  ["SELECT DISTINCT count(*) AS n FROM orders GROUP BY customer"],
+  ["SELECT id, amount FROM orders ORDER BY quantity DESC"],
   ["SELECT id, quantity::text AS q FROM orders", "SELECT id, CAST(quantity AS text) AS q FROM orders"],
   [
     "SELECT id, (quantity)::float8 / 2 AS q, -o.quantity::int8 AS r FROM orders o",
@@ -112,10 +115,6 @@ export const ACCEPTED: readonly (readonly [string, string?])[] = [
 
 /** Part of the error, and a definition. The error's example must return what SQLite returns for the definition. */
 export const REWRITTEN: readonly (readonly [string, string])[] = [
-  [
-    "column list in WITH",
-    "WITH t (customer, n) AS (SELECT customer, count(*) FROM orders GROUP BY 1) SELECT * FROM t WHERE n > 1",
-  ],
   ["join in parentheses", "SELECT name, amount FROM (orders o JOIN customers c ON ((o.customer = c.id)))"],
   ["SELECT ALL", "SELECT ALL o.id, o.quantity FROM orders o"],
   ["TOTAL", "SELECT customer, total(amount) AS total FROM orders GROUP BY customer"],
@@ -168,7 +167,9 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["KEEP", "SELECT customer, max(amount) KEEP (DENSE_RANK LAST ORDER BY at) FROM orders GROUP BY customer"],
   ["OFFSET", "SELECT id FROM orders ORDER BY amount OFFSET 2"],
   ["LIMIT", "SELECT id FROM orders LIMIT 3"],
-  ["ORDER BY", "SELECT customer, count(*) FROM orders GROUP BY customer ORDER BY customer"],
+  ["empty select list", "SELECT id FROM customers WHERE EXISTS (SELECT FROM orders)"],
+  ["star as an argument", "SELECT count(o.*) FROM orders o"],
+  ["ARRAY(...)", "SELECT id, ARRAY(SELECT id FROM orders) FROM customers"],
   ["ROWNUM", "SELECT id FROM orders WHERE ROWNUM <= 3"],
   ["TABLESAMPLE", "SELECT * FROM orders TABLESAMPLE SYSTEM (50)"],
   ["VALUES", "SELECT * FROM (VALUES (1), (2)) t"],

@@ -2,6 +2,7 @@
 // value. It is never null or empty, and the flag decides where nulls sort. Several values can share one wrapper.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { freeze } from "../values/types.ts"
 import { type ScalarFunction, native } from "./function.ts"
@@ -39,15 +40,23 @@ export function unwrappedValue(key: Buffer): Buffer | null {
 
 function wrapping(call: Call, nullsFirst: boolean): ScalarFunction {
   checkArgumentCount(call, 1)
-  const argumentTypes = call.args.map(({ type }) => type ?? TEXT)
+  const argumentTypes = call.args.map(({ type }) => (type === null || typeName(type) === "ascii" ? TEXT : type))
+  const isFloating = argumentTypes.map((type) => ["float", "double"].includes(typeName(type)))
+  const keyForm = (value: Uint8Array | null, at: number): Uint8Array | null =>
+    value !== null && isFloating[at] === true ? withoutNegativeZero(value) : value
   return {
     kind: "scalar",
     name: call.name,
     argumentTypes,
     returnType: wrappedType(argumentTypes),
     deterministic: true,
-    execute: (values) => wrappedValue(values, nullsFirst),
+    execute: (values) => wrappedValue(values.map(keyForm), nullsFirst),
   }
+}
+
+/** In SQL the two zeros are equal, so round(-0.2) and round(0.2) form one group. */
+function withoutNegativeZero(value: Uint8Array): Uint8Array {
+  return value.every((byte, at) => byte === (at === 0 ? 0x80 : 0)) ? new Uint8Array(value.length) : value
 }
 
 function unwrapping(call: Call): ScalarFunction {

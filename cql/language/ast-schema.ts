@@ -162,7 +162,6 @@ export interface ViewQuery {
   /** The index of the token `*`, if the token stream `marksStars`. */
   readonly starAt?: number
   readonly distinctOn?: readonly Selectable[]
-  /** Set for SELECT DISTINCT. `groupBy` then lists all selectors. */
   readonly isDistinct?: true
   /** Set on a generated query whose GROUP BY and LEFT JOINs keep rows with null keys, whatever the semantics. */
   readonly keepsNulls?: true
@@ -178,7 +177,11 @@ export interface ViewQuery {
   /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
   readonly alias?: string
   readonly join?: JoinClause
+  /** Follows the first table directly. */
   readonly unnest?: UnnestClause
+  readonly laterUnnests?: readonly LaterUnnest[]
+  /** Renames the first columns of a subquery, as in `WITH t (a, b)`. */
+  readonly columnNames?: readonly string[]
   readonly where: readonly Relation[]
   /** The GROUP BY terms. Empty if the view has no GROUP BY clause. */
   readonly groupBy: readonly Selectable[]
@@ -200,6 +203,14 @@ export interface UnnestClause {
   readonly hop?: { readonly slide: Selectable; readonly size: Selectable }
   /** Set if the select list has `t.*`, which does not include the added columns. */
   readonly isOutsideStar?: true
+  /** Set by the binder. Names the column that keeps a list's equal elements apart, which is otherwise hidden. */
+  readonly pathName?: string
+}
+/** An UNNEST that follows a join or another UNNEST. */
+export interface LaterUnnest {
+  /** The number of joins before it. */
+  readonly joins: number
+  readonly clause: UnnestClause
 }
 /** LIMIT or FETCH FIRST, with its OFFSET. */
 export interface RowLimit {

@@ -1,7 +1,6 @@
 // Parses JOIN in a view definition.
-import { SyntaxError } from "../errors.ts"
 import { QUALIFIER_MARK, type JoinStep, type ViewQuery } from "./ast-schema.ts"
-import { parseQualifiedName, parseTableName } from "./parse-types.ts"
+import { parseQualifiedName } from "./parse-types.ts"
 import { isWindowClause } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import type { Selectable } from "./ast-terms.ts"
@@ -13,56 +12,24 @@ const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer
 const CLAUSE_WORDS = ["group", "having", "qualify", "offset", "fetch", "union", "intersect", "except"]
 
 /** Parses a query in parentheses. */
-type SubqueryParser = (stream: TokenStream) => ViewQuery
-
-/** Parses what follows FROM: `s [[AS] a]`, and its joins. Only the SQL grammar allows more than one. */
-export function parseFrom(
-  stream: TokenStream,
-  parseSubquery: SubqueryParser,
-): Pick<ViewQuery, "baseTable" | "alias" | "join"> {
-  const start = stream.at
-  const baseTable = parseQualifiedName(stream, "table")
-  const isFollowedBySql = stream.isSymbol(")") || isWindowClause(stream)
-  const leftAlias = takeAlias(stream)
-  const steps = takeJoins(stream, parseSubquery)
-  if (steps.length === 0) {
-    stream.reset(start)
-    if (!stream.isSql || (leftAlias === null && !isFollowedBySql)) return { baseTable: parseTableName(stream) }
-    return { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
-  }
-  return { baseTable, join: { leftAlias, steps } }
-}
-
-export function takeJoins(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep[] {
-  const steps: JoinStep[] = []
-  for (let hasComma = false; stream.isSql || steps.length === 0;) {
-    hasComma ||= stream.isSymbol(",")
-    const step = takeJoin(stream, parseSubquery)
-    if (step === null) break
-    // A comma binds more loosely than JOIN, which matters only here.
-    if (hasComma && step.keepsRight === true)
-      throw new SyntaxError(
-        "Materialized views cannot have RIGHT JOIN or FULL JOIN after a comma: move the tables before the comma to the end of FROM",
-      )
-    steps.push(step)
-  }
-  return steps
-}
+export type SubqueryParser = (stream: TokenStream) => ViewQuery
 
 /**
  * Parses `[NATURAL] [INNER | {LEFT | RIGHT | FULL} [OUTER]] JOIN t [[AS] b] [ON ... | USING (...)]`, or
  * `{, | CROSS JOIN} t [[AS] b]`. A subquery may follow LATERAL.
  */
-function takeJoin(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep | null {
-  const parseTable = (): Pick<JoinStep, "table" | "subquery" | "isLateral"> => {
+export function takeJoin(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep | null {
+  const parseTable = (isLast: boolean): Pick<JoinStep, "table" | "subquery" | "isLateral" | "alias"> => {
+    const parseAlias = (): string | null => (isLast ? (takeLastAlias(stream).alias ?? null) : takeAlias(stream))
     const isLateral = stream.isSql && stream.isSymbol("(", 1) && stream.takeWord("lateral")
-    if (!stream.isSql || !stream.isSymbol("(")) return { table: parseQualifiedName(stream, "table") }
-    const subquery = parseSubquery(stream)
-    return { table: subquery.baseTable, subquery, ...(isLateral ? { isLateral } : {}) }
+    if (!stream.isSql || !stream.isSymbol("("))
+      return { table: parseQualifiedName(stream, "table"), alias: parseAlias() }
+    const [query, alias] = [parseSubquery(stream), parseAlias()]
+    const subquery = { ...query, ...takeColumnNames(stream) }
+    return { table: query.baseTable, subquery, ...(isLateral ? { isLateral } : {}), alias }
   }
-  if (stream.isSql && (stream.takeSymbol(",") || stream.takeWords("cross", "join"))) {
-    return { isOuter: false, ...parseTable(), alias: takeLastAlias(stream).alias ?? null, on: null }
-  }
+  if (stream.isSql && (stream.takeSymbol(",") || stream.takeWords("cross", "join")))
+    return { isOuter: false, ...parseTable(true), on: null }
   const start = stream.at
   const isNatural = stream.isSql && stream.takeWord("natural")
   const kind = (stream.isSql ? ["left", "right", "full"] : ["left"]).find((word) => stream.takeWord(word))
@@ -75,8 +42,8 @@ function takeJoin(stream: TokenStream, parseSubquery: SubqueryParser): JoinStep 
     isOuter: kind === "left" || kind === "full",
     ...(kind === "right" || kind === "full" ? { keepsRight: true as const } : {}),
   }
-  if (isNatural) return { ...sides, isNatural, ...parseTable(), alias: takeLastAlias(stream).alias ?? null, on: null }
-  const step = { ...sides, ...parseTable(), alias: takeAlias(stream) }
+  if (isNatural) return { ...sides, isNatural, ...parseTable(true), on: null }
+  const step = { ...sides, ...parseTable(false) }
   if (stream.isSql && stream.takeWord("using")) {
     stream.expectSymbol("(")
     const using = stream.list(() => stream.identifier())
@@ -98,13 +65,21 @@ function parseEqualities(stream: TokenStream): Selectable {
   return allOf(equalities)
 }
 
+/** Parses the optional `(a, b)` after the name of a query. */
+export function takeColumnNames(stream: TokenStream): Pick<ViewQuery, "columnNames"> {
+  if (!stream.takeSymbol("(")) return {}
+  const columnNames = stream.list(() => stream.identifier())
+  stream.expectSymbol(")")
+  return { columnNames }
+}
+
 /** Parses an optional alias at the end of FROM. */
 export function takeLastAlias(stream: TokenStream): Pick<ViewQuery, "alias"> {
   const alias = CLAUSE_WORDS.some((word) => stream.isWord(word)) ? null : takeAlias(stream)
   return alias === null ? {} : { alias }
 }
 
-function takeAlias(stream: TokenStream): string | null {
+export function takeAlias(stream: TokenStream): string | null {
   if (isWindowClause(stream)) return null
   const hasAlias = stream.takeWord("as") || (stream.isIdentifier() && !JOIN_WORDS.some((word) => stream.isWord(word)))
   return hasAlias ? stream.identifier() : null

@@ -1,34 +1,29 @@
 // Parses the parts of a view's FROM that turn one row into several: UNNEST, hop() and tumble().
 import { SyntaxError } from "../errors.ts"
 import type { UnnestClause, ViewQuery } from "./ast-schema.ts"
-import { takeLastAlias } from "./parse-joins.ts"
+import type { Selectable } from "./ast-terms.ts"
+import { takeColumnNames, takeLastAlias } from "./parse-joins.ts"
 import { parseSelectable } from "./parse-selectables.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-type From = Pick<ViewQuery, "baseTable" | "alias" | "join" | "unnest">
-
-/** Parses what follows FROM. Returns null, and consumes nothing, if it has neither UNNEST nor windows. */
-export function parseUnnestedFrom(stream: TokenStream): From | null {
-  if (!stream.isSql) return null
-  if ((stream.isWord("hop") || stream.isWord("tumble")) && stream.isSymbol("(", 1)) return parseWindows(stream)
+/** Parses `{, | CROSS JOIN} UNNEST(...) AS e`, or a JOIN with `ON true`. Otherwise returns null, and consumes nothing. */
+export function takeUnnest(stream: TokenStream): UnnestClause | null {
   const start = stream.at
-  const table = { baseTable: parseQualifiedName(stream, "table"), ...takeLastAlias(stream) }
-  const unnest = takeUnnest(stream)
-  if (unnest !== null) return { ...table, unnest }
+  const hasOn = stream.takeWord("join") || stream.takeWords("inner", "join")
+  if (hasOn || stream.takeSymbol(",") || stream.takeWords("cross", "join")) {
+    stream.takeWord("lateral")
+    const clause = stream.takeWord("unnest") && stream.takeSymbol("(") ? parseUnnest(stream) : null
+    if (clause !== null && hasOn && !(stream.takeWord("on") && isTrue(parseSelectable(stream))))
+      throw new SyntaxError("JOIN UNNEST needs ON true: write any other condition in WHERE")
+    if (clause !== null) return clause
+  }
   stream.reset(start)
   return null
 }
 
-/** Parses `, UNNEST(...) AS e` after a table or subquery. Returns null, and consumes nothing, if there is none. */
-export function takeUnnest(stream: TokenStream): UnnestClause | null {
-  const start = stream.at
-  if (stream.takeSymbol(",") || stream.takeWords("cross", "join")) {
-    stream.takeWord("lateral")
-    if (stream.takeWord("unnest") && stream.takeSymbol("(")) return parseUnnest(stream)
-  }
-  stream.reset(start)
-  return null
+function isTrue(node: Selectable): boolean {
+  return node.kind === "constant" && node.type === "boolean" && node.text.toLowerCase() === "true"
 }
 
 function parseUnnest(stream: TokenStream): UnnestClause {
@@ -37,13 +32,12 @@ function parseUnnest(stream: TokenStream): UnnestClause {
   const hasOrdinality = stream.takeWords("with", "ordinality")
   const { alias } = takeLastAlias(stream)
   if (alias === undefined) throw new SyntaxError("UNNEST needs a name for its elements")
-  if (!stream.takeSymbol("(")) return { argument, hasOrdinality, alias, names: [alias] }
-  const names = stream.list(() => stream.identifier())
-  stream.expectSymbol(")")
-  return { argument, hasOrdinality, alias, names }
+  return { argument, hasOrdinality, alias, names: takeColumnNames(stream).columnNames ?? [alias] }
 }
 
-function parseWindows(stream: TokenStream): From {
+/** Parses hop() or tumble(). Otherwise returns null, and consumes nothing. */
+export function takeWindows(stream: TokenStream): Pick<ViewQuery, "baseTable" | "alias" | "unnest"> | null {
+  if (!(stream.isWord("hop") || stream.isWord("tumble")) || !stream.isSymbol("(", 1)) return null
   const isSliding = stream.next() === "hop"
   stream.expectSymbol("(")
   const baseTable = parseQualifiedName(stream, "table")

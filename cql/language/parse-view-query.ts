@@ -2,7 +2,8 @@
 import { SyntaxError } from "../errors.ts"
 import type { Selector } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
-import { parseFrom, parseQualifiedColumn, takeJoins, takeLastAlias } from "./parse-joins.ts"
+import { type From, parseFrom } from "./parse-from.ts"
+import { parseQualifiedColumn } from "./parse-joins.ts"
 import { parseWhere } from "./parse-relations.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { parseHaving, takeClause } from "./parse-select.ts"
@@ -16,17 +17,14 @@ import {
   withNamedWindows,
 } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { parseUnnestedFrom, takeUnnest } from "./parse-unnest.ts"
 import { parseSetOperators } from "./parse-set-operators.ts"
 import { TOKEN } from "./tokens.ts"
+import { checkTreeDepth } from "./tree-depth.ts"
 import { parseWith } from "./parse-with.ts"
 
 export { queriesIn, tablesIn } from "./query-tree.ts"
 
-type From = Pick<ViewQuery, "baseTable" | "subquery" | "alias" | "join" | "unnest" | "hasNoFrom">
-
 const WORDS_AFTER_FROM = ["where", "union", "intersect", "except", "order", "with"]
-const DISTINCT_STAR = "A materialized view cannot SELECT DISTINCT *: list the columns, or remove DISTINCT"
 
 interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar" | "starIndex" | "starAt"> {
   /** The `t` of `t.*`. */
@@ -52,7 +50,7 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
     throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
-  const groupBy = distinct.isDistinct === true ? distinctGroups(stream, selection) : parseGroupBy(stream)
+  const groupBy = parseGroupBy(stream)
   const having = parseHaving(stream)
   const windows = takeNamedWindows(stream, parseSelectable, parseSum)
   const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
@@ -62,6 +60,9 @@ function parseOneSelect(stream: TokenStream): ViewQuery {
       ? {}
       : { unnest: { ...from.unnest, isOutsideStar: true as const } }
   const query = { ...distinct, ...selection, ...from, ...join, ...unnest, where, groupBy, ...having, ...ranking }
+  if (!stream.isSql) return query
+  // The rest of the parser walks the query recursively.
+  if (stream.hasManyLinks) checkTreeDepth(query)
   return { ...query, ...withNamedWindows({ ...selection, ...ranking }, windows) }
 }
 
@@ -70,16 +71,7 @@ function parseFromClause(stream: TokenStream): From {
   if (stream.isSql && (isEnd || WORDS_AFTER_FROM.some((word) => stream.isWord(word))))
     return { baseTable: { keyspace: null, name: "" }, hasNoFrom: true }
   stream.expectWord("from")
-  if (stream.isSql && stream.isSymbol("(")) return parseFromSubquery(stream)
-  return parseUnnestedFrom(stream) ?? parseFrom(stream, parseSubquery)
-}
-
-/** SELECT DISTINCT is a GROUP BY of everything that is selected. */
-function distinctGroups(stream: TokenStream, { selectors }: Pick<ViewQuery, "selectors">): Selectable[] {
-  if (stream.isWord("group") || stream.isWord("having"))
-    throw new SyntaxError("A materialized view cannot combine SELECT DISTINCT with GROUP BY or HAVING: remove DISTINCT")
-  if (selectors === null) throw new SyntaxError(DISTINCT_STAR)
-  return selectors.map(({ selectable, alias }) => (alias === null ? selectable : { kind: "column", name: alias }))
+  return parseFrom(stream, parseSubquery)
 }
 
 function parseGroupBy(stream: TokenStream): Selectable[] {
@@ -87,8 +79,8 @@ function parseGroupBy(stream: TokenStream): Selectable[] {
 }
 
 export function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isDistinct"> {
-  if (stream.isSql && stream.isWord("distinct") && stream.isSymbol("*", 1) && stream.isWord("from", 2))
-    throw new SyntaxError(DISTINCT_STAR)
+  const isStar = stream.isSymbol("*", 1) && (stream.isWord("from", 2) || stream.isSymbol(",", 2))
+  if (stream.isSql && isStar && stream.takeWord("distinct")) return { isDistinct: true }
   if (!takeDistinct(stream)) return {}
   if (!stream.takeWord("on")) return { isDistinct: true }
   stream.expectSymbol("(")
@@ -127,17 +119,6 @@ function parseSqlSelector(stream: TokenStream): Selector {
   if (alias !== null || !isWindowCall(selectable)) return selector
   const name = selectable.kind === "countRows" ? "count" : selectable.name.name
   return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : name }
-}
-
-function parseFromSubquery(stream: TokenStream): From {
-  const subquery = parseSubquery(stream)
-  const { baseTable } = subquery
-  const named = takeLastAlias(stream)
-  const unnest = takeUnnest(stream)
-  if (unnest !== null) return { baseTable, subquery, ...named, unnest }
-  const steps = takeJoins(stream, parseSubquery)
-  if (steps.length === 0) return { baseTable, subquery, ...named }
-  return { baseTable, join: { leftAlias: named.alias ?? null, leftSubquery: subquery, steps } }
 }
 
 export function parseSubquery(stream: TokenStream): ViewQuery {

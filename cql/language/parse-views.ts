@@ -42,7 +42,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const source = stream.sourceSince(start)
   const named = names === null ? source : withColumnNames(source, names)
   const query = names === null ? written : parseViewQuery(new TokenStream(named, true))
-  const [baseTable] = tablesIn(query)
+  const [baseTable] = query.baseTable.name === "" ? tablesIn(query) : [query.baseTable]
   if (baseTable === undefined) throw new SyntaxError("A materialized view must select from a table: add FROM")
   const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
   const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))

@@ -3,6 +3,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { TableName } from "./ast-dml.ts"
 import type { ViewQuery } from "./ast-schema.ts"
+import { takeColumnNames } from "./parse-joins.ts"
 import { queriesIn, withSubqueries } from "./query-tree.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
@@ -25,10 +26,11 @@ export function parseWith(stream: TokenStream, parseSubquery: Parse, parseBody: 
   do {
     const name = stream.identifier()
     if (queries.has(name)) throw new SyntaxError(`WITH defines ${name} twice: rename one`)
+    const names = takeColumnNames(stream)
     stream.expectWord("as")
     // These hints do not affect the result.
     if (!stream.takeWords("not", "materialized")) stream.takeWord("materialized")
-    queries.set(name, bounded(inlined(parseSubquery(stream), lookup)))
+    queries.set(name, bounded(inlined({ ...parseSubquery(stream), ...names }, lookup)))
     unused.add(name)
   } while (stream.takeSymbol(","))
   const query = bounded(inlined(parseBody(stream), lookup))

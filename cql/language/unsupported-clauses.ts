@@ -25,10 +25,16 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT e.id, m.name AS manager_name FROM employees e JOIN employees m ON e.manager = m.id",
   },
   {
-    pattern: / (with|,) \w+ \( [\w ,]+\) as \( select /,
-    name: "a column list in WITH",
-    advice: "name the columns with AS",
-    example: "WITH t AS (SELECT customer, count(*) AS n FROM orders GROUP BY customer) SELECT * FROM t WHERE n > 1",
+    pattern: / select from /,
+    name: "an empty select list",
+    advice: "select a constant",
+    example: "SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM orders o WHERE o.customer = c.id)",
+  },
+  {
+    pattern: /\( \w+ \. \* \)/,
+    name: "a table's star as an argument",
+    advice: "name one of its key columns",
+    example: "SELECT c.id, count(o.id) AS n FROM customers c LEFT JOIN orders o ON o.customer = c.id GROUP BY c.id",
   },
   {
     pattern: / (cross apply|outer apply) \( select /,
@@ -109,10 +115,6 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],
   [/^LIMIT in a materialized view needs/, "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3"],
-  [
-    /^ORDER BY in a materialized view needs/,
-    "SELECT customer, at, id FROM orders PRIMARY KEY (customer, at, id) WITH CLUSTERING ORDER BY (at DESC, id ASC)",
-  ],
   [
     /^Materialized views cannot compute with the current time|^A materialized view cannot keep a value that changes/,
     "SELECT id FROM orders WHERE at < now() - INTERVAL '7 days'",

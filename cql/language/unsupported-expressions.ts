@@ -80,8 +80,14 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, details['colour'] AS colour FROM orders",
   },
   {
-    pattern: / (array \(|@) /,
-    name: "ARRAY(...), <@ or @",
+    pattern: / array \( /,
+    name: "ARRAY(...)",
+    advice: "use array_agg in the subquery",
+    example: "SELECT id, (SELECT array_agg(o.id) FROM orders o WHERE o.customer = c.id) AS ids FROM customers c",
+  },
+  {
+    pattern: / @ /,
+    name: "<@ or @",
     advice: "use IN for a list of values, and CONTAINS for a collection",
     example: "SELECT id FROM orders WHERE status IN ('open', 'sent') AND tags CONTAINS 'gift'",
   },

@@ -18,20 +18,12 @@ const SQL_ADVICE: Advice = [
     "Materialized views cannot have LEFT JOIN UNNEST: use CROSS JOIN UNNEST, and a second view with WHERE collection IS NULL for the rows without elements",
   ],
   [
-    / (unnest|hop|tumble) \(.* unnest \(/,
-    "A SELECT of a materialized view can have only one UNNEST, hop() or tumble(): move one to a subquery, or group by floor(time, 10s) for windows that do not overlap",
-  ],
-  [
-    /^(?=.* (unnest|hop|tumble) \().* join (?!(lateral )?unnest )/,
-    "A materialized view cannot combine JOIN with UNNEST, hop() or tumble() in one SELECT: move one to a subquery",
-  ],
-  [
     / unnest \(/,
     "UNNEST follows a table, view or subquery: FROM t, UNNEST(collection) [WITH ORDINALITY] AS e(name, ...)",
   ],
   [
     / (hop|tumble) \(/,
-    "Windows are written FROM hop(t, time, 2s, 10s), with the slide before the size, or FROM tumble(t, time, 10s)",
+    "Windows are written FROM hop(t, time, 2s, 10s), with the slide before the size, or FROM tumble(t, time, 10s), before any JOIN",
   ],
   [/ union all /, "A union is written SELECT ... UNION ALL SELECT ... [PRIMARY KEY (...)], with one key at its end"],
   [

@@ -27,6 +27,9 @@ export interface OperandCompiler {
 export function operandBeside(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
   if (!compiler.isLiteral(node)) return compiler.compile(node)
   const term = type.kind === "tuple" ? node : (withoutParentheses(node) as Term)
+  // PostgreSQL writes an empty array as a string.
+  if (type.kind === "list" && term.kind === "constant" && term.text === "{}" && compiler.context.semantics === "sql")
+    return compiler.literal({ kind: "list", elements: [] }, type)
   return compiler.literal(term, isText(type) ? TEXT : typeBeside(term, type, compiler.context))
 }
 

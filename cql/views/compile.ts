@@ -9,6 +9,7 @@ import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { readsClock } from "../language/clock-calls.ts"
 import { tablesIn } from "../language/parse-view-query.ts"
 import { columnNode } from "../terms/expression-tree.ts"
+import { bindWithOrder } from "./bind/default-order.ts"
 import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
@@ -62,6 +63,7 @@ function hasGroupClauses(statement: CreateViewStatement): boolean {
 class Compilation implements Sources, Stages {
   readonly view: string
   readonly semantics: ViewSemantics
+  readonly hidesKey: boolean
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
   hasOptionalStages = false
@@ -77,6 +79,7 @@ class Compilation implements Sources, Stages {
   constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
     this.view = request.statement.view.name
     this.semantics = request.semantics
+    this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
@@ -125,15 +128,22 @@ class Compilation implements Sources, Stages {
     if (isCql && hasOnlyColumns && isPlain && this.semantics === "cql") return this.#addCassandraView()
     try {
       const binder = new Binder(this)
-      const { plan, unselected } = binder.bind(low?.query ?? statement)
+      const { plan, unselected, order } = bindWithOrder(low?.query ?? statement, binder)
       const compiled = this.#emit(plan, bindKey(statement, plan), false)
       const selected = plan.names.filter((name) => !unselected.has(name))
       const tables = tablesIn(statement).map(({ name }) => this.named(name).table)
-      const listed = listedColumnsOf(compiled.views[0] as TableDescriptor, selected, tables)
-      const keepsText = low !== null || this.#stored.length > 0 || listed.listed !== undefined
+      const listed = listedColumnsOf(
+        compiled.views[0] as TableDescriptor,
+        selected,
+        tables,
+        (low ?? order) !== undefined,
+      )
+      const keepsText = this.#stored.length > 0 || listed.listed !== undefined
       this.#draft.add(
         compiled,
-        keepsText ? { ...listed, queryText: withoutStars(statement, (low ?? binder).stars) } : {},
+        keepsText
+          ? { ...listed, ...(order && { order }), queryText: withoutStars(statement, (low ?? binder).stars) }
+          : {},
       )
       pushAll(this.#draft.warnings, [...(low?.warnings ?? []), ...this.#costs])
     } catch (error) {

@@ -82,11 +82,6 @@ test.each([
 })
 
 test.each([
-  [
-    "SELECT * FROM u LEFT JOIN t ON id = a",
-    "finds no match",
-    "SELECT id, count(v) AS n FROM u LEFT JOIN t ON id = a GROUP BY id",
-  ],
   ["SELECT e FROM t, UNNEST(l) AS x(e) ORDER BY e LIMIT 3", "equal keys", "SELECT e FROM elements ORDER BY e LIMIT 3"],
   ["SELECT count(*) AS n FROM t WITH refresh = 'on_demand'", "every write", "SELECT count(*) AS n FROM t"],
 ])("%s is refused as a source, and its alternative is not", (query, reason, alternative) => {
@@ -100,8 +95,8 @@ test.each([
 test("the length of a chain is limited", () => {
   const extend = (at: number): unknown =>
     view(`v${at}`, `SELECT a, count(*) AS n FROM ${at === 1 ? "sums" : `v${at - 1}`} GROUP BY a`)
-  for (let at = 1; at <= 16; at++) extend(at)
-  expect(() => extend(17)).toThrow("more than 16 stages")
+  for (let at = 1; at <= 40; at++) extend(at)
+  expect(() => extend(41)).toThrow("more than 40 stages")
 })
 
 test("a result table follows its source to a rebuilt copy", () => {

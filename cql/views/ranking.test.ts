@@ -72,7 +72,7 @@ test.each([
     "write QUALIFY",
     "SELECT * FROM t QUALIFY rank() OVER (ORDER BY b) BETWEEN 11 AND 20",
   ],
-  [`${TOP} ORDER BY n`, "remove it", TOP],
+  [`${TOP} ORDER BY missing`, "Undefined column name missing", `${TOP} ORDER BY n`],
   [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "several rows with equal keys", LIMITED],
   [`${TOP} PRIMARY KEY (k, c)`, "implies PRIMARY KEY ((a), b, k, c)", `${TOP} PRIMARY KEY ((a), b, k, c)`],
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],

@@ -113,7 +113,6 @@ test.each([
   [`SELECT category, x, count(*) ${SOLD} GROUP BY category`, "o.x must be in the GROUP BY"],
   [`SELECT category, sum(nope) ${SOLD} GROUP BY category`, "Undefined column name nope"],
   [`SELECT n, "sum$merge"(0x00, x) FROM o GROUP BY n`, "Unknown function"],
-  ["SELECT name FROM o LEFT JOIN p ON o.product = p.id LEFT JOIN c ON p.maker = c.id", "cannot LEFT JOIN on p.maker"],
   [`SELECT * FROM (SELECT n FROM o GROUP BY n HAVING "sum$merge"(0x00, x) > 0)`, "Unknown function"],
   [`SELECT -x AS y, o.* ${SOLD} ORDER BY 1 LIMIT 2`, "Position 1 is not in a select list without *"],
 ])("%s is refused", (query, message) => {
@@ -122,14 +121,14 @@ test.each([
 
 test("a cheaper plan is given up if it needs too many stages", () => {
   const total = (at: number): string => `(SELECT p.id, sum(n + ${at}) AS n ${SOLD} GROUP BY p.id) q${at}`
-  const joined = (count: number): string =>
-    Array.from({ length: count }, (_, at) => `JOIN ${total(at)} ON q${at}.id = c.id`).join(" ")
+  const branch = (at: number): string => `SELECT name FROM c JOIN ${total(at)} ON q${at}.id = c.id`
+  const union = (count: number): string => Array.from({ length: count }, (_, at) => branch(at)).join(" UNION ALL ")
   const stages = (): number => sandbox.descriptor.keyspaces[0]!.tables.filter(({ stage }) => stage !== undefined).length
-  create(`SELECT name FROM c ${joined(6)}`)
-  expect(stages()).toBe(12)
+  create(union(10))
+  expect(stages()).toBe(30)
   sandbox.run("DROP MATERIALIZED VIEW v")
-  create(`SELECT name FROM c ${joined(7)}`)
-  expect(stages()).toBe(7)
+  create(union(11))
+  expect(stages()).toBe(22)
 })
 
 test("unnesting a stage warns that large collections are left out, because no write to a table is rejected", () => {

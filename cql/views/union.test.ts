@@ -128,7 +128,6 @@ test.each([
     "wrap it in CAST",
     "SELECT d FROM (SELECT d FROM a UNION ALL SELECT CAST(id AS decimal) FROM b) GROUP BY d",
   ],
-  [`SELECT DISTINCT * FROM (${BOTH})`, "DISTINCT", `SELECT DISTINCT x FROM (${BOTH})`],
   [`${TOP} AND kind = 'a'`, "do so when reading", TOP],
   [
     `SELECT * FROM (${BOTH}) PRIMARY KEY (x)`,

@@ -50,10 +50,9 @@ test.each([
 
 test.each([
   ["SELECT * FROM t, UNNEST(tags)", "needs a name", TAGS],
-  ["SELECT unnest(tags) FROM t", "belongs in FROM", TAGS],
+  ["SELECT unnest(tags), unnest(f) FROM t", "belongs in FROM", TAGS],
   ["SELECT * FROM t LEFT JOIN UNNEST(tags) tag ON true", "IS NULL", "SELECT * FROM t WHERE tags IS NULL"],
-  [`${TAGS}, UNNEST(f) x`, "only one UNNEST", PER_TAG_AND_TIME],
-  [`${TAGS} JOIN t u ON t.k = u.k`, "cannot combine JOIN", TAGS],
+  ["SELECT tag FROM t JOIN UNNEST(tags) tag ON tag = 'a'", "needs ON true", `${TAGS} WHERE tag = 'a'`],
   ["SELECT tags FROM t, UNNEST(tags) tag", "only its elements", "SELECT f FROM t, UNNEST(f) x"],
   [`${TAGS} WHERE tags CONTAINS 'a'`, "only its elements", `${TAGS} WHERE tag = 'a'`],
   ["SELECT * FROM t, UNNEST(map_keys(m)) x", "non-frozen column 'm'", "SELECT x FROM t, UNNEST(m) e(x, y)"],

@@ -38,7 +38,7 @@ export function elementsOf(clause: UnnestClause, type: CqlType): Pick<ViewUnnest
   return { hop, columns: [column(ELEMENT_PATH, start, type), { ...column(WINDOW_END, end, type), computed }] }
 }
 
-function ofCollection({ argument, names, hasOrdinality }: UnnestClause, type: CqlType): ColumnDescriptor[] {
+function ofCollection({ argument, names, hasOrdinality, pathName }: UnnestClause, type: CqlType): ColumnDescriptor[] {
   const call = `UNNEST(${expressionCql(argument)})`
   if (type.kind !== "set" && type.kind !== "list" && type.kind !== "map")
     throw new InvalidRequestError(`${call} needs a set, a list or a map, not ${typeName(type)}`)
@@ -53,7 +53,7 @@ function ofCollection({ argument, names, hasOrdinality }: UnnestClause, type: Cq
   if (type.kind === "set") return [column(ELEMENT_PATH, first, type.element)]
   if (type.kind === "map") return [column(ELEMENT_PATH, first, type.key), column(ELEMENT_VALUE, second, type.value)]
   const pathType = nativeType(isMultiCell(type) ? "timeuuid" : "int")
-  return [column(ELEMENT_VALUE, first, type.element), column(ELEMENT_PATH, second, pathType)]
+  return [column(ELEMENT_VALUE, first, type.element), column(ELEMENT_PATH, second ?? pathName, pathType)]
 }
 
 /** A path identifies rows by its bytes, so views treat it like a partition key column of the base table. */

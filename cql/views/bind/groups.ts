@@ -6,7 +6,7 @@ import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/select-having.ts"
-import { expressionCql, parseExpression } from "../../terms/expression-tree.ts"
+import { columnNode, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
 import { type Operator, type Output, type Term, nodesOf } from "../plan/operator.ts"
@@ -18,10 +18,6 @@ import type { SelectList } from "./select-list.ts"
 /** Binds the terms, and returns a function that completes the operator. Both throw InvalidRequestError. */
 export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boolean): (input: Operator) => Aggregate {
   const { scope } = list
-  if (query.isDistinct === true && query.selectors?.some(({ selectable }) => hasAggregate(selectable)) === true)
-    throw new InvalidRequestError(
-      "A materialized view cannot combine SELECT DISTINCT with aggregates: remove DISTINCT, and group by the other columns",
-    )
   const textOf = (node: Selectable): string => expressionCql(withoutParentheses(node))
   const names = new Map(
     list
@@ -44,7 +40,7 @@ export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boole
     names.set(textOf(node), name)
     return name
   }
-  const groupBy = [...new Set(query.groupBy.map(nameOf))]
+  const groupBy = [...new Set(termsOf(query).map(nameOf))]
   return (input) => {
     const isKept = ({ name, node }: Output): boolean => !usesWindow(node) || groupBy.includes(name)
     const having = (query.having ?? []).map((each) => bindHaving(each, scope))
@@ -52,6 +48,12 @@ export function bindGroups(query: ViewQuery, list: SelectList, keepsNulls: boole
       throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate: write the condition in WHERE")
     return new Aggregate(input, [...list.outputs().filter(isKept), ...added.outputs], groupBy, having, keepsNulls)
   }
+}
+
+/** SELECT DISTINCT groups by everything that it selects. REQUIRES: it has no other groups, and no `*`. */
+function termsOf({ isDistinct, selectors, groupBy }: ViewQuery): readonly Selectable[] {
+  if (isDistinct !== true) return groupBy
+  return (selectors ?? []).map(({ selectable, alias }) => (alias === null ? selectable : columnNode(alias)))
 }
 
 function bindHaving({ text }: GroupCondition, scope: Scope): Term {

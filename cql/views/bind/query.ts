@@ -19,7 +19,6 @@ import { Scan } from "../plan/scan.ts"
 import { Union } from "../plan/union.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
-import { withDistinctLast } from "./distinct-windows.ts"
 import { type Bound, Scope } from "./scope.ts"
 import { type Definition, type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
 import { unnested } from "./unnest.ts"
@@ -30,6 +29,8 @@ export type Consumer = "project" | "window" | "aggregate" | "unnest" | "join"
 /** Methods throw InvalidRequestError. */
 export interface Sources extends Definition {
   readonly schema: Schema
+  /** Whether the key is derived, and `SELECT *` from the view omits the columns that it adds. */
+  readonly hidesKey: boolean
   named(name: string): Scan
   /** Returns the columns of `SELECT *` from a table or view. */
   listed(scan: Scan): readonly string[]
@@ -48,6 +49,7 @@ export class Binder {
   readonly #sources: Sources
   /** A subquery that is joined several times is stored once. */
   readonly #joined = new Map<string, Bound>()
+  readonly #copies = new Map<string, Bound>()
 
   constructor(sources: Sources) {
     this.#sources = sources
@@ -55,8 +57,6 @@ export class Binder {
 
   bind(query: ViewQuery, role: Role = "whole"): Bound {
     if (query.unionAll !== undefined) return this.#union(query.unionAll)
-    const outer = withDistinctLast(query)
-    if (outer !== query) return this.bind(outer, role)
     const from = query.join === undefined ? this.#from(query) : this.#join(query, query.join)
     const { starred, ...bound } = bindSelect(query, from, role, this.#sources)
     if (starred.length > 0) this.stars.set(starKey(query), starred)
@@ -68,18 +68,28 @@ export class Binder {
     const consumer = unnest ? "unnest" : aggregates(query) ? "aggregate" : ranks(query) ? "window" : "project"
     const from = this.#input(baseTable, subquery, consumer, query)
     if (unnest === undefined) return from
-    const clause = { ...unnest, argument: new Scope(from, { ...query, selectors: null }).bind(unnest.argument) }
+    const argument = new Scope(from, { ...query, selectors: null }).bind(unnest.argument)
+    const clause = { ...unnest, argument, ...(this.#sources.hidesKey && { pathName: `${unnest.names[0]}$id` }) }
     const { table } = unnested(clause, (from.plan as Scan).table, this.#sources.schema)
-    return { ...from, plan: new Unnest(from.plan, clause, table) }
+    const plan = new Unnest(from.plan, clause, table)
+    return { plan, unselected: new Set([...from.unselected, ...plan.names.filter((name) => name === clause.pathName)]) }
   }
 
   #input(table: TableName, subquery: ViewQuery | undefined, consumer: Consumer, outer?: ViewQuery): Bound {
     const role = consumer === "project" || consumer === "window" ? "merged" : "whole"
-    const bound = subquery === undefined ? this.#named(table.name) : this.bind(subquery, role)
+    const bound = subquery === undefined ? this.#named(table.name) : this.#subquery(subquery, role)
     const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
     const plan = this.#sources.readable(limited, consumer)
     const selected = new Set(bound.plan.names.filter((name) => !bound.unselected.has(name)))
     return { plan, unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
+  }
+
+  /** Lowering copies subqueries, as for the two tests of NOT IN. The copies share the stages within them. */
+  #subquery(query: ViewQuery, role: Role): Bound {
+    if (query.keepsNulls !== true) return this.bind(query, role)
+    const key = JSON.stringify([query, role])
+    if (!this.#copies.has(key)) this.#copies.set(key, this.bind(query, role))
+    return this.#copies.get(key) as Bound
   }
 
   #named(name: string): Bound {
@@ -134,7 +144,8 @@ export class Binder {
     const branches = queries.map((query, at) => {
       const { plan, unselected } = this.bind(query, at === 0 ? "merged" : "branch")
       checkBranch(query, plan)
-      if (!(plan instanceof Aggregate)) return { plan, unselected }
+      // The terms of GROUP BY that a branch does not select are not among its columns.
+      if (!aggregates(query) || !(plan instanceof Aggregate || plan instanceof Project)) return { plan, unselected }
       const selected = plan.outputs.filter(({ name }) => !unselected.has(name))
       return { plan: new Project(new Filter(plan, []), passedOn(selected)), unselected: NONE }
     })
@@ -147,8 +158,8 @@ export function tooManyTables(): InvalidRequestError {
 }
 
 /** Identifies the clauses that determine the columns of a query's `*`. */
-export function starKey({ baseTable, subquery, join, unnest, where }: ViewQuery): string {
-  return withoutStarMarks([baseTable, subquery !== undefined, join, unnest, where])
+export function starKey({ baseTable, subquery, join, unnest, laterUnnests, where }: ViewQuery): string {
+  return withoutStarMarks([baseTable, subquery !== undefined, join, unnest, laterUnnests, where])
 }
 
 function withoutStarMarks(syntax: unknown): string {

@@ -35,8 +35,7 @@ export function bindRanking(query: ViewQuery, list: SelectList, input: Operator)
 
 function limitsOf({ distinctOn, orderBy = [], limit }: ViewQuery, list: SelectList): Level[] {
   if ((distinctOn ?? limit) === undefined) return []
-  const termOf = (node: Selectable): Selectable =>
-    (node.kind === "column" ? list.named(node.name) : list.atPosition(node, "ORDER BY"))?.node ?? list.scope.bind(node)
+  const termOf = (node: Selectable): Selectable => list.orderTerm(node)
   const levelOf = (partitionBy: readonly Selectable[], { count = 1, offset = 0, withTies = false }): Level => {
     const name = withTies ? "rank" : "row_number"
     const over = {
@@ -56,7 +55,10 @@ function stacked(levels: readonly Level[], outputs: readonly Output[], input: Op
   const ownCall = (node: Selectable): Selectable | null =>
     isWindowCall(node) ? (calls.get(expressionCql(node)) ?? null) : null
   if (levels.length === 1) {
-    const window = written.over([input], (node) => replaceNodes(node, ownCall))
+    // The other parts are not copied, because `overGroups` recognizes an alias by the identity of its expression.
+    const window = written.over([input], (root) =>
+      replaceNodes(root, (node) => (usesWindow(node) ? ownCall(node) : node)),
+    )
     return input instanceof Aggregate ? overGroups(window, input, from) : window
   }
   const keys = new Set(input instanceof Aggregate ? nodesOf(input.keys).map(textOf) : [])
@@ -85,11 +87,7 @@ function stacked(levels: readonly Level[], outputs: readonly Output[], input: Op
 }
 
 /** Throws InvalidRequestError. */
-export function checkOrderAndLimit({ orderBy, limit, distinctOn }: ViewQuery): void {
-  if (orderBy !== undefined && (limit ?? distinctOn) === undefined)
-    throw new InvalidRequestError(
-      "ORDER BY in a materialized view needs LIMIT or DISTINCT ON: remove it. Rows are sorted by their rank, or by PRIMARY KEY and CLUSTERING ORDER BY",
-    )
+export function checkOrderAndLimit({ orderBy, limit }: ViewQuery): void {
   if (limit === undefined) return
   if (orderBy === undefined) throw new InvalidRequestError("LIMIT in a materialized view needs an order: add ORDER BY")
   if (limit.offset < 0) throw new InvalidRequestError("OFFSET must not be negative")

@@ -64,6 +64,12 @@ export class SelectList {
     )
   }
 
+  /** Binds a term of ORDER BY or DISTINCT ON. */
+  orderTerm(node: Selectable): Selectable {
+    const selected = node.kind === "column" ? this.named(node.name) : this.atPosition(node, "ORDER BY")
+    return selected?.node ?? this.scope.bind(node)
+  }
+
   #bind(selector: Selector): Output {
     const { selectable, alias, text } = selector
     const output =

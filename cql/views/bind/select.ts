@@ -71,6 +71,9 @@ export function bindSelect(
   const plan = ranks(query)
     ? bindRanking(query, list, aggregate ?? filter)
     : (aggregate ?? new Project(filter, outputs, isStar))
+  // As in SQL, the order of a subquery without a limit has no effect, but its names must exist.
+  if ((query.limit ?? query.distinctOn) === undefined)
+    for (const { expression } of query.orderBy ?? []) list.orderTerm(expression)
   assert(new Set(plan.names).size === plan.names.length, "the columns of an operator have different names")
   const hidden = new Set(
     starred.flatMap(({ name, node }) => (from.unselected.has(columnsIn(node)[0] ?? "") ? name : [])),
@@ -85,7 +88,12 @@ export function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boo
   return (selectors ?? []).some(({ selectable }) => nodesIn(selectable).some((node) => "over" in node))
 }
 
-export function aggregates({ groupBy, having, selectors }: ViewQuery): boolean {
+export function aggregates(query: ViewQuery): boolean {
+  return query.isDistinct === true || hasGroups(query)
+}
+
+/** Whether the rows are grouped before any DISTINCT applies. */
+export function hasGroups({ groupBy, having, selectors }: ViewQuery): boolean {
   return (
     groupBy.length > 0 || having !== undefined || (selectors ?? []).some(({ selectable }) => hasAggregate(selectable))
   )

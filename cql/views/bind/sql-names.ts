@@ -10,18 +10,18 @@ export function withSqlNames(selectors: readonly Selector[], starred: readonly O
   const isPlain = ({ selectable }: Selector): boolean => selectable.kind === "column" || selectable.kind === "field"
   const taken = new Set([
     ...starred.map(({ name }) => name),
-    ...selectors.flatMap((each) => each.alias ?? (isPlain(each) ? nameOf(each.selectable) : null) ?? []),
+    ...selectors.flatMap((each) => each.alias ?? (isPlain(each) ? sqlNameOf(each.selectable) : null) ?? []),
   ])
   return selectors.map((selector) => {
     if (selector.alias !== null || selector.selectable.kind === "column") return selector
-    const alias = nameOf(selector.selectable) ?? "?column?"
+    const alias = sqlNameOf(selector.selectable) ?? "?column?"
     if (taken.has(alias) && !isPlain(selector)) return selector
     taken.add(alias)
     return { ...selector, alias }
   })
 }
 
-function nameOf(written: Selectable): string | null {
+export function sqlNameOf(written: Selectable): string | null {
   const node = withoutParentheses(written)
   switch (node.kind) {
     case "column":
@@ -34,7 +34,7 @@ function nameOf(written: Selectable): string | null {
       return "count"
     case "cast":
     case "element":
-      return nameOf(node.operand)
+      return sqlNameOf(node.operand)
     case "sql":
       return node.operator === "case" || node.operator === "caseOf" ? "case" : null
     default:

@@ -15,16 +15,16 @@ import { propagatesNull } from "../plan/null-inputs.ts"
 import { type Replace, nodesOf } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Selection } from "../plan/selection.ts"
-import { type Block, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
+import { type Block, isBlock, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
 import { ClockTerms, continuousClock } from "./clock-terms.ts"
 import { ClockStage, type StoreTimed } from "./clock-stage.ts"
 
 /** Returns an equivalent block that does not read the clock. Throws InvalidRequestError. */
 export function withoutClock(block: Block, store: StoreTimed): Block {
   const source = sourceOf(block)
-  if (source instanceof Aggregate) {
-    const groups = withoutClock(source, store)
-    if (groups !== source) return withoutClock(withSource(block, groups), store)
+  if (isBlock(source)) {
+    const lower = withoutClock(source, store)
+    if (lower !== source) return withoutClock(withSource(block, lower), store)
   }
   const join = source instanceof Join ? source : null
   const timed = [...(join?.expressions ?? []), ...whereOf(block), ...block.expressions].find(readsClock)

@@ -16,12 +16,14 @@ export type WrappedColumns = NonNullable<ViewDescriptor["wrappedColumns"]>
 
 /**
  * Under SQL's semantics, `SELECT *` returns the `selected` columns. Under CQL's it returns all, except for those that the
- * compiler made up: their names have a `$`, and no table in FROM has them.
+ * compiler made up: their names have a `$`, and no table in FROM has them. A query that `isRewritten` always gets a list,
+ * which also keeps it from the nodes of releases that cannot compile its text.
  */
 export function listedColumnsOf(
   view: TableDescriptor,
   selected: readonly string[],
   from: readonly TableSchema[],
+  isRewritten: boolean,
 ): Pick<ViewDescriptor, "listed"> {
   if (view.view?.semantics === "sql") return { listed: selected }
   const { columns } = shownTable(resolveTable(view))
@@ -31,7 +33,7 @@ export function listedColumnsOf(
       ({ columnByName }) => columnByName.has(name) && !isWrapperType((columnByName.get(name) as ColumnSchema).type),
     )
   const listed = columns.map(({ name }) => name).filter((name) => !name.includes("$") || isOfUser(name))
-  return listed.length === columns.length ? {} : { listed }
+  return listed.length === columns.length && !isRewritten ? {} : { listed }
 }
 
 /** Pairs each wrapped column of the layout with the column that has its value. `inherited` does so for a table in FROM. */
@@ -40,7 +42,7 @@ export function wrappedColumnsOf(layout: Layout, inherited: (scan: Scan) => Wrap
   const valueIn = (node: Selectable): WrappedValue | null => {
     const value = wrappedIn(node)
     if (value !== null) return { value, ...(isSameExpression(node, nullableKey(value)) ? {} : { nullsFirst: true }) }
-    if (node.kind !== "column") return null
+    if (node.kind !== "column" || groups !== undefined) return null
     const { side = 0, column = node } = source instanceof Join ? source.named(node.name) : {}
     const scan = source instanceof Join ? (source.inputs[side] as Scan) : scanOf(source)
     const pair = inherited(scan).find(({ key }) => key === column.name)
@@ -49,10 +51,10 @@ export function wrappedColumnsOf(layout: Layout, inherited: (scan: Scan) => Wrap
     return { ...pair, value: columnNode(name) }
   }
   const shown = groups?.values ?? layout.selectors ?? []
-  const candidates: (readonly [string, WrappedValue | null])[] =
-    groups === undefined
-      ? shown.map((each) => [selectorName(each), valueIn(each.selectable)])
-      : [...groups.keys.keys()].map((name) => [name, { value: keyValue(columnNode(name)) }])
+  const candidates: (readonly [string, WrappedValue | null])[] = [
+    ...[...(groups?.keys.keys() ?? [])].map((name) => [name, { value: keyValue(columnNode(name)) }] as const),
+    ...shown.map((each) => [selectorName(each), valueIn(each.selectable)] as const),
+  ]
   return candidates.flatMap(([key, wrapped]) => {
     const found =
       wrapped === null ? undefined : shown.find(({ selectable }) => isSameExpression(selectable, wrapped.value))

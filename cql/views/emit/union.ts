@@ -54,7 +54,8 @@ export function emitUnion(branches: readonly Branch[], key: Key, target: Target)
 export function unstoredUnion(branches: readonly Branch[], target: Target): Scan {
   const { views } = emitUnion(branches, NO_KEY, { ...target, id: UNSTORED_ID })
   const unstored = views.map((branch) => ({ ...branch, name: `${branch.name}$from` }))
-  return new Scan(resolveTable({ ...(unstored[0] as TableDescriptor), name: "subquery" }), undefined, unstored)
+  const table = resolveTable({ ...(unstored[0] as TableDescriptor), name: "subquery" })
+  return new Scan(underSemantics(table, target.semantics), undefined, unstored)
 }
 
 /** Throws InvalidRequestError. REQUIRES: the layout reads a union. */

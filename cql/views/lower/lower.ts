@@ -7,7 +7,7 @@ import type { TableName } from "../../language/ast-dml.ts"
 import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
-import { queriesIn, subqueriesOf } from "../../language/query-tree.ts"
+import { queriesIn } from "../../language/query-tree.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { columnNode, parseExpression } from "../../terms/expression-tree.ts"
 import { MAX_TABLES, type Sources } from "../bind/query.ts"
@@ -17,12 +17,14 @@ import { Context } from "./context.ts"
 import { limited } from "./decorrelate.ts"
 import { overGroups } from "./groups.ts"
 import { Joins } from "./joins.ts"
+import { needsLowering } from "./needs-lowering.ts"
 import { enclosed } from "./outer-joins.ts"
 import { type Query, type Select, type Source, columnsOf, hasSubquery, isIn, keyOf, mapResults } from "./query.ts"
 import { reference, referencesOf, replaceOuter, replaceOwn, replaceReferences, selectOf, sourceOf } from "./query.ts"
 import { Resolver } from "./resolve.ts"
 import { Subqueries, onlyIf, singleRowOf } from "./subqueries.ts"
 import { syntaxOf } from "./syntax.ts"
+import { withUnnestsEnclosed } from "./unnests.ts"
 
 export interface Lowered {
   readonly query: ViewQuery
@@ -32,22 +34,12 @@ export interface Lowered {
 
 /** Returns null if the binder accepts the query as it is. Throws InvalidRequestError. */
 export function lowered(query: ViewQuery, sources: Sources): Lowered | null {
-  if (!queriesIn(query).some(needsLowering)) return null
+  if (!queriesIn(query).some((each) => needsLowering(each, sources.semantics))) return null
   const context = new Context(sources.semantics === "sql")
   const resolver = new Resolver(context, sources)
   const result = syntaxOf(new Lowering(context, query.baseTable).query(resolver.resolve(query)))
   checkTreeDepth(result)
   return { query: result, stars: resolver.stars, warnings: [...context.warnings] }
-}
-
-function needsLowering(query: ViewQuery): boolean {
-  const { setOperator, hasNoFrom, join, unionAll = [], subquery, selectors, orderBy = [] } = query
-  // The binder does not know the positions of a star's columns.
-  if (unionAll.some(({ hasStar }) => hasStar)) return true
-  if (selectors === null && subquery?.unionAll && orderBy.some(({ expression }) => expression.kind === "constant"))
-    return true
-  if ((setOperator ?? hasNoFrom) !== undefined || subqueriesOf(query).length > 0) return true
-  return join?.steps.some(({ keepsRight, isNatural, isLateral }) => keepsRight ?? isNatural ?? isLateral) === true
 }
 
 class Lowering {
@@ -143,8 +135,7 @@ class Lowering {
   }
 
   #withinLimits(joined: Select): Select {
-    let select = joined
-    if (select.from.length > 1 && select.from[0]?.unnest !== undefined) select = enclosed(select, 1, this.#context)
+    let select = withUnnestsEnclosed(joined)
     while (select.from.length > MAX_TABLES) select = enclosed(select, MAX_TABLES, this.#context)
     return select
   }

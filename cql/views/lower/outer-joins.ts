@@ -8,21 +8,12 @@ import type { Context } from "./context.ts"
 import { type Reference, type Select, type Source, isIn, isReference, keyOf, reference } from "./query.ts"
 import { replaceOuter, selectOf, sourceOf } from "./query.ts"
 
-/** `kept` has the positions of the sources that follow RIGHT JOIN or FULL JOIN, in ascending order. */
-export function withoutRightJoins(written: Select, kept: readonly number[], context: Context): Select {
-  let select = written
-  for (const position of kept) {
-    const at = position - (written.from.length - select.from.length)
-    if (at > 1) select = enclosed(select, at, context)
-    const [left, right, ...rest] = select.from as [Source, Source, ...Source[]]
-    const swapped = [
-      { ...right, isOuter: false, on: [] },
-      { ...left, isOuter: true, on: right.on },
-    ]
-    select = right.isOuter ? withoutFullJoin(select, context) : { ...select, from: [...swapped, ...rest] }
-    context.measure(select)
-  }
-  return select
+/** `at` is the position of a source that follows RIGHT JOIN or FULL JOIN. REQUIRES: no earlier source does. */
+export function withoutRightJoin(written: Select, at: number, context: Context): Select {
+  const select = at > 1 ? enclosed(written, at, context) : written
+  const [left, right, ...rest] = select.from as [Source, Source, ...Source[]]
+  if (right.isOuter) return withoutFullJoin(select, context)
+  return { ...select, from: [{ ...right, on: [] }, { ...left, isOuter: true, on: right.on }, ...rest] }
 }
 
 /** Moves the first sources into a subquery, which selects the columns that the rest of the SELECT uses. */

@@ -81,6 +81,11 @@ export function isReference(node: Selectable): node is Reference {
   return node.kind === "field" && node.operand.kind === "column"
 }
 
+/** Whether the node is `(a, b, ...)`. */
+export function isRow(node: Selectable): node is Extract<Selectable, { kind: "tuple" }> {
+  return node.kind === "tuple" && node.elements.length > 1
+}
+
 /** Equal expressions have the same key. */
 export function keyOf(node: Selectable): string {
   return JSON.stringify(withoutParentheses(node))

@@ -4,8 +4,9 @@ import { isMultiCell } from "../../../data/cql-type.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selector } from "../../language/ast-dml.ts"
-import type { JoinStep, ViewQuery } from "../../language/ast-schema.ts"
+import type { JoinStep, UnnestClause, ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
+import { clockKeyword } from "../../language/clock-calls.ts"
 import { conditionOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { callNode, expressionCql, parseExpression, selectorName } from "../../terms/expression-tree.ts"
 import { MAX_TABLES, type Sources, starKey, tooManyTables } from "../bind/query.ts"
@@ -14,10 +15,11 @@ import { fullNameOf } from "../plan/join.ts"
 import type { Output } from "../plan/operator.ts"
 import type { Context } from "./context.ts"
 import { distinctRows } from "./groups.ts"
-import { withoutRightJoins } from "./outer-joins.ts"
+import { withoutRightJoin } from "./outer-joins.ts"
 import { type Query, type Select, type Source, columnsOf, hasOwn, isAggregateCall, isIn, keyOf } from "./query.ts"
-import { mapResults, reference, referencesOf, replaceOwn, selectOf, sourceOf } from "./query.ts"
+import { isRow, mapResults, reference, referencesOf, replaceOwn, selectOf, sourceOf } from "./query.ts"
 import { combinedQuery } from "./set-operators.ts"
+import { unnestItem, withAttachedUnnest, withUnnestInFrom } from "./unnests.ts"
 
 /** A column of FROM. `text` is how a select list can name it. */
 interface Column extends Output {
@@ -47,35 +49,64 @@ export class Resolver {
 
   /** `outer` has the enclosing queries, innermost first. */
   resolve(query: ViewQuery, outer: readonly Level[] = []): Query {
-    if (query.unionAll !== undefined) {
-      const branches = query.unionAll.map((branch) => this.resolve(branch, outer))
-      return combinedQuery(query.setOperator, branches, this.#context)
-    }
-    const level: Level = { tables: new Map(), columns: [], from: [] }
-    const steps = stepsOf(query)
-    if (steps.length > MAX_TABLES) throw tooManyTables()
-    for (const step of steps) this.#addSource(step, query, level, outer)
-    const select = this.#clauses(query, [level, ...outer])
-    const kept = steps.flatMap(({ keepsRight }, at) => (keepsRight === true ? at : []))
-    const rows = withoutRightJoins(select, kept, this.#context)
-    return query.isDistinct === true ? distinctRows(rows, this.#context) : rows
+    const branches = query.unionAll?.map((branch) => this.resolve(branch, outer))
+    const rows = branches ? combinedQuery(query.setOperator, branches, this.#context) : this.#select(query, outer)
+    return query.columnNames === undefined ? rows : renamed(rows, query.columnNames)
   }
 
-  #addSource(step: JoinStep, { unnest, join }: ViewQuery, level: Level, outer: readonly Level[]): void {
+  #select(query: ViewQuery, outer: readonly Level[]): Select {
+    const level: Level = { tables: new Map(), columns: [], from: [] }
+    const [steps, unnests] = [stepsOf(query), query.laterUnnests ?? []]
+    if (steps.length + unnests.length > MAX_TABLES) throw tooManyTables()
+    /** By position in FROM, the functions that remove the items which the binder lacks. */
+    const rewrites = new Map<number, typeof withoutRightJoin>()
+    for (const [at, step] of steps.entries()) {
+      if (step.keepsRight === true) rewrites.set(level.from.length, withoutRightJoin)
+      this.#addSource(step, query, level, outer)
+      for (const { clause } of unnests.filter(({ joins }) => joins === at)) {
+        rewrites.set(level.from.length, withAttachedUnnest)
+        this.#addUnnest(clause, level, outer)
+      }
+    }
+    let select = this.#clauses(query, [level, ...outer])
+    for (const [position, rewrite] of rewrites) {
+      // Each rewrite merges only items up to its own.
+      select = rewrite(select, position - (level.from.length - select.from.length), this.#context)
+      this.#context.measure(select)
+    }
+    select = withUnnestInFrom(select, this.#context)
+    return query.isDistinct === true ? distinctRows(select, this.#context) : select
+  }
+
+  #addUnnest(clause: UnnestClause, level: Level, outer: readonly Level[]): void {
+    const written = clause.alias as string
+    checkUnused(written, level)
+    const argument = this.#bind(clause.argument, [level, ...outer], new Map())
+    const item = unnestItem({ ...clause, argument }, this.#context)
+    const own = clause.names.map((name) => ({
+      name,
+      node: reference(item.alias, name),
+      text: fullNameOf(written, name),
+    }))
+    level.from.push(item)
+    level.tables.set(written, own)
+    level.columns = [...level.columns, ...own]
+  }
+
+  #addSource(step: JoinStep, { unnest }: ViewQuery, level: Level, outer: readonly Level[]): void {
     const written = step.alias ?? (step.subquery === undefined ? step.table.name : null)
-    if (written !== null && level.tables.has(written))
-      throw new InvalidRequestError(`Both tables of the join are called ${written}: give one another name with AS`)
+    if (written !== null) checkUnused(written, level)
     if (step.isLateral === true && step.keepsRight === true)
       throw new InvalidRequestError("A LATERAL subquery needs JOIN or LEFT JOIN, not RIGHT JOIN or FULL JOIN")
     let alias = written ?? `subquery$${level.from.length}`
     while ([level, ...outer].some(({ from }) => from.some((each) => each.alias === alias))) alias += "$"
     const { rows, names, multiCell } = this.#rowsOf(step, step.isLateral === true ? [level, ...outer] : outer)
-    const columnOf = (name: string): Column => ({
+    const columnOf = (name: string, table: string | null): Column => ({
       name,
       node: reference(alias, name),
-      text: join === undefined ? name : written === null ? quoteIdentifier(name) : fullNameOf(written, name),
+      text: table === null ? quoteIdentifier(name) : fullNameOf(table, name),
     })
-    const own = names.map(columnOf)
+    const own = names.map((name) => columnOf(name, written))
     if (written !== null) level.tables.set(written, own)
     const { columns, on } = joinedColumns(level.columns, own, step)
     level.columns = columns
@@ -83,14 +114,15 @@ export class Resolver {
     const bind = (node: Selectable): Selectable => this.#bind(node, [level, ...outer], new Map())
     const source = { alias, rows, isOuter: step.isOuter, on: step.on === null ? on : conjunctsOf(bind(step.on)) }
     level.from[at] = source
-    if (unnest === undefined) return
+    if (unnest === undefined || at > 0) return
     const argument = bind(unnest.argument)
     level.from[at] = { ...source, unnest: { ...unnest, argument } }
     // A view cannot store the non-frozen column that it unnests.
     const kept = own.filter(({ name, node }) => !multiCell.includes(name) || keyOf(node) !== keyOf(argument))
-    level.columns = [...kept, ...unnest.names.map(columnOf)]
+    const elements = unnest.names.map((name) => columnOf(name, unnest.alias ?? written))
+    level.columns = [...kept, ...elements]
     if (written !== null) level.tables.set(written, unnest.alias === undefined ? level.columns : kept)
-    if (unnest.alias !== undefined) level.tables.set(unnest.alias, unnest.names.map(columnOf))
+    if (unnest.alias !== undefined) level.tables.set(unnest.alias, elements)
   }
 
   #rowsOf(step: JoinStep, visible: readonly Level[]): { rows: Source["rows"]; names: string[]; multiCell: string[] } {
@@ -149,7 +181,9 @@ export class Resolver {
       columns,
       from: level.from,
       where: query.where.map(conditionOf).map(bind),
-      groupBy: query.isDistinct === true ? [] : query.groupBy.map(groupOf),
+      groupBy: query.groupBy
+        .flatMap((node) => (this.#context.isSql && isRow(node) ? node.elements : node))
+        .map(groupOf),
       having: having.map(bind).flatMap(conjunctsOf),
       ranking: { ...ranking, ...(qualify && { qualify: bind(qualify) }) },
     }
@@ -162,7 +196,7 @@ export class Resolver {
       throw new InvalidRequestError(`${table}.* must name a table in FROM: ${[...level.tables.keys()].join(" or ")}`)
     this.stars.set(
       starKey(query),
-      columns.map(({ text }) => text),
+      columns.map(({ name, text }) => (query.join === undefined ? name : text)),
     )
     return columns.map(({ name, node }) => ({ name, node }))
   }
@@ -181,7 +215,7 @@ export class Resolver {
         const found = findColumn(columns, node.name)
         if (found !== undefined) return found
       }
-      const aliased = aliases.get(node.name)
+      const aliased = aliases.get(node.name) ?? clockKeyword(node.name)
       if (aliased === undefined) throw new InvalidRequestError(`Undefined column name ${quoteIdentifier(node.name)}`)
       this.#context.measure(aliased)
       return aliased
@@ -199,6 +233,18 @@ function stepsOf({ baseTable, subquery, alias, join, hasNoFrom }: ViewQuery): Jo
   const rows = subquery ?? join?.leftSubquery
   const first = { isOuter: false, table: baseTable, alias: alias ?? join?.leftAlias ?? null, on: null }
   return hasNoFrom === true ? [] : [{ ...first, ...(rows && { subquery: rows }) }, ...(join?.steps ?? [])]
+}
+
+function checkUnused(alias: string, { tables }: Level): void {
+  if (tables.has(alias))
+    throw new InvalidRequestError(`Both tables of the join are called ${alias}: give one another name with AS`)
+}
+
+function renamed(query: Query, names: readonly string[]): Query {
+  if ("branches" in query) return { branches: query.branches.map((branch) => renamed(branch, names) as Select) }
+  if (names.length > query.columns.length)
+    throw new InvalidRequestError(`A subquery has ${query.columns.length} columns, but ${names.length} names for them`)
+  return { ...query, columns: query.columns.map(({ name, node }, at) => ({ name: names[at] ?? name, node })) }
 }
 
 function findColumn(columns: readonly Column[], name: string): Selectable | undefined {

@@ -24,6 +24,7 @@ const EXTREMES = { "<": ["min"], "<=": ["min"], ">": ["max"], ">=": ["max"], "!=
 export class Subqueries {
   readonly #joins: Joins
   readonly #context: Context
+  readonly #done = new Map<string, Selectable>()
 
   constructor(joins: Joins, context: Context) {
     this.#joins = joins
@@ -41,7 +42,14 @@ export class Subqueries {
     return { ...node, operands: node.operands.map((each) => asOperand(this.condition(each))) }
   }
 
-  #replaced({ query, test }: Subquery, isCondition: boolean): Selectable {
+  /** Equal subqueries become equal expressions, which GROUP BY relies on. */
+  #replaced(node: Subquery, isCondition: boolean): Selectable {
+    const text = this.#context.measure([node, isCondition])
+    if (!this.#done.has(text)) this.#done.set(text, this.#joined(node, isCondition))
+    return this.#done.get(text) as Selectable
+  }
+
+  #joined({ query, test }: Subquery, isCondition: boolean): Selectable {
     if (test === "exists") return this.#exists(query)
     const operand = test && withoutParentheses(this.value(test.operand))
     const operands = operand?.kind === "tuple" && columnsOf(query).length > 1 ? operand.elements : [operand ?? NULL]

@@ -33,7 +33,7 @@ import { joinGroupsLayout } from "./join-groups.ts"
 import type { Layout, Misfit } from "./layout.ts"
 import { rankingLayout } from "./ranking.ts"
 import { rowsLayout } from "./rows.ts"
-import { argumentsToStore } from "./sorted-arguments.ts"
+import { argumentsToStore, withGuardedArguments } from "./sorted-arguments.ts"
 import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
@@ -77,7 +77,12 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     return place(grouped.plan, grouped.key, stages, isStage)
   }
   const block = merged(plan, stages.expansions)
-  const keyed = block instanceof Window ? withKeyTerms(block, stages) : block
+  const keyed =
+    block instanceof Window
+      ? withKeyTerms(block, stages)
+      : block instanceof Aggregate
+        ? withGuardedArguments(block)
+        : block
   if (keyed !== block) return place(keyed, key, stages, isStage)
   const source = sourceOf(block)
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
@@ -85,7 +90,8 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     checkDeterministic(block, userFunctionNames(stages.schema, scanOf(block).table.keyspace))
   const joined = overStoredJoinKeys(block, stages.store, stages.schema)
   if (joined !== null) return place(joined, key, stages, isStage)
-  const layout = layoutOf(block, key, stages.view)
+  // A ranking derives its key, which a stage may still change. A written key is compared only with the final one.
+  const layout = layoutOf(block, block instanceof Window ? NO_KEY : key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
   if (!hasComputableKey(layout, whereOf(block), stages.schema)) {
     // Only a top-N view that needs no stage for its key leaves out rows with a null there.
@@ -93,6 +99,7 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
       return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
     return inStages(block, key, stages, COMPUTED_KEY)
   }
+  if (block instanceof Window) return { layout: layoutOf(block, key, stages.view) as Layout, hasOwnWarnings: true }
   if (block instanceof Aggregate && argumentsToStore(block, stages.schema).length > 0)
     return inStages(block, key, stages, COMPUTED_KEY)
   const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null

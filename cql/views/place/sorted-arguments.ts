@@ -4,9 +4,18 @@ import { isMultiCell } from "../../../data/cql-type.ts"
 import type { Schema } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
+import { TRUE_NODE, allOf, sqlNode } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
-import { isSortedCall, splitCall } from "../../select/sorted-calls.ts"
-import { columnNode, columnsIn, isSqlExpression, nodesIn } from "../../terms/expression-tree.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
+import { isSortedCall, splitCall, withSortedArgument } from "../../select/sorted-calls.ts"
+import {
+  asOperand,
+  columnNode,
+  columnsIn,
+  isSqlExpression,
+  nodesIn,
+  replaceNodes,
+} from "../../terms/expression-tree.ts"
 import { isAmong } from "../bind/join-keys.ts"
 import type { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
@@ -42,4 +51,22 @@ export function argumentsToStore(aggregate: Aggregate, schema: Schema): Selectab
     if (error instanceof InvalidRequestError) return []
     throw error
   }
+}
+
+/**
+ * A key is computed for every row, but an argument must not fail in a row that its FILTER excludes. Returns the aggregate
+ * with such filters inside their arguments, or the same object if it has none.
+ */
+export function withGuardedArguments(aggregate: Aggregate): Aggregate {
+  const { table } = sourceOf(aggregate) as Source
+  const guarded = (node: Selectable): Selectable | null => {
+    if (!isSortedCall(node) || (node.orderBy ?? node.arguments).length !== 1) return null
+    const { value, conditions } = splitCall(node)
+    if (conditions.length === 0 || !canFail(value, table)) return null
+    const { filter: _, ...call } = node
+    // `splitCall` would turn the other form of CASE into a filter again.
+    return withSortedArgument(call, sqlNode("caseOf", [asOperand(allOf(conditions)), TRUE_NODE, value]))
+  }
+  if (aggregate.expressions.flatMap(nodesIn).every((node) => guarded(node) === null)) return aggregate
+  return aggregate.over(aggregate.inputs, (expression) => replaceNodes(expression, guarded))
 }

@@ -14,6 +14,7 @@ import { type Operator, type Replace, nodesOf, replacedOutputs } from "../plan/o
 import { Project } from "../plan/project.ts"
 import type { Scan } from "../plan/scan.ts"
 import { Selection, takeName } from "../plan/selection.ts"
+import { usesWindow } from "../plan/window.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { inJoinableOrder } from "./constant-key.ts"
 
@@ -33,10 +34,11 @@ export function overStoredRows(
 ): Block {
   const source = sourceOf(block)
   const terms = new Map(block instanceof Aggregate ? block.keys.map(({ name, node }) => [node, name]) : [])
-  // Groups may compute the wrapped keys of a block above them, which are not values of a row.
-  const ofGroups = new Set(block instanceof Aggregate ? nodesOf(block.values).filter(isNullableKey) : [])
+  // Groups and windows may also compute the wrapped keys of a block above them, which are not values of an input row.
+  const isOfRow = (node: Selectable): boolean =>
+    block instanceof Aggregate ? isAmong(node, nodesOf(block.keys)) : !usesWindow(node)
   const isStored = (node: Selectable): boolean =>
-    node.kind === "column" || (isNullableKey(node) && !ofGroups.has(node)) || isAmong(node, [...computed, ...sorted])
+    node.kind === "column" || (isNullableKey(node) && isOfRow(node)) || isAmong(node, [...computed, ...sorted])
   const named = block.outputs.filter(({ node }) => terms.has(node) || isStored(node))
   const rows = new Selection(source, named, [...block.names, "scope"])
   const rest = block.over(block.inputs, (expression) => {

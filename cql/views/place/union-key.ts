@@ -9,6 +9,7 @@ import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { computationOf, evaluatorOf } from "../../select/computation.ts"
 import { columnNode, columnsIn, parseExpression } from "../../terms/expression-tree.ts"
+import { nullableKeys } from "../plan/nullable-keys.ts"
 import { takeName } from "../plan/selection.ts"
 import { type Branch, type UnionColumn, hasUserType } from "./union-branches.ts"
 import { rowKeyOf } from "../stored/source.ts"
@@ -138,7 +139,10 @@ function addedColumns(
   }))
 }
 
-function placeholderFor({ name, type }: ColumnSchema): Selectable {
+function placeholderFor({ name, type }: Pick<ColumnSchema, "name" | "type">): Selectable {
+  // A literal would be an ordinary tuple, whose equal values can have different bytes.
+  if (type.kind === "tuple" && type.isWrapper === true)
+    return nullableKeys(type.elements.slice(1).map((element) => placeholderFor({ name, type: element })))
   if (hasUserType(type))
     throw new InvalidRequestError(
       `Key column ${name} has a user type, which the keys of the other branches of UNION ALL lack: create a view for each branch`,

@@ -3,6 +3,7 @@
 import type { Selectable, SortKey } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { asOperand, columnNode, replaceColumns } from "../../terms/expression-tree.ts"
+import { isAmong } from "../bind/join-keys.ts"
 import { rankLimit } from "../bind/rank-limit.ts"
 import type { Definition } from "../bind/select.ts"
 import { Aggregate } from "../plan/aggregate.ts"
@@ -39,6 +40,7 @@ function wrapped(ranking: Ranking, input: Filter): Ranking {
   // A key can gain only a few columns, so neighbours in a long one share a column if they are sorted alike.
   const runs: SortKey[][] = []
   for (const { expression, descending, nullsFirst = descending } of orderBy) {
+    if (isLong && orderBy.length > 1 && isAmong(expression, partitionBy)) continue
     const key = { expression: keyOf(expression, nullsFirst !== descending), descending }
     if (isLong && runs.at(-1)?.[0]?.descending === descending) runs.at(-1)?.push(key)
     else runs.push([key])
