@@ -2,7 +2,7 @@
 // a test file passes it to `testFeature` (suite.ts).
 import type { Random } from "../../../runtime/random.ts"
 import type { Session } from "./session.ts"
-import type { Sqlite } from "./sqlite.ts"
+import type { BaseRows, Sqlite } from "./sqlite.ts"
 import { TABLES, type Table } from "./tables.ts"
 
 /** The same thing in both languages. */
@@ -51,6 +51,8 @@ export interface Feature {
   readonly olderExamples?: readonly string[]
   /** Draws a read of a view, in addition to the reads by key that every view gets. */
   drawRead?(random: Random, view: string, columns: readonly Column[]): Read
+  /** Replaces SQLite as the oracle. The views are then only scanned, because `*` need not return their keys. */
+  compare?(session: Session, base: BaseRows, views: readonly View[]): Promise<void>
   /** Called before the first write, with the views that exist by then. */
   startClient?(session: Session, random: Random, views: readonly View[]): ConcurrentClient
 }

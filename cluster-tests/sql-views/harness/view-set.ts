@@ -57,12 +57,14 @@ export class ViewSet {
   async warm(node: number): Promise<void> {
     const reader = pick(this.#random, this.readers)
     const options = { ...this.#drawOptions(), node, isPrepared: false }
+    if (this.#feature.compare !== undefined) return void (await reader.scan(null, options))
     const { cql, values = [] } = reader.drawRead(this.#random)
     await (oneIn(this.#random, 2) ? reader.scan(null, options) : this.#session.rows(cql, { ...options, values }))
   }
 
   /** Compares each view with SQLite: a scan at ONE through every node, and `reads` random reads. */
   async compare(base: BaseRows, reads: number): Promise<void> {
+    if (this.#feature.compare !== undefined) return this.#feature.compare(this.#session, base, this.views)
     using expected = new Sqlite(base, this.views)
     for (const [at, view] of this.views.entries()) {
       try {

@@ -1,0 +1,50 @@
+// POSTGRESQL_VIEWS sets the number of random views, and POSTGRESQL_SEED the first seed. Each seed has five views.
+// @module-tag bulk
+import { readFileSync } from "node:fs"
+import { afterAll, beforeAll, expect, test } from "vitest"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { forSeeds } from "../simulated/seeds.ts"
+import { runWithFaults } from "../sql-views/harness/fault-run.ts"
+import { postgresFeature } from "./feature.ts"
+import { randomQuery } from "./random-query.ts"
+import { runViews } from "./run-views.ts"
+import { PostgresServer } from "./server.ts"
+
+const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? 300)
+const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
+const VIEWS_PER_SEED = 5
+/** The generator does not know these limits. At most one view in 500 may be refused for them. */
+const TOO_LARGE = /at most 32 stages|more than 4 non-primary key columns/
+const EXAMPLES = readFileSync(new URL("testdata/examples.sql", import.meta.url), "utf8").match(/^[^-\n].*/gm)!
+
+const range = (first: number, count: number): number[] =>
+  Array.from({ length: Math.ceil(count) }, (_, at) => first + at)
+
+let server: PostgresServer
+let tooLarge = 0
+beforeAll(() => void (server = new PostgresServer()))
+afterAll(() => server.stop())
+
+test.for(range(0, EXAMPLES.length / VIEWS_PER_SEED))("examples equal PostgreSQL's results, part %i", async (part) => {
+  const outcomes = await runViews(server, 1, () => EXAMPLES.slice(part * VIEWS_PER_SEED, (part + 1) * VIEWS_PER_SEED))
+  expect(outcomes.filter(({ problem }) => problem !== null)).toEqual([])
+})
+
+test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
+  "random views equal PostgreSQL's results, seed %i",
+  async (seed) => {
+    const outcomes = await runViews(server, seed, (nowMs) =>
+      range(seed * VIEWS_PER_SEED, VIEWS_PER_SEED).map((at) => randomQuery(new SimulatedRandom(`view ${at}`), nowMs)),
+    )
+    const failed = outcomes.filter(({ problem }) => problem !== null)
+    expect(failed.filter(({ problem }) => !TOO_LARGE.test(problem!))).toEqual([])
+    expect((tooLarge += failed.length)).toBeLessThanOrEqual(VIEWS / 500)
+  },
+)
+
+forSeeds(
+  "random views equal PostgreSQL's results under faults",
+  'cluster-tests/postgresql -t "under faults"',
+  4,
+  (_, environment) => runWithFaults(postgresFeature(server), environment),
+)
