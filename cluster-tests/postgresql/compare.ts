@@ -28,7 +28,8 @@ export function expectedResults(
   nowMs: number,
 ): Expected[] {
   const reads = queries
-    .map((query) => query.replaceAll("now()", `to_timestamp(${nowMs / 1000})`))
+    .map((query) => query.replaceAll("current_date", "now()::date"))
+    .map((query) => query.replaceAll(/now\(\)|current_timestamp/g, `to_timestamp(${nowMs / 1000})`))
     .map((query) => `\\echo ${SEPARATOR}\n${query} \\gdesc\nSELECT to_json(result.*) FROM (${query}) result;`)
   const outputs = server.run([...loading(base), ...reads].join("\n")).split(SEPARATOR)
   return outputs.slice(1).map((output, at) => {

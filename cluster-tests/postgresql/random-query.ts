@@ -62,6 +62,10 @@ class Queries {
   }
 
   #query(shape: Shape): Query {
+    if (oneIn(this.#random, 12)) {
+      const { sql, types } = this.#query({ ...shape, isFinal: false })
+      return { sql: `SELECT * FROM (${sql}) t${this.#aliases++}`, types }
+    }
     if (!this.#spends(7)) return this.#select(shape)
     const left = this.#query({ ...shape, isFinal: false })
     const right = this.#select({ ...shape, isFinal: false, types: left.types })

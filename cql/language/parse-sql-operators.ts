@@ -50,6 +50,8 @@ export function takeArrayTest(
   stream.expectSymbol(")")
   const isAll = word === "all"
   const isMembership = operator === (isAll ? "!=" : "=")
+  if (array.kind === "constant")
+    throw new SyntaxError("ANY and ALL cannot take an array in a string: write ARRAY['a', 'b']")
   if (array.kind !== "list") {
     if (isMembership) return sqlNode("contains", [array, left], isAll)
     throw new SyntaxError("ANY and ALL test a collection only as = ANY (collection) or <> ALL (collection)")
@@ -59,12 +61,12 @@ export function takeArrayTest(
 }
 
 /**
- * Consumes the word of `ARRAY[...]`, which leaves a list literal. Unless an array is expected, it needs two elements,
+ * Consumes the word of `ARRAY[...]`, which leaves a list literal. Unless an array is expected, it cannot have one element,
  * because `array[1]` is an element of a column.
  */
 export function skipArrayWord(stream: TokenStream, isExpected = false): void {
   if (!stream.isWord("array") || !stream.isSymbol("[", 1)) return
-  let isList = isExpected
+  let isList = isExpected || stream.isSymbol("]", 2)
   for (let at = 2, depth = 0; !isList && depth >= 0 && stream.kind(at) !== TOKEN.end; at++) {
     if (["(", "[", "{"].some((symbol) => stream.isSymbol(symbol, at))) depth++
     else if ([")", "]", "}"].some((symbol) => stream.isSymbol(symbol, at))) depth--

@@ -32,9 +32,17 @@ export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectab
   spelling?.words.forEach(() => stream.next())
   const name = spelling?.name ?? stream.text()
   const type: TypeNode = spelling === undefined ? parseNativeType(stream) : { kind: "native", name }
+  if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]")) return typedArray(operand, type)
   if (name === "duration" && operand.kind === "constant" && operand.type === "string") return intervalNode(operand.text)
   const isLiteral = operand.kind === "constant" && operand.type === "string" && QUOTED_TYPES.includes(name)
   return withModifiers(stream, name, { kind: isLiteral ? "typeHint" : "cast", operand, type })
+}
+
+function typedArray(written: Selectable, element: TypeNode): Selectable {
+  const operand: Selectable =
+    written.kind === "constant" && written.text === "{}" ? { kind: "list", elements: [] } : written
+  if (operand.kind === "list") return { kind: "typeHint", operand, type: { kind: "list", element } }
+  throw new SyntaxError("Only ARRAY[...] and '{}' can be cast to an array type: remove the cast")
 }
 
 /** Parses the rest of `numeric(10, 2)` or `varchar(10)`. */

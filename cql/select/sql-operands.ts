@@ -28,8 +28,9 @@ export function operandBeside(node: Selectable, type: CqlType, compiler: Operand
   if (!compiler.isLiteral(node)) return compiler.compile(node)
   const term = type.kind === "tuple" ? node : (withoutParentheses(node) as Term)
   // PostgreSQL writes an empty array as a string.
-  if (type.kind === "list" && term.kind === "constant" && term.text === "{}" && compiler.context.semantics === "sql")
-    return compiler.literal({ kind: "list", elements: [] }, type)
+  const isEmptyArray = term.kind === "constant" && term.text === "{}" && compiler.context.semantics === "sql"
+  if (isEmptyArray && (type.kind === "list" || type.kind === "set"))
+    return compiler.literal({ kind: type.kind, elements: [] }, type)
   return compiler.literal(term, isText(type) ? TEXT : typeBeside(term, type, compiler.context))
 }
 

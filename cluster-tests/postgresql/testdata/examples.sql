@@ -56,6 +56,41 @@ SELECT status, count(*) FROM orders GROUP BY status ORDER BY count DESC, 1
 SELECT status FROM orders GROUP BY status ORDER BY sum(price) DESC NULLS LAST, status
 SELECT * FROM customers ORDER BY lower(name), 1 DESC
 SELECT country FROM customers UNION SELECT category FROM products ORDER BY country
+SELECT c.id, (SELECT o.status FROM orders o WHERE o.customer = c.id ORDER BY o.at DESC, shop, id LIMIT 1) AS last, EXISTS (SELECT 1 FROM posts p WHERE p.author = c.id) AS writes FROM customers c
+SELECT id FROM customers c WHERE NOT EXISTS (SELECT 1 FROM products p WHERE p.category = 'a' AND NOT EXISTS (SELECT 1 FROM orders o WHERE o.customer = c.id AND o.product = p.id))
+SELECT status, count(*) * 100.0 / (SELECT count(*) FROM orders) AS pct FROM orders GROUP BY status ORDER BY pct DESC
+SELECT status, avg(extract(epoch FROM (at - '2024-01-01'::timestamptz)) / 86400.0) AS d, extract(epoch FROM avg(at - timestamptz '2023-01-01 00:00+00')) AS e FROM orders GROUP BY 1
+SELECT id, extract(day FROM at - date_trunc('year', at)) AS d, date_part('day', now() - at) AS age FROM orders WHERE at - date_trunc('day', at) > interval '2 hours'
+SELECT customer, count(*) FILTER (WHERE at > now() - interval '7 days') AS week, count(*) FILTER (WHERE at > now() - interval '11 months') AS y FROM orders GROUP BY 1
+SELECT c.id, count(o.id) AS n FROM customers c LEFT JOIN orders o ON o.customer = c.id AND o.at >= now() - interval '330 days' GROUP BY c.id ORDER BY n DESC, c.id LIMIT 3
+SELECT CASE WHEN max(at) > now() - interval '330 days' THEN 'active' ELSE 'idle' END AS s, customer FROM orders GROUP BY customer
+SELECT customer, current_date - max(at)::date AS days FROM orders GROUP BY customer
+SELECT id, array_length(tags, 1) AS n, array_to_string(tags, ',') AS s, tags IS NULL AS none FROM posts WHERE tags @> ARRAY['a'] OR tags && ARRAY['b','B']
+SELECT id, coalesce(tags, '{}') AS t FROM posts
+SELECT c.id, coalesce((SELECT array_agg(o.id ORDER BY o.id) FROM orders o WHERE o.customer = c.id), ARRAY[]::int[]) AS t FROM customers c
+SELECT author, array_agg(DISTINCT tag ORDER BY tag) AS t, count(DISTINCT tag) AS n FROM posts, unnest(tags) tag GROUP BY 1
+SELECT tags, count(*) AS n FROM posts GROUP BY tags
+SELECT p.id, p.tags, c.name FROM posts p LEFT JOIN customers c ON c.id = p.score
+SELECT shop, string_agg(id::text || ':' || status, ', ' ORDER BY id) AS s, round(stddev(price), 2) AS d, every(price > 1) AS e FROM orders GROUP BY shop
+SELECT split_part(note, ',', 2) AS d, quantity >= 2 AS big, customer IS NULL AS guest, count(*) AS n FROM orders GROUP BY d, big, guest ORDER BY n DESC, d
+SELECT width_bucket(price, 0, 10, 5) AS b, floor(price / 5) * 5 AS f, count(*) FROM orders GROUP BY 1, 2 ORDER BY 1
+WITH g AS (SELECT shop, id, CASE WHEN at - lag(at) OVER w > interval '30 minutes' THEN 1 ELSE 0 END AS s FROM orders WINDOW w AS (PARTITION BY shop ORDER BY at, id)) SELECT shop, sum(s) + 1 AS sessions FROM g GROUP BY shop
+SELECT o.shop, o.id, c.name, o.price - avg(o.price) OVER (PARTITION BY c.country) AS d, dense_rank() OVER (ORDER BY o.price DESC) AS r FROM orders o JOIN customers c ON c.id = o.customer ORDER BY r
+SELECT c.country, percentile_disc(0.5) WITHIN GROUP (ORDER BY o.price) AS m, percentile_cont(ARRAY[0.25,0.5]) WITHIN GROUP (ORDER BY o.quantity) AS q FROM orders o JOIN customers c ON c.id = o.customer GROUP BY 1
+SELECT DISTINCT ON (o.customer) o.customer, c.name, o.price FROM orders o JOIN customers c ON c.id = o.customer ORDER BY o.customer, o.price DESC
+SELECT customer AS u, at, NULL AS title, price FROM orders UNION ALL SELECT author, at, title, NULL FROM posts ORDER BY at DESC
+SELECT status, sum(price) AS s FROM orders GROUP BY 1 UNION ALL SELECT 'total', sum(price) FROM orders
+SELECT u, sum(p) AS points FROM (SELECT customer AS u, 10 AS p FROM orders UNION ALL SELECT author, 2 FROM posts) x GROUP BY u ORDER BY 2 DESC, 1 LIMIT 3
+SELECT c.* FROM customers c LEFT JOIN orders o ON o.customer = c.id AND o.paid WHERE o.id IS NULL ORDER BY c.name
+SELECT c.*, count(o.id) AS n FROM customers c LEFT JOIN orders o ON o.customer = c.id GROUP BY c.id, c.name, c.rate, c.country
+SELECT customers.id, orders.price FROM customers, orders WHERE orders.customer = customers.id AND orders.price = (SELECT max(price) FROM orders)
+SELECT to_char(at, 'IYYY-"W"IW') AS w, date(at) AS d, count(1) AS n FROM orders WHERE at >= '2024-01-01' AND price > 5 GROUP BY 1, 2
+SELECT o.id FROM orders o JOIN customers c ON c.id = o.customer OR c.id = o.product
+WITH s AS (SELECT avg(price) AS m, stddev_pop(price) AS d FROM orders) SELECT id, round((price - m) / d, 3) AS z FROM orders, s WHERE abs(price - m) > d
+SELECT least(customer, product) AS a, greatest(customer, product) AS b, count(*) AS n FROM orders GROUP BY 1, 2 HAVING count(DISTINCT shop) > 1
+SELECT status, count(*) AS n FROM orders WHERE at > now() - interval '1 day' * 400 AND at::date < current_date - interval '7 days' AND at > now()::date - 900 GROUP BY 1
+SELECT * FROM (SELECT max(id) AS z, shop AS a, min(id) AS m FROM orders GROUP BY shop) t UNION ALL SELECT id, rate, 0 FROM customers
+SELECT t.*, c.name FROM (SELECT max(id) AS z, shop AS a FROM orders GROUP BY shop) t JOIN customers c ON c.id = t.a
 
 -- A condition protects an argument that would fail.
 SELECT shop, sum(DISTINCT 12 / id) FILTER (WHERE id <> 0) AS a, count(DISTINCT CASE WHEN quantity <> 2 THEN 9 / (quantity - 2) END) AS b FROM orders GROUP BY shop

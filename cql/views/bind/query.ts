@@ -72,7 +72,11 @@ export class Binder {
     const clause = { ...unnest, argument, ...(this.#sources.hidesKey && { pathName: `${unnest.names[0]}$id` }) }
     const { table } = unnested(clause, (from.plan as Scan).table, this.#sources.schema)
     const plan = new Unnest(from.plan, clause, table)
-    return { plan, unselected: new Set([...from.unselected, ...plan.names.filter((name) => name === clause.pathName)]) }
+    return {
+      plan,
+      listed: [...(from.listed ?? []), ...clause.names],
+      unselected: new Set([...from.unselected, ...plan.names.filter((name) => name === clause.pathName)]),
+    }
   }
 
   #input(table: TableName, subquery: ViewQuery | undefined, consumer: Consumer, outer?: ViewQuery): Bound {
@@ -80,8 +84,8 @@ export class Binder {
     const bound = subquery === undefined ? this.#named(table.name) : this.#subquery(subquery, role)
     const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
     const plan = this.#sources.readable(limited, consumer)
-    const selected = new Set(bound.plan.names.filter((name) => !bound.unselected.has(name)))
-    return { plan, unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
+    const selected = new Set(bound.listed ?? bound.plan.names.filter((name) => !bound.unselected.has(name)))
+    return { plan, listed: [...selected], unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
   }
 
   /** Lowering copies subqueries, as for the two tests of NOT IN. The copies share the stages within them. */
@@ -95,7 +99,7 @@ export class Binder {
   #named(name: string): Bound {
     const plan = this.#sources.named(name)
     const listed = this.#sources.listed(plan)
-    return { plan, unselected: new Set(plan.names.filter((each) => !listed.includes(each))) }
+    return { plan, listed, unselected: new Set(plan.names.filter((each) => !listed.includes(each))) }
   }
 
   /** A ranking that is stored needs its limit, which may be in the WHERE of its consumer. */
@@ -137,7 +141,10 @@ export class Binder {
     )
     const tables = { plan: new Join(scans, sides), unselected }
     const joined = sides.map((each, side) => ({ ...each, on: bindOn(all[side] as JoinStep, side, tables, query) }))
-    return { plan: new Join(scans, joined), unselected }
+    const listed = sides.flatMap(({ alias }, side) =>
+      (inputs[side]?.listed ?? []).map((name) => fullNameOf(alias, name)),
+    )
+    return { plan: new Join(scans, joined), listed, unselected }
   }
 
   #union(queries: readonly ViewQuery[]): Bound {

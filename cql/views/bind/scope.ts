@@ -23,6 +23,8 @@ export interface Bound {
   readonly plan: Operator
   /** The columns that a subquery returns without selecting them, because they are part of its key. */
   readonly unselected: ReadonlySet<string>
+  /** For a FROM, the other columns in the order of their select lists, which a stored result does not keep. */
+  readonly listed?: readonly string[]
 }
 
 /** Methods throw InvalidRequestError. */

@@ -54,7 +54,9 @@ export function bindSelect(
   const keepsNulls = isSql || query.keepsNulls === true
   const scope = new Scope(input, query, { expansions, isSql })
   const all = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
-  const starred = all.filter(({ node }) => !isSql || !from.unselected.has(columnsIn(node)[0] ?? ""))
+  const byId = new Map(all.map((each) => [columnsIn(each.node)[0], each]))
+  const listed = from.listed ?? from.plan.names.filter((id) => !from.unselected.has(id))
+  const starred = isSql ? listed.flatMap((id) => byId.get(id) ?? []) : all
   const written = query.selectors ?? []
   const selectors = namedSelectors(
     isSql && role !== "branch" ? withSqlNames(written, starred) : written,
