@@ -26,6 +26,8 @@ import { compileViewJob } from "./views/stored/job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
 import { compileRequestClauses } from "./terms/request-clauses.ts"
+import type { AcceptsSql } from "./language/sql-fallback.ts"
+import { qualifiesColumns } from "./select/sql-reads.ts"
 import { refuseTransaction } from "./writes/refuse-transaction.ts"
 
 /**
@@ -45,7 +47,9 @@ export function compileStatement(
 ): Prepared {
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
   const dialect = dialectOf(functions)
-  const { statement, tokenCount } = parseCounted(text, (table) => acceptsSql(table, context), dialect)
+  const accepts: AcceptsSql = (table, asQualifier) =>
+    table !== null && asQualifier === true ? qualifiesColumns(table, context) : acceptsSql(table, context)
+  const { statement, tokenCount } = parseCounted(text, accepts, dialect)
   const clauses = compileRequestClauses(statement, context)
   const plan = compilePlan(statement, context)
   return {

@@ -33,6 +33,8 @@ export const DEFAULT_SIZES = {
 
   /** Rows that a SELECT reads with one command. */
   selectCommandRows: 10_000,
+  /** The rows that a SELECT on a view holds while it sorts. If a page needs more, the view is read again. */
+  sortBufferBytes: 32 << 20,
   /** Rows of one side of a join, or rows and groups with distinct counts, that are read with one command. */
   joinCommandRows: 1000,
   joinCommandBytes: 4 << 20,

@@ -203,7 +203,9 @@ function usageOf(statement: Statement, plan: Plan): Usage {
   const { kind } = statement
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
   const uses: Partial<Record<Feature, boolean>> = {
-    allow_filtering_enabled: kind === "select" && statement.allowFiltering,
+    allow_filtering_enabled:
+      (kind === "select" && statement.allowFiltering) ||
+      (plan instanceof SelectPlan && plan.definition.filtersImplicitly),
     group_by_enabled: kind === "select" && statement.groupBy.length > 0,
     user_timestamps_enabled: members.some((member) => "using" in member && member.using.timestamp !== null),
     read_before_write_list_operations_enabled: readsLists(plan),

@@ -10,6 +10,7 @@ import type { QueryOptions } from "../request.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { SelectRun, type Target } from "../select/select-run.ts"
+import type { SortPlan } from "../select/sort-records.ts"
 import { columnList, counted, explainRow } from "./explain-rows.ts"
 import { Scan } from "../views/plan/scan.ts"
 import { Window } from "../views/plan/window.ts"
@@ -106,14 +107,23 @@ function stepsOf({
   groupFilter,
   across,
   sortColumns,
+  sort,
+  offset,
   ann,
 }: SelectDefinition): string[] {
   const steps = [...source.steps]
   if (table.view?.groups === undefined && (selection.aggregates.length > 0 || grouping !== null))
     steps.push("Aggregates the rows on the coordinator")
   if (groupFilter !== null) steps.push("Filters the groups after computing them")
-  if (across !== null) steps.push(`${across.orders.length > 0 ? "Ranks" : "Totals"} all groups on the coordinator`)
+  if (across !== null) steps.push("Totals all groups on the coordinator")
+  if (sort !== null) steps.push(sortStep(sort))
   if (sortColumns > 0) steps.push("Sorts the rows of all partitions on the coordinator")
   if (ann !== null) steps.push(`Ranks the rows that are read by the similarity of ${columnList([ann.column])}`)
+  if (offset !== null) steps.push("Reads and skips the rows before OFFSET")
   return steps
+}
+
+function sortStep({ isDistinct }: SortPlan): string {
+  const work = isDistinct ? "Sorts the rows and removes duplicates" : "Sorts the rows"
+  return `${work} on the coordinator; each page reads all selected rows again`
 }

@@ -1,6 +1,6 @@
 // Syntax tree types for the statements that read and write data.
 import type { ComparisonOperator, Condition, Relation } from "./ast-relations.ts"
-import type { Selectable, Term } from "./ast-terms.ts"
+import type { Selectable, SortKey, Term } from "./ast-terms.ts"
 
 /** An optionally qualified table name. Names are already folded to lower case unless they were quoted. */
 export interface TableName {
@@ -39,8 +39,11 @@ export interface SelectStatement {
    */
   readonly isRewritten?: true
   readonly orderBy: readonly Ordering[]
+  /** The ORDER BY of a query on a view, if CQL cannot express it. `orderBy` is then empty. */
+  readonly sortBy?: readonly ResultOrdering[]
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null
+  readonly offset?: Term
   readonly allowFiltering: boolean
   /** True for WITH CHECK, which compares the rows of a view with its base table. */
   readonly isChecked?: true
@@ -70,7 +73,12 @@ export interface IndexHints {
   readonly excluded: readonly TableName[]
 }
 
-export interface Ordering {
+export interface ResultOrdering extends SortKey {
+  /** Set for `v.a`, which never means an alias. */
+  readonly isQualified?: true
+}
+
+export interface Ordering extends Pick<ResultOrdering, "isQualified"> {
   readonly column: string
   readonly descending: boolean
   /** The vector of `ORDER BY column ANN OF vector`. Null for an ordinary ordering. */

@@ -1,5 +1,6 @@
-import type { GroupCondition, Ordering, SelectStatement } from "./ast-dml.ts"
+import type { GroupCondition, SelectStatement } from "./ast-dml.ts"
 import { parseOperator, parseSelectWhere } from "./parse-relations.ts"
+import { parseLimitAndOffset, parseOrder, startsOffsetOrFetch } from "./parse-select-order.ts"
 import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
@@ -16,14 +17,14 @@ export function parseSelect(stream: TokenStream, isNested = false): SelectStatem
   const where = stream.takeWord("where") ? parseSelectWhere(stream) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
-  const orderBy = takeClause(stream, "order") ? stream.list(parseOrdering) : []
+  const order = takeClause(stream, "order") ? parseOrder(stream) : { orderBy: [] }
   let perPartitionLimit = null
   if (stream.takeWord("per")) {
     stream.expectWord("partition")
     stream.expectWord("limit")
     perPartitionLimit = parseIntegerOrMarker(stream)
   }
-  const limit = stream.takeWord("limit") ? parseIntegerOrMarker(stream) : null
+  const limits = parseLimitAndOffset(stream)
   const allowFiltering = stream.takeWord("allow")
   if (allowFiltering) stream.expectWord("filtering")
   return {
@@ -35,9 +36,9 @@ export function parseSelect(stream: TokenStream, isNested = false): SelectStatem
     where,
     groupBy,
     ...having,
-    orderBy,
+    ...order,
     perPartitionLimit,
-    limit,
+    ...limits,
     allowFiltering,
   }
 }
@@ -60,11 +61,13 @@ function parseAliasedSource(stream: TokenStream): Source {
     stream.expectWord("from")
     const table = parseQualifiedName(stream, "table")
     const isBypass = stream.dialect.hasBypassCache && stream.isWord("bypass") && stream.isWord("cache", 1)
-    const isClause = isBypass || ["group", "having", "per"].some((word) => stream.isWord(word))
-    stream.tableAlias = stream.takeWord("as") || (stream.isIdentifier() && !isClause) ? stream.identifier() : null
+    const isClause =
+      isBypass || startsOffsetOrFetch(stream) || ["group", "having", "per"].some((word) => stream.isWord(word))
+    const hasAlias = stream.takeWord("as") || (stream.isIdentifier() && !isClause)
+    stream.tableAlias = hasAlias ? stream.identifier() : stream.tableQualifier
     return { selectors, table }
   }
-  stream.tableAlias = isQualifiedStar ? stream.text() : null
+  stream.tableAlias = isQualifiedStar ? stream.text() : stream.tableQualifier
   const source = parse()
   if (stream.tableAlias === null && !isQualifiedStar) return source
   backtrack()
@@ -135,12 +138,4 @@ export function takeClause(stream: TokenStream, word: string): boolean {
   if (!stream.takeWord(word)) return false
   stream.expectWord("by")
   return true
-}
-
-function parseOrdering(stream: TokenStream): Ordering {
-  const column = stream.columnName()
-  const ann = stream.takeWords("ann", "of") ? parseTerm(stream) : null
-  const descending = stream.takeWord("desc")
-  if (!descending) stream.takeWord("asc")
-  return { column, descending, ann }
 }

@@ -147,6 +147,12 @@ export function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
     case TOKEN.word:
       if (stream.isSql && WORDS_AFTER_OPERANDS.has(stream.text(ahead))) return false
       if (stream.isSql && startsJoin(stream, ahead)) return false
+      if (
+        stream.isWord("nulls", ahead) &&
+        ["first", "last"].some((word) => stream.isWord(word, ahead + 1)) &&
+        stream.isSql
+      )
+        return false
       // GROUP and PER are valid identifiers, but here they begin a clause, as in k = ('a') GROUP BY.
       if (stream.isWord("group", ahead) && stream.isWord("by", ahead + 1)) return false
       if (stream.isWord("per", ahead) && stream.isWord("partition", ahead + 1)) return false

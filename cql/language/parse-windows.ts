@@ -117,16 +117,17 @@ export function parseRankingClauses(
 }
 
 function parseOrderBy(stream: TokenStream, parse: Parse): SortKey[] {
-  if (!stream.takeWords("order", "by")) return []
-  return stream.list(() => {
-    const expression = parse(stream)
-    const descending = stream.takeWord("desc")
-    if (!descending) stream.takeWord("asc")
-    if (!stream.takeWord("nulls")) return { expression, descending }
-    const nullsFirst = stream.takeWord("first")
-    if (!nullsFirst) stream.expectWord("last")
-    return { expression, descending, nullsFirst }
-  })
+  return stream.takeWords("order", "by") ? stream.list(() => parseSortKey(stream, parse)) : []
+}
+
+export function parseSortKey(stream: TokenStream, parse: Parse): SortKey {
+  const expression = parse(stream)
+  const descending = stream.takeWord("desc")
+  if (!descending) stream.takeWord("asc")
+  if (!stream.takeWord("nulls")) return { expression, descending }
+  const nullsFirst = stream.takeWord("first")
+  if (!nullsFirst) stream.expectWord("last")
+  return { expression, descending, nullsFirst }
 }
 
 /** `LIMIT n [OFFSET m]`, or `[OFFSET m ROWS] FETCH FIRST [n] ROWS ONLY | WITH TIES`. */

@@ -25,6 +25,7 @@ import {
   parseGrant,
   parseList,
 } from "./parse-roles.ts"
+import type { TableName } from "./ast-dml.ts"
 import { parseSelect } from "./parse-select.ts"
 import { parseSubscribe } from "./parse-subscribe.ts"
 import { parseAlterKeyspace, parseAlterTable, parseCreateKeyspace, parseCreateTable } from "./parse-tables.ts"
@@ -45,7 +46,7 @@ import { parseAlterView, parseCreateView } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
-import { type AcceptsSql, attempt, callsDistinct, parseAsSql, parseCqlOrSql } from "./sql-fallback.ts"
+import { type AcceptsSql, attempt, callsDistinct, parseAsSql, parseCqlOrSql, qualifiesByName } from "./sql-fallback.ts"
 import { withRequestClauses } from "./parse-request-clauses.ts"
 import { parseTransaction } from "./parse-transaction.ts"
 import { withSelectOptions } from "./parse-select-options.ts"
@@ -82,13 +83,23 @@ function withoutExplain(statement: Statement): Statement {
 function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   try {
     const parsed = parseChecked(new TokenStream(text, false, dialect))
-    const isSql =
-      withoutExplain(parsed.statement).kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
+    const statement = withoutExplain(parsed.statement)
+    if (statement.kind === "select" && acceptsSql?.(statement.table) === true) {
+      const qualified = attempt(() => parseQualified(new TokenStream(text, true, dialect), statement.table, acceptsSql))
+      return qualified === null || qualified instanceof SyntaxError ? parsed : qualified
+    }
+    const isSql = statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
     return isSql ? parseChecked(new TokenStream(text, true, dialect)) : parsed
   } catch (error) {
     if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error
     return parseAsSql(text, parseChecked, acceptsSql, error, dialect)
   }
+}
+
+/** Parses a query again if its view's name qualifies a column, which CQL has parsed as a field. Otherwise returns null. */
+function parseQualified(stream: TokenStream, table: TableName, acceptsSql: AcceptsSql): Counted | null {
+  stream.tableQualifier = table.name
+  return qualifiesByName(stream, table, acceptsSql) ? parseChecked(stream) : null
 }
 
 /**

@@ -8,8 +8,11 @@ import { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import { refuseOtherViews, withCharacterAdvice } from "./view-advice.ts"
 
-/** Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. */
-export type AcceptsSql = (table: TableName | null) => boolean
+/**
+ * Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. With `asQualifier`, whether the
+ * table's name may also qualify its columns.
+ */
+export type AcceptsSql = (table: TableName | null, asQualifier?: true) => boolean
 
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
@@ -47,7 +50,18 @@ export function parseAsSql<T>(
   const isDefinition = stream.isWord("create", verb) && stream.isWord("materialized", verb + 1)
   const table = isDefinition ? null : queriedTable(stream, verb)
   if ((!isDefinition && table === null) || !accepts(table)) throw cqlError
+  if (table !== null && qualifiesByName(stream, table, accepts)) stream.tableQualifier = table.name
   return parse(stream)
+}
+
+/** Whether a query on `v` has `v.a` for a column. REQUIRES: the stream is at its start. */
+export function qualifiesByName(stream: TokenStream, table: TableName, accepts: AcceptsSql): boolean {
+  for (let at = 1; stream.kind(at) !== TOKEN.end; at++) {
+    if (!stream.isSymbol(".", at + 1) || stream.text(at) !== table.name) continue
+    const isKeyspace = stream.isSymbol("(", at + 3) || (stream.isWord("from", at - 1) && table.keyspace === table.name)
+    if (!isKeyspace) return accepts(table, true)
+  }
+  return false
 }
 
 /** Returns the result of `parse`, or the SyntaxError that it throws. */

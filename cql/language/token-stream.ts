@@ -23,6 +23,8 @@ export class TokenStream {
   readonly dialect: Dialect
   /** The alias of a query's table, which may qualify its columns. */
   tableAlias: string | null = null
+  /** The name of a query's table, if it qualifies columns in the absence of an alias. */
+  tableQualifier: string | null = null
   /** Whether a ranking function may have OVER at this point (parse-windows.ts). */
   allowsWindows = false
   /** Parses a query in parentheses. Null unless expressions may have subqueries (parse-subqueries.ts). */

@@ -17,6 +17,7 @@ import type { BoundValues } from "../request.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
 import { compileSelection } from "../select/selection.ts"
+import { hasSqlOrder } from "../select/sql-reads.ts"
 import { BindVariables, orderValues } from "../terms/bind-variables.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
@@ -47,7 +48,8 @@ interface Original {
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
   const table = findTable(statement.table, context)
   const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
-  if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
+  if (views.length === 0 || hasSqlOrder(statement) || !isRewritable(statement, table))
+    return compileSelect(statement, context)
   if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))
     return compileSelect(statement, context)
   const basePlanOrError = tryCompile(statement, context)
@@ -57,8 +59,8 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
     basePlanOrError instanceof SelectPlan
       ? basePlanOrError
       : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
-  if (!(described instanceof SelectPlan)) throw basePlanOrError
-  if (described.definition.where.predicate !== null) return compileSelect(statement, context)
+  if (!(described instanceof SelectPlan) || described.definition.where.predicate !== null)
+    return compileSelect(statement, context)
   const query = normalizeQuery(statement, table, context)
   // A view without aggregates is worth using only if the base table cannot serve the query without ALLOW FILTERING.
   const failsWithoutFiltering = !(
@@ -76,8 +78,7 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
   const rejection = basePlanOrError instanceof SelectPlan ? null : basePlanOrError.message
   if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, rejection })
-  if (rejection !== null) throw basePlanOrError
-  return described
+  return rejection === null && table.view === null ? described : compileSelect(statement, context)
 }
 
 /**
@@ -131,7 +132,7 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     tryCompile(select, { ...scratchContext(context), tokenTable: base })
   const plan = onView({ ...statement, allowFiltering: true })
   if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
-  // The query is about base rows, so a remaining aggregate or ORDER BY must not be applied across the view's groups.
+  // The query is about base rows, so a remaining aggregate must not be applied across the view's groups.
   if (plan.definition.across !== null) return null
   const pair = { query, onTable: described.definition, onView: plan.definition }
   const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
@@ -183,10 +184,10 @@ function unlessInvalid(covers: ViewRewrite["covers"]): ViewRewrite["covers"] {
   }
 }
 
-/** Like `compileSelect`, but returns the error instead of throwing it. */
+/** Compiles a query under CQL's rules for ORDER BY and filtering. Returns the error instead of throwing it. */
 export function tryCompile(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
   try {
-    return compileSelect(statement, context)
+    return compileSelect(statement, { ...context, needsKeyAccess: true })
   } catch (error) {
     if (error instanceof InvalidRequestError) return error
     throw error

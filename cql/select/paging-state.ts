@@ -12,7 +12,11 @@
 //           u8   size, bookmark   if inside is 2, which only views with windows use; the size is a u16 if inside is 3
 //           clustering         the remaining bytes, unless inside is 0
 //
-// Version 1 is the only version. Drawback: only the table id ties a paging state to its statement.
+// A read that the coordinator sorts has version 2, which has the same fields up to `limit`, and then:
+//
+//   13      cursor             the remaining bytes: the sort record of the last row (sort-records.ts)
+//
+// Drawback: only the table id ties a paging state to its statement.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -28,15 +32,17 @@ export interface PagingState {
   readonly bookmark?: Buffer | undefined
 }
 
+export interface SortedPagingState {
+  readonly limit: number
+  readonly cursor: Buffer
+}
+
 const VERSION = 1
+const SORTED_VERSION = 2
 const CHECKED_FROM = 5
 
 export function encodePagingState(table: TableId, state: PagingState): Buffer {
-  const out = new ByteWriter(64)
-  out.uint8(VERSION)
-  out.uint32(0)
-  out.uint32(table)
-  out.uint32(state.limit)
+  const out = startState(VERSION, table, state.limit)
   out.uint32(state.taken)
   const isLong = (state.bookmark?.length ?? 0) > 255
   out.uint8(state.clustering === null ? 0 : state.bookmark === undefined ? 1 : isLong ? 3 : 2)
@@ -48,6 +54,25 @@ export function encodePagingState(table: TableId, state: PagingState): Buffer {
     out.bytes(state.bookmark)
   }
   if (state.clustering !== null) out.bytes(state.clustering)
+  return finishState(out)
+}
+
+export function encodeSortedPagingState(table: TableId, { limit, cursor }: SortedPagingState): Buffer {
+  const out = startState(SORTED_VERSION, table, limit)
+  out.bytes(cursor)
+  return finishState(out)
+}
+
+function startState(version: number, table: TableId, limit: number): ByteWriter {
+  const out = new ByteWriter(64)
+  out.uint8(version)
+  out.uint32(0)
+  out.uint32(table)
+  out.uint32(limit)
+  return out
+}
+
+function finishState(out: ByteWriter): Buffer {
   out.patchUint32(1, crc32(out.view(CHECKED_FROM)))
   return out.take()
 }
@@ -57,8 +82,25 @@ export function encodePagingState(table: TableId, state: PagingState): Buffer {
  * for this table.
  */
 export function decodePagingState(table: TableId, bytes: Uint8Array): PagingState {
+  return decode(VERSION, table, bytes, readPosition)
+}
+
+/** Like `decodePagingState`. */
+export function decodeSortedPagingState(table: TableId, bytes: Uint8Array): SortedPagingState {
+  return decode(SORTED_VERSION, table, bytes, (reader) => ({
+    limit: reader.uint32("limit"),
+    cursor: reader.bytes(reader.remaining, "cursor"),
+  }))
+}
+
+function decode<State>(version: number, table: TableId, bytes: Uint8Array, read: (reader: ByteReader) => State): State {
+  const reader = new ByteReader(Buffer.from(bytes))
   try {
-    return read(table, new ByteReader(Buffer.from(bytes)))
+    if (reader.uint8("version") !== version) reader.fail(`version ${version}`)
+    const crc = reader.uint32("CRC")
+    if (crc !== crc32(reader.buffer.subarray(CHECKED_FROM))) reader.fail("a matching CRC")
+    if (reader.uint32("table") !== table) reader.fail(`table ${table}`)
+    return read(reader)
   } catch (error) {
     if (error instanceof CorruptionError) throw invalidPagingState()
     throw error
@@ -74,11 +116,7 @@ export function tableOfPagingState(bytes: Uint8Array): TableId | null {
   return bytes.length < CHECKED_FROM + 4 ? null : Buffer.from(bytes).readUInt32BE(CHECKED_FROM)
 }
 
-function read(table: TableId, reader: ByteReader): PagingState {
-  if (reader.uint8("version") !== VERSION) reader.fail(`version ${VERSION}`)
-  const crc = reader.uint32("CRC")
-  if (crc !== crc32(reader.buffer.subarray(CHECKED_FROM))) reader.fail("a matching CRC")
-  if (reader.uint32("table") !== table) reader.fail(`table ${table}`)
+function readPosition(reader: ByteReader): PagingState {
   const limit = reader.uint32("limit")
   const taken = reader.uint32("taken")
   const inside = reader.uint8("inside")

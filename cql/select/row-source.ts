@@ -79,6 +79,8 @@ export const STORED_ROWS: RowSource = {
 export interface SourceReader extends Select, Pick<SourceSink, "wholeGroup"> {
   /** `hasMore` is what the source has returned for the previous command. */
   next(hasMore?: boolean | void): SourceCommand | null
+  /** Called after the last command. Returns true if a sort needs all rows again, and `next` then starts over. */
+  nextPass(): boolean
 }
 
 /** Runs a SELECT on a source. The coordinator sees only the reads of stored tables. */
@@ -87,17 +89,25 @@ export class SourcedSelect implements Select, AggregatesSink {
   readonly omissions: ReadOmissions | undefined
   readonly #table: TableId
   readonly #select: SourceReader
-  readonly #source: RowSource
+  /** Null if the rows are sorted, because a page then does not resume where the last one stopped reading. */
+  readonly #resumable: RowSource | null
   readonly #reads: Reads
   #sink: StoredSink
 
-  constructor(table: TableId, select: SourceReader, source: RowSource, pagingState: Uint8Array | null) {
+  constructor(
+    table: TableId,
+    select: SourceReader,
+    open: () => RowSource,
+    pagingState: Uint8Array | null,
+    isSorted: boolean,
+  ) {
     this.omissions = select.omissions
     this.#table = table
     this.#select = this.#sink = select
-    this.#source = source
-    this.#reads = readsFor(select, source)
-    if (pagingState !== null) source.resume?.(decodePagingState(table, pagingState))
+    const source = open()
+    this.#resumable = isSorted ? null : source
+    this.#reads = readsFor(select, source, open)
+    if (pagingState !== null) this.#resumable?.resume?.(decodePagingState(table, pagingState))
   }
 
   next(): ReadCommand | null {
@@ -109,9 +119,9 @@ export class SourcedSelect implements Select, AggregatesSink {
 
   result(): ReturnType<Select["result"]> {
     const result = this.#select.result()
-    if (result.pagingState === null || this.#source.bookmark === undefined) return result
+    if (result.pagingState === null || this.#resumable?.bookmark === undefined) return result
     const state = decodePagingState(this.#table, result.pagingState)
-    const bookmark = this.#source.bookmark(state)
+    const bookmark = this.#resumable.bookmark(state)
     return { ...result, pagingState: encodePagingState(this.#table, { ...state, bookmark }) }
   }
 
@@ -137,7 +147,10 @@ export class SourcedSelect implements Select, AggregatesSink {
   }
 }
 
-function* readsFor(select: SourceReader, source: RowSource): Reads {
-  let command = select.next()
-  while (command !== null) command = select.next(yield* source.read(command, select))
+function* readsFor(select: SourceReader, first: RowSource, open: () => RowSource): Reads {
+  for (let source = first; ; source = open()) {
+    let command = select.next()
+    while (command !== null) command = select.next(yield* source.read(command, select))
+    if (!select.nextPass()) return
+  }
 }

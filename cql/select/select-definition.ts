@@ -12,6 +12,7 @@ import type { AcrossGroups } from "./select-across-groups.ts"
 import type { AnnOrder } from "./select-ann.ts"
 import type { Selection } from "./selection.ts"
 import type { CompiledTerm } from "../terms/term.ts"
+import type { SortPlan } from "./sort-records.ts"
 import type { SourcePlan } from "./row-source.ts"
 
 /**
@@ -56,21 +57,28 @@ export interface SelectDefinition {
    * been read. Otherwise 0.
    */
   readonly sortColumns: number
+  /** Set if the coordinator sorts the rows of a view. `sortColumns` is then 0. */
+  readonly sort: SortPlan | null
   /** The ORDER BY ... ANN OF clause, or null. */
   readonly ann: AnnOrder | null
   readonly grouping: Grouping | null
   /** The conditions on groups, or null if all groups are returned. */
   readonly groupFilter: GroupFilter | null
   /**
-   * Set if the query ranks or totals the groups of a view. `selection` then produces the input of that step rather than
+   * Set if the query totals the groups of a view. `selection` then produces the input of that step rather than
    * the result.
    */
   readonly across: AcrossGroups | null
   readonly limit: CompiledTerm | null
+  /** The least valid LIMIT, which is 0 in SQL. */
+  readonly minLimit: 0 | 1
+  readonly offset: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
   /** The row filters, and the columns that they read. */
   readonly filters: readonly FilterSource[]
   readonly filterColumns: readonly ColumnSchema[]
+  /** True if the query lacks an ALLOW FILTERING that it would need on a table. */
+  readonly filtersImplicitly: boolean
   /** True if a partition that has only a static row produces a result row. */
   readonly showsStaticOnly: boolean
   readonly warnings: readonly string[]

@@ -100,7 +100,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
       grouping !== null ||
       distinct ||
       sortColumns > 0 ||
-      definition.ann !== null ||
+      (definition.ann ?? definition.sort ?? definition.offset) !== null ||
       definition.warnings.length > 0
     )
       return null
@@ -114,7 +114,11 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     const definition = this.#definition
     const values = orderValues(options.values, this.#variables.specifications())
     const state = options.pagingState === null ? null : decodePagingState(this.table.id, options.pagingState)
-    this.#limit = definition.limit === null ? NO_LIMIT : boundLimit(definition.limit, "limit", values)
+    if (definition.limit === null) this.#limit = NO_LIMIT
+    else {
+      this.#limit = boundLimit(definition.limit, "limit", values, definition.minLimit)
+      if (this.#limit === 0) return false
+    }
     this.#perPartitionLimit =
       definition.perPartitionLimit === null
         ? NO_LIMIT

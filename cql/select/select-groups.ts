@@ -80,7 +80,7 @@ class ComputedValues implements SlotValues {
  * Receives a complete group that meets the conditions on groups. `scope` is valid only during the call, and `sortPrefix`
  * is the start of its first row's clustering. Returns false if there is no room for another group.
  */
-export type GroupOutput = (scope: Scope, sortPrefix: Buffer) => boolean
+export type GroupOutput = (scope: Scope, sortPrefix: Buffer, key: Buffer) => boolean
 
 /** Folds a page's rows into groups. */
 export class Groups {
@@ -117,7 +117,7 @@ export class Groups {
   takenOfPartition = 0
 
   constructor(definition: SelectDefinition, output: GroupOutput) {
-    const { table, selection, grouping, groupFilter, sortColumns, reversed } = definition
+    const { table, selection, grouping, groupFilter, sortColumns, sort, reversed } = definition
     this.#keepsLast = reversed && table.view?.groups !== undefined && showsWrittenKey(table)
     this.#table = table
     this.#output = output
@@ -125,7 +125,7 @@ export class Groups {
     this.#groupFilter = groupFilter
     this.#columns = grouping?.clusteringColumns ?? -1
     this.#last = grouping?.last ?? null
-    this.#sortColumns = sortColumns
+    this.#sortColumns = sort === null ? sortColumns : Math.max(sort.mergedColumns, this.#columns)
     this.#reader = new RowReader(table, selection.fetched, selection.needsCells)
     this.#first = new FirstRow(selection.fetched.length)
     this.#states = selection.aggregates.map((call) => call.function.newState(reversed))
@@ -184,9 +184,10 @@ export class Groups {
     return true
   }
 
-  /** Completes the current group. REQUIRES: no more rows follow. */
+  /** Completes the current group. REQUIRES: no more rows follow in this pass. */
   finish(): void {
     if (this.#open || this.#columns < 0) this.#close()
+    this.#groupKey = null
   }
 
   #continues(bytes: Buffer, start: number, end: number): boolean {
@@ -235,7 +236,7 @@ export class Groups {
   #close(): boolean {
     this.#scope.row = this.#first
     let hasRoom = true
-    if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix)
+    if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix, this.#groupKey ?? this.#key)
     else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
     this.#reset()
     return hasRoom

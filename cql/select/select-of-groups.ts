@@ -34,7 +34,9 @@ export interface GroupsSelect {
   /** The WHERE conditions on computed columns. They test `operands`, whose slots follow those of `having`. */
   readonly filters: readonly FilterSource[]
   readonly operands: readonly Selectable[]
-  /** Set if the query totals or ranks the groups. If null, each group is one result row. */
+  /** The given sort keys, as expressions over the stored rows. */
+  readonly sortKeys: readonly Selectable[]
+  /** Set if the query totals the groups. If null, each group is one result row. */
   readonly across: AcrossGroups | null
   /**
    * The nodes of `statement`, `having` and `operands` that come from the view definition, and so yield null on failure.
@@ -46,7 +48,12 @@ export interface GroupsSelect {
  * Rewrites the query. Throws InvalidRequestError with messages that treat the groups as rows. REQUIRES: `table` is a
  * view with groups.
  */
-export function selectOfGroups(query: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
+export function selectOfGroups(
+  query: SelectStatement,
+  sortKeys: readonly Selectable[],
+  table: TableSchema,
+  context: CompileContext,
+): GroupsSelect {
   const clientSchema = shownTable(table)
   const across = isAcrossGroups(query, clientSchema, context) ? compileAcrossGroups(query, clientSchema, context) : null
   const definition = groupsDefinition(table)
@@ -102,6 +109,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
     },
     having,
     operands,
+    sortKeys: sortKeys.map(computed),
     across,
     viewNodes: isRewritten ? undefined : definition.nodes,
     filters: groupFilters(clientSchema, { ...query, distinct, where: conditions }, slotOf, context),
@@ -109,7 +117,7 @@ export function selectOfGroups(query: SelectStatement, table: TableSchema, conte
 }
 
 /**
- * Returns true if the query aggregates the groups or sorts them in a new order. Throws InvalidRequestError for clauses
+ * Returns true if the query aggregates the groups. Throws InvalidRequestError for clauses
  * that are not supported on groups.
  */
 function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, context: CompileContext): boolean {
@@ -130,9 +138,16 @@ function isAcrossGroups(query: SelectStatement, clientSchema: TableSchema, conte
       `HAVING is not supported when the groups of ${clientSchema.name} are aggregated: filter them by their columns in WHERE`,
     )
   }
-  return (
-    aggregates.length > 0 || query.orderBy.some(({ column }) => columnNamed(clientSchema, column).kind !== "clustering")
-  )
+  if (aggregates.length > 0) return true
+  for (const { column, ann } of query.orderBy) {
+    if (columnNamed(clientSchema, column).kind === "clustering") continue
+    throw new InvalidRequestError(
+      ann === null
+        ? `The groups of ${clientSchema.name} are not stored in the order of ${column}`
+        : `ANN OF is not supported when the groups of ${clientSchema.name} are sorted`,
+    )
+  }
+  return false
 }
 
 /** The usual check sees only stored columns, so it would accept count(*), which reads none. */

@@ -7,14 +7,16 @@ import type { Nearest } from "../../data/vector-similarity.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
 import type { RowPredicate } from "./row-filter.ts"
-import { type GroupCollector, groupCollector } from "./select-across-groups.ts"
+import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import { NearestRows, wantedVector } from "./select-ann.ts"
-import { Groups, prefixOf } from "./select-groups.ts"
+import { type GroupOutput, Groups, prefixOf } from "./select-groups.ts"
 import { type RowOutput, rowOutput, writeRow } from "./select-output.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import type { Scope } from "./select-expression.ts"
+import type { Expression, Scope } from "./select-expression.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
+import { type Grouper, SingleRows } from "./single-rows.ts"
+import type { SortedPage } from "./sorted-page.ts"
 import type { Supplied, WholeGroup } from "./row-source.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
@@ -46,13 +48,16 @@ interface SortedRow {
 export class Page {
   readonly #definition: SelectDefinition
   readonly #output: RowOutput
-  readonly #groups: Groups | null
+  readonly #groups: Grouper | null
   readonly #filterReader: RowReader | null
   /** Reads the vector column of an ANN query. */
   readonly #vectorReader: RowReader | null
   #nearest: NearestRows | null = null
-  /** If set, complete groups go to this collector, which writes the result. */
+  /** If set, complete groups go to this collector, which totals them. */
   #collector: GroupCollector | null = null
+  /** If set, rows or groups go to this sorter, which also applies OFFSET. */
+  #sorter: SortedPage | null = null
+  #toSkip = 0
   #predicates: readonly RowPredicate[] = []
   #out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
   #groupRow: ByteWriter | null = null
@@ -64,11 +69,13 @@ export class Page {
   #taken = 0
 
   constructor(definition: SelectDefinition) {
-    const { table, selection, grouping } = definition
+    const { table, selection, grouping, sort, offset } = definition
     this.#definition = definition
     this.#output = rowOutput(table, selection)
     const grouped = grouping !== null || selection.aggregates.length > 0
-    this.#groups = grouped ? new Groups(definition, (scope, prefix) => this.#addGroup(scope, prefix)) : null
+    const output: GroupOutput = (scope, prefix, key) => this.#addGroup(scope, prefix, key)
+    if (grouped) this.#groups = new Groups(definition, output)
+    else this.#groups = (sort ?? offset) === null ? null : new SingleRows(definition, output)
     this.#filterReader = definition.filters.length > 0 ? new RowReader(table, definition.filterColumns, false) : null
     this.#vectorReader = definition.ann === null ? null : new RowReader(table, [definition.ann.column], false)
   }
@@ -88,8 +95,30 @@ export class Page {
     this.#predicates = filters.map((filter) => filter(values))
     this.#nearest = ann === null ? null : new NearestRows(wantedVector(ann, values), max)
     if (this.#groups === null) this.#output.start(terms, nowSeconds)
-    else this.#groups.start(values, terms, nowSeconds, perPartitionLimit)
-    this.#collector = across === null ? null : groupCollector(across, values, nowSeconds, max)
+    else
+      this.#groups.start(
+        values,
+        terms,
+        nowSeconds,
+        this.#groups instanceof SingleRows ? this.#perPartitionLimit : perPartitionLimit,
+      )
+    this.#collector = across === null ? null : groupCollector(across, values, nowSeconds)
+  }
+
+  /** Skips the first rows of the page that has just been started. */
+  skip(rows: number): void {
+    this.#toSkip = rows
+  }
+
+  /** Sorts the page that has just been started. */
+  sortWith(sorter: SortedPage): void {
+    this.#sorter = sorter
+  }
+
+  /** Ends a pass over all rows of a sorted page. */
+  endPass(): void {
+    this.#groups?.finish()
+    this.#count += (this.#sorter as SortedPage).endPass(this.#out)
   }
 
   get full(): boolean {
@@ -103,7 +132,11 @@ export class Page {
 
   /** The number of rows that the next ReadCommand should ask for. */
   get wanted(): number {
-    if (this.#groups !== null) return NO_LIMIT
+    if (this.#groups !== null) {
+      const onlySkips = this.#groups instanceof SingleRows && (this.#sorter ?? this.#filterReader) === null
+      // The page ends when one more row arrives. PER PARTITION LIMIT may drop any number of rows before that.
+      return onlySkips && this.#perPartitionLimit === NO_LIMIT ? this.#toSkip + this.#max - this.#count + 1 : NO_LIMIT
+    }
     if (this.#nearest !== null) return NO_LIMIT
     if (this.#sorts) return this.#max
     const left = this.#max - this.#count
@@ -114,8 +147,8 @@ export class Page {
 
   /** The number of groups that fill the page, which ends when one more arrives. Undefined without GROUP BY. */
   get wantedGroups(): number | undefined {
-    const { grouping, across } = this.#definition
-    return grouping === null ? undefined : across === null ? this.#max + 1 : NO_LIMIT
+    const { grouping, across, sort } = this.#definition
+    return grouping === null ? undefined : (across ?? sort) === null ? this.#toSkip + this.#max + 1 : NO_LIMIT
   }
 
   /**
@@ -186,10 +219,19 @@ export class Page {
     return this.row(group.firstRow ?? out.buffer, 0, group)
   }
 
-  #addGroup(scope: Scope, sortPrefix: Buffer): boolean {
+  #addGroup(scope: Scope, sortPrefix: Buffer, key: Buffer): boolean {
     const { expressions } = this.#definition.selection
-    if (this.#collector !== null) {
-      this.#collector.add(expressions.map((expression) => expression.evaluate(scope)))
+    if (this.#collector !== null) this.#collector.add(expressions.map((expression) => expression.evaluate(scope)))
+    else if (this.#sorter !== null) this.#sorter.add(scope, key, sortPrefix)
+    else return this.#addResult(expressions, scope, sortPrefix)
+    return true
+  }
+
+  /** Returns false if there is no room for another row. */
+  #addResult(expressions: readonly Expression[], scope: Scope, sortPrefix: Buffer): boolean {
+    if (this.#max === 0) return false
+    if (this.#toSkip > 0) {
+      this.#toSkip--
       return true
     }
     const start = this.#out.length
@@ -237,7 +279,8 @@ export class Page {
   finish(exhausted: boolean): number {
     if (exhausted) this.#groups?.finish()
     if (this.#collector !== null) {
-      this.#count = this.#collector.finish(this.#out)
+      const { selection } = this.#definition.across as AcrossGroups
+      this.#addResult(selection.expressions, this.#collector.finish(), NO_PREFIX)
       this.#collector = null
     } else if (this.#nearest !== null) {
       this.#count = this.#nearest.finish()

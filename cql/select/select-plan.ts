@@ -9,7 +9,7 @@ import { orderValues } from "../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
 import { type FixedTarget, SelectRun } from "./select-run.ts"
-import { SourcedSelect } from "./row-source.ts"
+import { type RowSource, STORED_ROWS, SourcedSelect } from "./row-source.ts"
 
 /** The maximum number of idle runs kept for reuse. The number of runs in flight may be higher. */
 const POOL_SIZE = 256
@@ -28,6 +28,8 @@ export class SelectPlan implements ReadPlan {
   subscription: Subscription | undefined = undefined
   readonly #variables: BindVariables
   readonly #pool: SelectRun[] = []
+  /** Null if the run reads the stored rows itself, in a single pass. */
+  readonly #openSource: (() => RowSource) | null
   #pooledBytes = 0
 
   constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
@@ -38,6 +40,7 @@ export class SelectPlan implements ReadPlan {
     this.direct = definition.source.open === null ? DirectRun.of(definition, variables) : null
     this.warnings = definition.warnings
     this.#variables = variables
+    this.#openSource = definition.source.open ?? (definition.sort === null ? null : () => STORED_ROWS)
   }
 
   bind(options: QueryOptions, nowSeconds: number, fixed?: FixedTarget): Select {
@@ -46,9 +49,11 @@ export class SelectPlan implements ReadPlan {
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds, fixed)
-    const { selection, filterColumns, source } = this.definition
+    const { selection, filterColumns, sort } = this.definition
     const select: Select =
-      source.open === null ? run : new SourcedSelect(this.table.id, run, source.open(), options.pagingState)
+      this.#openSource === null
+        ? run
+        : new SourcedSelect(this.table.id, run, this.#openSource, options.pagingState, sort !== null)
     return options.observer?.selecting(select, [...selection.fetched, ...filterColumns], nowSeconds) ?? select
   }
 

@@ -10,7 +10,8 @@
 // 4. A command that returns fewer rows than its limit has exhausted its target, and the run moves to the next target or
 //    ends.
 //
-// A view whose rows are derived has its commands served by a row source (row-source.ts).
+// A view whose rows are derived has its commands served by a row source (row-source.ts). A view whose
+// rows are sorted is read whole for every page, in one or more passes (sorted-page.ts).
 //
 // The run tracks the position of the last row taken, where the next command or page resumes. The position is copied,
 // because rows are valid only during the call that delivers them.
@@ -34,16 +35,27 @@ import type { BoundValues, QueryOptions } from "../request.ts"
 import { topKWarnings } from "./select-ann.ts"
 import { AdaptiveBatchSize } from "./adaptive-batch-size.ts"
 import { Page } from "./select-page.ts"
-import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
+import {
+  type PagingState,
+  decodePagingState,
+  decodeSortedPagingState,
+  encodePagingState,
+  encodeSortedPagingState,
+} from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import { boundLimit } from "./select-limit.ts"
+import { boundLimit, boundOffset } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import { ReadCondition } from "./read-condition.ts"
+import type { SortPlan } from "./sort-records.ts"
+import { SortedPage } from "./sorted-page.ts"
 import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
+
+/** A ranking of groups with at most this LIMIT is one page, so that the groups are computed only once. */
+const MAX_UNPAGED_RANKING = 10_000
 
 const NO_BYTES = Buffer.alloc(0)
 const MAX_LOOP_COPY_BYTES = 32
@@ -86,6 +98,7 @@ export class SelectRun implements SourceReader, SourceSink {
   #counted = 0
   #largestRowBytes = 0
   #resuming: PagingState | null = null
+  #sorter: SortedPage | null = null
 
   // The current partition.
   #key: Buffer = NO_BYTES
@@ -143,14 +156,19 @@ export class SelectRun implements SourceReader, SourceSink {
     this.#hasPosition = false
     this.#skipped = 0
     this.#batchSize?.start()
-    this.#resuming = options.pagingState === null ? null : decodePagingState(definition.table.id, options.pagingState)
-    this.#limit = boundLimit(definition.limit, "limit", values)
+    const { pagingState } = options
+    const { table, sort } = definition
+    const sorted = pagingState === null || sort === null ? null : decodeSortedPagingState(table.id, pagingState)
+    this.#resuming = pagingState === null || sort !== null ? null : decodePagingState(table.id, pagingState)
+    this.#limit = boundLimit(definition.limit, "limit", values, definition.minLimit)
+    const sortsOnePage = sort !== null && this.#sortsOnePage(sort)
+    if (sorted !== null) this.#limit = Math.min(this.#limit, sorted.limit)
     this.#perPartitionLimit = boundLimit(definition.perPartitionLimit, "per partition limit", values)
     if (this.#resuming !== null) this.#limit = Math.min(this.#limit, this.#resuming.limit)
     // Values are bound in Cassandra's order (selection, filters, keys), which decides which of several errors is
     // reported.
     const isOneGroup = definition.selection.aggregates.length > 0 && definition.grouping === null
-    const isOnePage = isOneGroup || definition.ann !== null || definition.across !== null
+    const isOnePage = isOneGroup || definition.ann !== null || definition.across !== null || sortsOnePage
     const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
@@ -169,13 +187,35 @@ export class SelectRun implements SourceReader, SourceSink {
     if (this.#slices?.length === 0) this.#targets = []
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
-    if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
+    if (this.#limit === NOTHING_LEFT) this.#targets = []
     else if (this.#resuming !== null) this.#resume(this.#resuming)
+    if ((sort ?? definition.offset) !== null)
+      this.#startOrder(pagingState === null ? boundOffset(definition.offset, values) : 0, sorted?.cursor ?? null)
     // This applies even if LIMIT is below the page size, because rows are sorted before the limit is applied.
     this.#isPagedAndSorted =
       definition.sortColumns > 0 &&
       options.pageSize > 0 &&
       (this.#targets.length > 0 || isOneGroup || definition.grouping !== null)
+  }
+
+  #sortsOnePage({ isVolatile }: SortPlan): boolean {
+    return isVolatile || (this.#definition.table.view?.groups !== undefined && this.#limit <= MAX_UNPAGED_RANKING)
+  }
+
+  #startOrder(offset: number, cursor: Buffer | null): void {
+    const { sort } = this.#definition
+    if (sort === null) return this.#page.skip(offset)
+    const keys = this.#targets.flatMap((target) => (target.kind === "key" ? [target.key] : []))
+    const maxRows = Math.min(this.#pageSize, this.#limit)
+    this.#sorter = new SortedPage(sort, this.#definition, { cursor, offset, maxRows, keys })
+    this.#page.sortWith(this.#sorter)
+  }
+
+  nextPass(): boolean {
+    if (this.#sorter === null) return false
+    this.#page.endPass()
+    this.#target = 0
+    return this.#sorter.needsPass
   }
 
   #bindTargets(values: BoundValues): Target[] {
@@ -375,14 +415,20 @@ export class SelectRun implements SourceReader, SourceSink {
   result(): ReturnType<Select["result"]> {
     const page = this.#page
     const count = page.finish(!this.#stopped)
-    const pagingState = this.#stopped
-      ? this.#pagingState(count)
-      : count >= this.#pageSize
-        ? this.#emptyPageState(count)
-        : null
+    const pagingState = this.#stopped ? this.#pagingState(count) : this.#stateAfterAllRows(count)
     const rows = page.rows()
     this.#release(this)
     return { metadata: this.#definition.metadata, count, rows, pagingState, warnings: this.#warnings }
+  }
+
+  #stateAfterAllRows(count: number): Buffer | null {
+    if (this.#sorter === null) return count >= this.#pageSize ? this.#emptyPageState(count) : null
+    const { cursor, hasMore } = this.#sorter
+    // An idle run must not retain the cursor, which can be large.
+    this.#sorter.cursor = null
+    if (!hasMore || cursor === null || count >= this.#limit) return null
+    const limit = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
+    return encodeSortedPagingState(this.#definition.table.id, { limit, cursor })
   }
 
   #pagingState(count: number): Buffer | null {

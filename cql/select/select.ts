@@ -32,12 +32,24 @@ import { planSource } from "./select-source.ts"
 import { compileSelectWhere } from "./null-filters.ts"
 import { hintedWhere } from "./index-hints.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
+import { type Sorting, inStoredOrder, sortedQuery } from "./select-order.ts"
+import { mergePlan, sortPlan } from "./sort-records.ts"
+import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { dialectOf } from "../../data/dialect.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
   SelectDefinition,
-  "table" | "ann" | "where" | "indexed" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
+  | "table"
+  | "ann"
+  | "where"
+  | "indexed"
+  | "selection"
+  | "grouping"
+  | "reversed"
+  | "limit"
+  | "perPartitionLimit"
+  | "filtersImplicitly"
 > {
   /**
    * The query translated to the view's stored rows, if the table is a view with GROUP BY or aggregates. Otherwise null.
@@ -46,17 +58,28 @@ interface CompiledClauses extends Pick<
   /** The statement as written, or as rewritten for a view with groups. */
   readonly statement: SelectStatement
   readonly groupFilters: readonly FilterSource[]
+  /** If set, its keys are the last operands of the selection. */
+  readonly sorting: Sorting | null
+}
+
+/** What a query on a view may do beyond CQL's rules. */
+interface Extensions {
+  readonly maySort: boolean
+  /** True if filters need no ALLOW FILTERING. */
+  readonly mayFilter: boolean
 }
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
 export function compileSelect(written: SelectStatement, given: CompileContext): SelectPlan {
   // A query that was rewritten from a table keeps the semantics of that table.
   const context = { ...given, semantics: (given.tokenTable ?? findTable(written.table, given)).semantics }
+  const extensions = extensionsFor(written, context)
   const clauses = acceptsSql(written.table, context)
-    ? compileSqlClauses(written, context)
-    : compileClauses(written, context)
+    ? compileInOrder(withSqlConditions(written, context), { ...context, allowsSql: true }, extensions)
+    : compileInOrder(written, context, extensions)
   const { table, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
-  const { limit, perPartitionLimit, indexed } = clauses
+  const { limit, perPartitionLimit, indexed, sorting, filtersImplicitly } = clauses
+  const tested = selection.operands.slice(0, selection.operands.length - (sorting?.keys.length ?? 0))
   const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
   const filterColumns = [
@@ -82,9 +105,12 @@ export function compileSelect(written: SelectStatement, given: CompileContext): 
       reversed,
       grouping,
       limit,
+      minLimit: context.semantics === "sql" ? 0 : 1,
+      offset: compileLimit(written.offset ?? null, "[offset]", table, { ...context, table }),
       perPartitionLimit,
       filters,
-      groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
+      filtersImplicitly,
+      groupFilter: groupFilters.length === 0 ? null : { expressions: tested, filters: groupFilters },
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
       equalKey:
@@ -93,7 +119,7 @@ export function compileSelect(written: SelectStatement, given: CompileContext): 
           : EqualValues.of(where.keys),
       equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
       ann,
-      sortColumns: ann === null ? sortColumns(table, statement.orderBy, where) : 0,
+      ...compileSort(clauses, context, extensions),
       // SASI indexes find only regular rows, so they never match a partition that has just a static row.
       showsStaticOnly:
         !where.restrictsClustering &&
@@ -107,21 +133,71 @@ export function compileSelect(written: SelectStatement, given: CompileContext): 
   )
 }
 
-function compileSqlClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
+function extensionsFor(written: SelectStatement, context: CompileContext): Extensions {
+  const table = findTable(written.table, context)
+  const isExtended = context.needsKeyAccess !== true && isExtendedView(table, context.schema)
+  const mayFilter = isExtended && acceptsSql(written.table, context)
+  // Groups can be ranked even on a node that has the extensions turned off.
+  return { mayFilter, maySort: mayFilter || (isExtended && table.view?.groups !== undefined) || hasSqlOrder(written) }
+}
+
+function withSqlConditions(written: SelectStatement, context: CompileContext): SelectStatement {
   const table = shownTable(findTable(written.table, context))
   const where = withWrappedKeys(table, withPredicates(table, written.where, { ...context, table }))
   const allowFiltering =
     written.allowFiltering || (dialectOf(context.functions).hasNegatedRelations && isSliceWithGaps(table, where))
-  return compileClauses(
-    { ...(context.isStage === true ? written : withListedColumns(written, table)), where, allowFiltering },
-    { ...context, allowsSql: true },
-  )
+  return { ...(context.isStage === true ? written : withListedColumns(written, table)), where, allowFiltering }
+}
+
+/** Compiles the query to read its rows in the requested order if it can, and otherwise to sort them. */
+function compileInOrder(
+  query: SelectStatement,
+  context: CompileContext,
+  { maySort, mayFilter }: Extensions,
+): CompiledClauses {
+  const isOrdered = query.orderBy.length > 0 || query.sortBy !== undefined || query.distinct
+  if (!maySort || !isOrdered || query.orderBy.some(({ ann }) => ann !== null))
+    return compileClauses(query, context, mayFilter, null)
+  const table = shownTable(findTable(query.table, context))
+  const stored = inStoredOrder(query, table)
+  const clauses = stored === null ? null : unlessInvalid(() => compileClauses(stored, context, mayFilter, null))
+  if (clauses !== null) return clauses
+  const { statement, sorting } = sortedQuery(query, table, context)
+  return compileClauses(statement, context, mayFilter, sorting)
+}
+
+function unlessInvalid<Result>(compile: () => Result): Result | null {
+  try {
+    return compile()
+  } catch (error) {
+    if (error instanceof InvalidRequestError) return null
+    throw error
+  }
+}
+
+function compileSort(
+  { table, groups, statement, ann, where, selection, grouping, reversed, sorting }: CompiledClauses,
+  context: CompileContext,
+  { maySort }: Extensions,
+): Pick<SelectDefinition, "sort" | "sortColumns"> {
+  const columns = ann === null ? sortColumns(table, statement.orderBy, where) : 0
+  if (!maySort) return { sort: null, sortColumns: columns }
+  const isOneRow = (grouping === null && selection.aggregates.length > 0) || (groups?.across ?? null) !== null
+  if (isOneRow) return { sort: null, sortColumns: 0 }
+  if (sorting === null) return { sort: columns === 0 ? null : mergePlan(table, columns, reversed), sortColumns: 0 }
+  return { sort: sortPlan(table, sorting, selection.operands.slice(-sorting.keys.length), context), sortColumns: 0 }
 }
 
 /** Compiles and validates the clauses. Their order decides which of several errors is reported. */
-function compileClauses(written: SelectStatement, context: CompileContext): CompiledClauses {
+function compileClauses(
+  written: SelectStatement,
+  context: CompileContext,
+  mayFilter: boolean,
+  sorting: Sorting | null,
+): CompiledClauses {
+  const sortKeys = sorting?.keys.map(({ expression }) => expression) ?? []
   const table = rowsTable(findTable(written.table, context))
-  const groups = table.view?.groups === undefined ? null : selectOfGroups(written, table, context)
+  const groups = table.view?.groups === undefined ? null : selectOfGroups(written, sortKeys, table, context)
   const statement = groups?.statement ?? selectOfRanked(written, table)
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
   const allowsSql = context.allowsSql === true || groups !== null
@@ -131,21 +207,26 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
     compileSelection(table, statement, termContext, [
       ...having.map(({ operand }) => operand),
       ...(groups?.operands ?? []),
+      ...(groups?.sortKeys ?? sortKeys),
     ])
   // Cassandra compiles the selection before WHERE only if the table has static columns.
   const early = table.statics.length > 0 ? selectionOf() : null
-  const { allowFiltering, distinct } = statement
+  const { distinct } = statement
   const ann = compileAnn(table, statement.orderBy, termContext)
   for (const { column } of statement.orderBy) columnNamed(table, column)
   const isStaticOnly = early !== null && selectsStaticsOnly(early)
-  const { where, indexed } = hintedWhere(table, { ...written, allowFiltering }, ann?.index ?? null, (hinted) =>
-    compileSelectWhere(
-      hinted,
-      statement.where,
-      { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },
-      { ...termContext, allowsFiltering: allowFiltering },
-    ),
-  )
+  const whereOf = (allowFiltering: boolean): Pick<CompiledClauses, "where" | "indexed"> =>
+    hintedWhere(table, { ...written, allowFiltering }, ann?.index ?? null, (hinted) =>
+      compileSelectWhere(
+        hinted,
+        statement.where,
+        { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },
+        { ...termContext, allowsFiltering: allowFiltering },
+      ),
+    )
+  const asWritten =
+    mayFilter && !statement.allowFiltering ? unlessInvalid(() => whereOf(false)) : whereOf(statement.allowFiltering)
+  const { where, indexed } = asWritten ?? whereOf(true)
   const selection = early ?? selectionOf()
   const grouping = compileGrouping(table, statement.groupBy, where, termContext)
   const aggregates = selection.aggregates.length > 0
@@ -161,20 +242,8 @@ function compileClauses(written: SelectStatement, context: CompileContext): Comp
   const reversed = statement.orderBy.length > 0 && ann === null && compileOrdering(table, statement.orderBy, where)
   const limit = compileLimit(statement.limit, "[limit]", table, termContext)
   const perPartitionLimit = compileLimit(statement.perPartitionLimit, "[per_partition_limit]", table, termContext)
-  return {
-    table,
-    groups,
-    statement,
-    ann,
-    where,
-    selection,
-    grouping,
-    groupFilters,
-    indexed,
-    reversed,
-    limit,
-    perPartitionLimit,
-  }
+  const rows = { table, statement, ann, where, indexed, filtersImplicitly: asWritten === null }
+  return { ...rows, groups, selection, grouping, groupFilters, reversed, sorting, limit, perPartitionLimit }
 }
 
 /**

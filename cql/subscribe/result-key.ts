@@ -34,6 +34,7 @@ export function resultKey(
   const fixed = fixedColumns(query, definition, table)
   const selected =
     query.selectors?.map(({ selectable }) => selectable) ?? table.columns.map(({ name }) => columnNode(name))
+  if (definition.sort?.isDistinct === true) return { key: [...selected.keys()], isKeyUnique: true }
   const isMasked = (name: string): boolean => hidesMasked && table.columnByName.get(name)?.mask !== undefined
   let missing: Selectable[] = []
   for (const { parts, isComplete } of candidateKeys(query, definition, table)) {

@@ -41,6 +41,8 @@ export interface CompileContext {
   readonly isStage?: true
   /** True where views extend CQL: it enables coalesce(), nullif(), untyped constants and mixed comparisons. */
   readonly allowsSql?: boolean
+  /** Set to find out whether a view's key serves a query: it is then neither sorted nor filtered without ALLOW FILTERING. */
+  readonly needsKeyAccess?: true
   /** The semantics of expressions, which are those of the view that is defined or queried. Defaults to 'cql'. */
   readonly semantics?: ViewSemantics | undefined
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
