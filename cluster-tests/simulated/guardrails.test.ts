@@ -323,3 +323,11 @@ test("as another node's disk fills, writes to its keys get a warning and then ar
 function loggingTo(lines: string[]): Partial<ClusterOptions> {
   return { warned: (_, line) => void lines.push(line) }
 }
+
+test("a view that is filtered without ALLOW FILTERING is subject to its guardrail", async () => {
+  const { ask } = await guarded("allow_filtering_enabled=false")
+  await ask("cassandra", "CREATE MATERIALIZED VIEW ks.renamed AS SELECT k, v AS w FROM ks.t")
+  await ask("cassandra", "WAIT FOR VIEW ks.renamed")
+  expect(await verdict(ask("u", "SELECT * FROM ks.renamed WHERE w = ''"))).toContain("ALLOW FILTERING")
+  expect(await verdict(ask("u", "SELECT * FROM ks.renamed WHERE k = 1 ORDER BY w"))).toBe("ok")
+})

@@ -95,3 +95,14 @@ test("a sorted paging state has a fixed format, and other states are rejected", 
       await expect(session.send(sorted, { pagingState })).rejects.toThrow("Invalid value for the paging state")
     await expect(session.send(unsorted, { pagingState: state })).rejects.toThrow("Invalid value for the paging state")
   }))
+
+test("a subscription follows a change before its OFFSET", () =>
+  withView(VIEWS["plain"]!, 1, "small", async (session) => {
+    const [first, second] = await session.rows("SELECT a, b FROM v ORDER BY b DESC, a")
+    const text = "SUBSCRIBE TO (SELECT a, b FROM v ORDER BY b DESC, a LIMIT 1 OFFSET 1)"
+    const page = await session.send(text, { pageSize: 100 })
+    expect(rowsOf(page)).toContainEqual(expect.objectContaining(second))
+    await session.run(["INSERT INTO orders (shop, id) VALUES (9, 99)", "WAIT FOR VIEW v"])
+    const changes = await session.send(text, { pageSize: 100, pagingState: page.pagingState })
+    expect(rowsOf(changes)).toContainEqual(expect.objectContaining(first))
+  }))

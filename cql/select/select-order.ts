@@ -40,6 +40,8 @@ export function inStoredOrder(query: SelectStatement, table: TableSchema): Selec
 
 /** Throws InvalidRequestError. */
 export function sortedQuery(query: SelectStatement, table: TableSchema, context: CompileContext): SortedQuery {
+  if (query.perPartitionLimit !== null && query.distinct)
+    throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries")
   if (query.perPartitionLimit !== null)
     throw new InvalidRequestError(`PER PARTITION LIMIT is not supported when the rows of ${table.name} are sorted`)
   const { sortBy: _, ...rest } = query

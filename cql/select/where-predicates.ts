@@ -1,6 +1,6 @@
 // The SQL conditions in the WHERE clause of a query on a view. They never select keys or slices: like CQL's filters,
 // they test each merged row.
-import type { CqlType } from "../../data/cql-type.ts"
+import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -103,8 +103,10 @@ function needsSql(table: TableSchema, relation: Relation, context: TermContext):
     case "element":
       return relation.operator !== "="
     case "comparison":
-    case "in":
-      return hasSqlTypedValue(relation, columnNamed(table, relation.column).type, context)
+    case "in": {
+      const { type } = columnNamed(table, relation.column)
+      return (context.semantics === "sql" && isMultiCell(type)) || hasSqlTypedValue(relation, type, context)
+    }
     case "tupleComparison":
     case "tupleIn":
       return relation.columns.some((name) => columnNamed(table, name).kind !== "clustering")
