@@ -90,7 +90,7 @@ async function guarded(settings: string, options: Partial<ClusterOptions> = {}):
     .split(/\s+/)
     .map((pair) => pair.split("=") as [string, string])
   const guardrails = Object.fromEntries(pairs.map(([name, text]) => [name, parseGuardrail(name, text)]))
-  const node = await securedNode({ hasPermissions: false }, { guardrails }, options)
+  const node = await securedNode({ hasPermissions: false }, { guardrails, hasViewExtensions: true }, options)
   await node.prepareWith(
     "CREATE TABLE ks.t (k int, c int, v text, l list<int>, f frozen<set<text>>, PRIMARY KEY (k, c))",
   )

@@ -171,7 +171,8 @@ test("ranks order a query, continue across pages, and skip ghost rows under WITH
     (await session.rows(`${query} ${rest}`)).map(({ n, p }) => `${n}:${p}`).join(" ")
   expect(await ranks("ORDER BY n")).toBe("1:25 2:20 3:15")
   expect(await ranks("ORDER BY n DESC LIMIT 2")).toBe("3:15 2:20")
-  await expect(session.run("SELECT * FROM k.v WHERE a IN (0, 1) ORDER BY n")).rejects.toThrow("restricted by an EQ")
+  const ofBoth = await session.rows("SELECT n FROM k.v WHERE a IN (0, 1) ORDER BY n")
+  expect(ofBoth.map(({ n }) => n)).toEqual([1, 1, 2, 2, 3, 3])
   await expect(session.run("SELECT ttl(n) FROM k.v")).rejects.toThrow("computed column n")
   expect(JSON.stringify(await session.rows(`EXPLAIN ${query}`))).toContain("from its first row up to row 3")
 
