@@ -9,8 +9,8 @@ import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ExplainPlan, Filtering, Plan } from "../plan.ts"
 import { scratchContext, tryCompile } from "../rewrite/query-rewrite.ts"
 import { SelectPlan } from "../select/select-plan.ts"
-import { hasSqlOrder, isExtendedView } from "../select/sql-reads.ts"
-import { acceptsSql, findTable } from "../terms/find-table.ts"
+import { hasSqlOrder } from "../select/sql-reads.ts"
+import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { filteringRemedies } from "./filtering-remedies.ts"
 
@@ -41,9 +41,7 @@ function compileFiltered(
     const plan = tryCompile(select, scratchContext(context))
     return plan instanceof SelectPlan ? plan : null
   }
-  // Such a view needs no ALLOW FILTERING, so there is no rejection to explain.
-  const isExtended = acceptsSql(query.table, context) && isExtendedView(findTable(query.table, context), context.schema)
-  if (hasSqlOrder(query) || (isExtended && !query.allowFiltering)) return null
+  if (hasSqlOrder(query)) return null
   const allowed = { ...query, allowFiltering: true }
   const onTable = planOf(allowed)
   const relaxed = onTable === null ? withoutOrder(allowed, context) : allowed

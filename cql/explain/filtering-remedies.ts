@@ -12,6 +12,7 @@ import { type Searchable, indexesFor } from "../select/select-index.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
 import { type FilteredQuery, trySchema } from "./try-schema.ts"
 import { changesEquality, restrictionsOf, viewCandidates, viewObstacle } from "./view-candidates.ts"
+import { isExtendedView } from "../select/sql-reads.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
 
 /** Bounds the schema changes that one EXPLAIN tries. */
@@ -27,7 +28,9 @@ export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
       explainRow(
         "advice",
         table,
-        "No key or index serves a SQL condition: use ALLOW FILTERING, preferably within one partition",
+        isExtendedView(table, filtered.context.schema)
+          ? "No key or index serves a SQL condition: preferably filter within one partition"
+          : "No key or index serves a SQL condition: use ALLOW FILTERING, preferably within one partition",
       ),
     ]
   const found = viewObstacle(filtered) ?? existingView(filtered) ?? newView(filtered)

@@ -50,7 +50,7 @@ export function trySchema(
     }
     const plan = compileSelect(
       { ...query, table: { keyspace, name }, allowFiltering: false },
-      { ...scratchContext(context), schema },
+      { ...scratchContext(context), schema, needsKeyAccess: true },
     )
     // Some values that a filter accepts are invalid in a key, such as an empty string.
     plan.bind(options, 0).next()

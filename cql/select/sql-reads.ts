@@ -4,7 +4,7 @@ import type { SelectStatement, TableName } from "../language/ast-dml.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { isCassandraView } from "../views/stored/not-null-conditions.ts"
+import { isCassandraView } from "../views/plan/cassandra-views.ts"
 
 /** Whether the table is a view that uses Belvedere's extensions. */
 export function isExtendedView({ descriptor, view }: TableSchema, schema: Schema): boolean {

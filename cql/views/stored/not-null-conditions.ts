@@ -19,20 +19,8 @@ import { hiddenName } from "../../catalog/columns.ts"
 import { storedRelations } from "../../language/parse-relations.ts"
 import { tableWithId } from "./dependencies.ts"
 import { notNull } from "./source.ts"
-import { conditionColumn } from "../../../data/view-shape.ts"
+import { hasExpressions, isCassandraView, isInKey } from "../plan/cassandra-views.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
-
-/** Returns true if Cassandra would accept the view, that is, it uses none of Belvedere's view extensions. */
-export function isCassandraView(table: TableDescriptor, base: TableDescriptor): boolean {
-  if (hasExpressions(table) || base.stage !== undefined) return false
-  const { view, columns } = table
-  const { groups, join, partOf, maintenance, semantics, newKeyColumns, filters, whereClause } = view as ViewDescriptor
-  if ((groups ?? join ?? partOf ?? maintenance ?? semantics) !== undefined || newKeyColumns.length > 1) return false
-  const baseKey = new Set(base.columns.filter(isInKey).map(({ id }) => id))
-  if (!filters.every(({ column }) => baseKey.has(column))) return false
-  const restricted = new Set(storedRelations(whereClause).map(({ column }) => column.text))
-  return columns.filter(isInKey).every(({ name }) => restricted.has(name))
-}
 
 /** Returns the base columns on which the view's own WHERE clause has an IS NOT NULL that the view does not apply. */
 export function ignoredColumns(table: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
@@ -125,12 +113,4 @@ function unfiltered({ view }: TableDescriptor, columns: readonly ColumnDescripto
   const { context, filters } = view as ViewDescriptor
   const applied = new Set([...context.map(({ base }) => base), ...filters.map(({ column }) => column)])
   return columns.filter(({ id }) => !applied.has(id))
-}
-
-function hasExpressions(table: TableDescriptor): boolean {
-  return (table.view?.written ?? table.view?.computed ?? conditionColumn(table)) !== null
-}
-
-function isInKey({ kind }: ColumnDescriptor): boolean {
-  return kind === "partition_key" || kind === "clustering"
 }

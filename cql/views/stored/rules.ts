@@ -8,7 +8,8 @@ import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../
 import { typeName } from "../../../data/types/type-name.ts"
 import { refuseStaticCondition } from "./source.ts"
 import { joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
-import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
+import { isCassandraView } from "../plan/cassandra-views.ts"
+import { hasNonFrozenFilter, ignoredColumns, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"
 import { joinSides } from "../../../data/join-sides.ts"
 
