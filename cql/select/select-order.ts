@@ -26,6 +26,18 @@ export interface SortedQuery {
   readonly sorting: Sorting | null
 }
 
+/** Adds the ORDER BY of the view's definition to a query that returns the view's own rows, and asks for no order. */
+export function withDefaultOrder(query: SelectStatement, { view }: TableSchema): SelectStatement {
+  if (view?.order === undefined || query.orderBy.length > 0 || query.sortBy !== undefined) return query
+  if (query.distinct || query.groupBy.length > 0 || query.perPartitionLimit !== null) return query
+  const sortBy = view.order.map(({ column, ...direction }) => ({
+    ...direction,
+    expression: columnNode(column),
+    isQualified: true as const,
+  }))
+  return { ...query, sortBy }
+}
+
 /**
  * Returns the query with CQL's ORDER BY, which is valid only if the rows are stored in that order. Returns null if CQL
  * cannot express the order. Throws InvalidRequestError.

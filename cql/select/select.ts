@@ -32,7 +32,7 @@ import { planSource } from "./select-source.ts"
 import { compileSelectWhere } from "./null-filters.ts"
 import { hintedWhere } from "./index-hints.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
-import { type Sorting, inStoredOrder, sortedQuery } from "./select-order.ts"
+import { type Sorting, inStoredOrder, sortedQuery, withDefaultOrder } from "./select-order.ts"
 import { mergePlan, sortPlan } from "./sort-records.ts"
 import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { dialectOf } from "../../data/dialect.ts"
@@ -70,7 +70,9 @@ interface Extensions {
 }
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
-export function compileSelect(written: SelectStatement, given: CompileContext): SelectPlan {
+export function compileSelect(select: SelectStatement, given: CompileContext): SelectPlan {
+  const isOfView = given.isStage !== true && given.tokenTable === undefined
+  const written = isOfView ? withDefaultOrder(select, findTable(select.table, given)) : select
   // A query that was rewritten from a table keeps the semantics of that table.
   const context = { ...given, semantics: (given.tokenTable ?? findTable(written.table, given)).semantics }
   const extensions = extensionsFor(written, context)
