@@ -88,7 +88,11 @@ class Queries {
     const columns =
       types?.map((type) => ({ type, sql: expressions.value({ ...rows, columns: drawn }, type, 0) })) ?? drawn
     const list = columns.map(({ sql }, at) => `${sql} AS c${at}`).join(", ")
-    const terms = columns.map((_, at) => pick(random, [`c${at}`, `${at + 1}`, `c${at} DESC`]))
+    // A ranking can change direction only twice.
+    const [start, end] = [random.below(3), random.below(5)]
+    const terms = columns.map(
+      (_, at) => pick(random, [`c${at}`, `${at + 1}`]) + (at >= start && at < end ? " DESC" : ""),
+    )
     const quantifier = { distinct: "DISTINCT ", distinctOn: "DISTINCT ON (c0) " }[ending] ?? ""
     const tail = {
       order: ` ORDER BY ${terms.at(-1)}`,

@@ -13,15 +13,12 @@ import { PostgresServer } from "./server.ts"
 const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? 300)
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const VIEWS_PER_SEED = 5
-/** The generator does not know these limits. At most one view in 500 may be refused for them. */
-const TOO_LARGE = /at most 32 stages|more than 4 non-primary key columns/
 const EXAMPLES = readFileSync(new URL("testdata/examples.sql", import.meta.url), "utf8").match(/^[^-\n].*/gm)!
 
 const range = (first: number, count: number): number[] =>
   Array.from({ length: Math.ceil(count) }, (_, at) => first + at)
 
 let server: PostgresServer
-let tooLarge = 0
 beforeAll(() => void (server = new PostgresServer()))
 afterAll(() => server.stop())
 
@@ -36,9 +33,7 @@ test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
     const outcomes = await runViews(server, seed, (nowMs) =>
       range(seed * VIEWS_PER_SEED, VIEWS_PER_SEED).map((at) => randomQuery(new SimulatedRandom(`view ${at}`), nowMs)),
     )
-    const failed = outcomes.filter(({ problem }) => problem !== null)
-    expect(failed.filter(({ problem }) => !TOO_LARGE.test(problem!))).toEqual([])
-    expect((tooLarge += failed.length)).toBeLessThanOrEqual(VIEWS / 500)
+    expect(outcomes.filter(({ problem }) => problem !== null)).toEqual([])
   },
 )
 

@@ -1,10 +1,12 @@
 // Creates views on a simulated cluster, and compares them with PostgreSQL after the build and after each of two rounds of
 // random writes. An hour passes in each round, so that cells expire and moving windows move.
 import { deepStrictEqual } from "node:assert"
+import type { Random } from "../../runtime/random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { pick } from "../../simulation/operator/draws.ts"
 import { HOUR_MS } from "../../simulation/operator/world.ts"
 import { NOTHING_FOUND } from "../simulated/view-session.ts"
+import { expectRows, rowsOf } from "../sql-views/harness/rows.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { readBase } from "../sql-views/harness/sqlite.ts"
 import { TABLES, createTable } from "../sql-views/harness/tables.ts"
@@ -44,10 +46,11 @@ export async function runViews(
     const base = await cluster.wait(readBase(TABLES, (text) => session.rows(text)))
     if (process.env["SQL_VIEWS_VERBOSE"] !== undefined) console.log(baseText(base))
     const expected = expectedResults(server, base, queries, clock.nowMicros() / 1000)
-    await forEachView((at) => {
+    await forEachView(async (at) => {
       const { length } = expected[at]!.rows
       outcomes[at]!.hadRows ||= length > 0
-      return expectView(session, `v${at}`, expected[at]!, { pageSize: pick(random, [5000, 1 + (length >> 3)]) })
+      await expectLookups(session, `v${at}`, random)
+      await expectView(session, `v${at}`, expected[at]!, { pageSize: pick(random, [5000, 1 + (length >> 3)]) })
     })
   }
 
@@ -63,6 +66,24 @@ export async function runViews(
   }
   await forEachView((at) => expectMaintainable(session, `v${at}`))
   return outcomes
+}
+
+/** Checks that a condition on a column, which may select by the view's key, finds the same rows as a scan. */
+async function expectLookups(session: Session, view: string, random: Random): Promise<void> {
+  const all = await session.allPages(`SELECT * FROM ${view}`)
+  if (all.rows.length === 0) return
+  const [rows, row, column] = [rowsOf(all), random.below(all.rows.length), random.below(all.rows[0]!.length)]
+  const { name, type } = all.metadata!.columns[column]!
+  const value = all.rows[row]![column] ?? null
+  // Numbers that differ only beyond the precision of a double would look equal here.
+  if (type.kind !== "native" || (type.name === "decimal" && value !== null && value.length > 10)) return
+  const text = `SELECT * FROM ${view} WHERE "${name}" ${value === null ? "IS NULL" : "= ?"}`
+  const found = await session.rows(text, { values: value === null ? [] : [value] })
+  expectRows(
+    text,
+    found,
+    rows.filter((each) => each[name] === rows[row]![name]),
+  )
 }
 
 /** Checks that REPAIR finds nothing, that SUBSCRIBE starts with every row, and that DESCRIBE's statement is valid. */

@@ -108,3 +108,5 @@ SELECT DISTINCT ON (status) status, paid, sum(price) AS s, count(*) AS n FROM or
 SELECT name FROM customers UNION SELECT 'ab' FROM posts GROUP BY author, at HAVING at < now() OR count(*) > 1
 SELECT DISTINCT paid, product NOT IN (SELECT id FROM products ORDER BY cost, id LIMIT 2) AS other FROM orders
 SELECT at FROM posts, unnest(tags) AS tag ORDER BY at LIMIT 3
+SELECT p.id, x.category FROM posts p LEFT JOIN products x ON coalesce(p.score, 10) = x.stock
+SELECT p.id, c.name FROM posts p LEFT JOIN customers c ON c.id = CASE WHEN p.at < now() - interval '330 days' THEN p.score END

@@ -5,10 +5,11 @@ import { typeName } from "../../../data/types/type-name.ts"
 import { WHOLE_TABLE_KEY } from "../../../data/view-groups.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
+import { CURRENT_DATE, clockCall } from "../../language/clock-calls.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../select/computation.ts"
 import { commonType } from "../../select/sql-types.ts"
-import { columnNode, columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 import { numericName } from "../../values/numbers.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
@@ -177,7 +178,7 @@ function operandsOf(conjunct: Selectable, join: Join): [Operand, Operand] | null
 function widenedOperandsOf(conjunct: Selectable, join: Join): [Operand, Operand] | null {
   const pair = operandsOf(conjunct, join)
   if (pair === null) return null
-  const [a, b] = pair.map(({ node }) => checkedType(node, join.table, [])) as [CqlType, CqlType]
+  const [a, b] = pair.map(({ node }) => keyType(node, join)) as [CqlType, CqlType]
   const common = numericName(a) === null || numericName(b) === null ? null : commonType(a, b)
   if (common === null) return pair
   const converted = (operand: Operand, own: CqlType): Operand => {
@@ -188,5 +189,14 @@ function widenedOperandsOf(conjunct: Selectable, join: Join): [Operand, Operand]
 }
 
 function typeOf({ node }: Operand, join: Join): string {
-  return typeName(checkedType(node, join.table, []))
+  return typeName(keyType(node, join))
+}
+
+/** The binder looks for keys before it has moved the clock into a stage. */
+function keyType(key: Selectable, join: Join): CqlType {
+  const fixed = replaceNodes(key, (node) => {
+    const clock = clockCall(node)
+    return clock && parseExpression(`((${clock === CURRENT_DATE ? "date" : "timestamp"}) '2000-01-01')`)
+  })
+  return checkedType(fixed, join.table, [])
 }

@@ -6,7 +6,7 @@ import type { ColumnSchema, Schema } from "../../../data/schema.ts"
 import { isElement } from "../../../data/view-shape.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
-import { columnNode, columnsIn, isSqlExpression, replaceNodes } from "../../terms/expression-tree.ts"
+import { columnNode, columnsIn, isSqlExpression, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { isAmong, joinKeys } from "../bind/join-keys.ts"
 import type { Key } from "../bind/key.ts"
 import { unnested } from "../bind/unnest.ts"
@@ -69,7 +69,11 @@ export function overStoredJoinKeys(block: Block, store: Store, schema: Schema): 
   const columns = join.columns.filter((each) => each.side === side && used.includes(each.fullName))
   const outputs = columns.map(({ column: { name } }) => ({ name, node: columnNode(name) }))
   const rows = new Selection(table, outputs, table.names)
-  const terms = keysOf(side).filter(({ kind }) => kind !== "column")
+  // The conditions lack the cast by which a key widens a number.
+  const written = [...where, ...join.expressions].flatMap(nodesIn)
+  const terms = keysOf(side)
+    .map((node) => (node.kind === "cast" && !isAmong(node, written) ? node.operand : node))
+    .filter(({ kind }) => kind !== "column")
   for (const term of terms) rows.select(join.unqualify(term))
   const replace: Replace = (expression) =>
     replaceNodes(expression, (node) => {
@@ -110,7 +114,7 @@ export function isComputable(
   schema: Schema,
 ): boolean {
   const { table, branches } = scanOf(input)
-  const isComputed = terms.some(({ kind }) => kind !== "column")
+  const isComputed = terms.some((node) => node.kind !== "column" && columnsIn(node).length > 0)
   // The columns of a view may be expressions themselves.
   if (table.view === null && !isComputed) return true
   return (
