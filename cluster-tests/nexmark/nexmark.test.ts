@@ -1,7 +1,8 @@
 // @module-tag bulk
-// Runs examples/nexmark on three processes. SQLite receives the same writes, and never sees the cluster's rows.
+// Runs examples/nexmark on three processes. SQLite receives the same writes, and takes nothing from the cluster but
+// the processing times of bids.
 import type { DatabaseSync } from "node:sqlite"
-import type { Client } from "cassandra-driver"
+import { type Client, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { type Event, Random, events, insert, labels } from "../../examples/nexmark/events.mjs"
 import { startCluster } from "../processes/cluster.ts"
@@ -56,6 +57,10 @@ class BothDatabases {
         `INSERT INTO ${table} (${Object.keys(row).join()}) VALUES (${Object.values(row).map(literal).join()})`,
       )
     await insert(this.#client, stream.values())
+    const ids = stream.filter(({ table }) => table === "bids").map(({ row }) => row.id)
+    const select = `SELECT id, received FROM bids WHERE id IN (${ids.join()})`
+    for (const { id, received } of await this.#client.execute(select, [], { consistency: types.consistencies.quorum }))
+      this.#sqlite.exec(`INSERT INTO arrivals VALUES (${id}, ${received.getTime()})`)
   }
 
   /** Overwrites some columns of existing rows with those of another seed's events. */

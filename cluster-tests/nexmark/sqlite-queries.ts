@@ -27,6 +27,12 @@ export const QUERIES: Readonly<Record<string, string>> = {
     WHERE (id, at / 10000) IN (SELECT seller, at / 10000 FROM auctions)`,
   q9: WINNERS,
   q10: `SELECT ${DAY} day, ${MINUTE} minute, ${BID}, at, extra FROM bids`,
+  q11: `WITH ends AS MATERIALIZED (SELECT bidder, at FROM bids b
+      WHERE NOT EXISTS (SELECT 1 FROM bids WHERE bidder = b.bidder AND at - b.at BETWEEN 1 AND 10000))
+    SELECT bidder, (SELECT min(at) + 10000 FROM ends WHERE bidder = b.bidder AND at >= b.at) window_end,
+      min(at) window_start, count(*) bids FROM bids b GROUP BY 1, 2`,
+  q12: `SELECT bidder, received / 10000 * 10000 window_start, (received / 10000 + 1) * 10000 window_end, count(*) bids
+    FROM bids JOIN arrivals USING (id) GROUP BY 1, 2`,
   q13: `SELECT l.id label_id, b.id, auction, bidder, price, at, label FROM labels l, bids b
     WHERE (auction - l.id) % 10000 = 0`,
   q14: `SELECT id, auction, bidder, price * 908 / 1000.0 euros, at, extra, count_c(extra) letters,
@@ -55,6 +61,7 @@ export function openSqlite(): DatabaseSync {
     CREATE TABLE auctions (id INTEGER PRIMARY KEY, item, description, initial_bid INT, reserve INT, seller INT,
       category INT, at INT, expires INT, extra);
     CREATE TABLE bids (id INTEGER PRIMARY KEY, auction INT, bidder INT, price INT, channel, url, at INT, extra);
+    CREATE TABLE arrivals (id INTEGER PRIMARY KEY, received INT);
     CREATE TABLE labels (id INTEGER PRIMARY KEY, label)`)
   sqlite.function("count_c", (text) => String(text).match(/c/g)?.length ?? 0)
   sqlite.function("directory", (url, depth) => new URL(String(url)).pathname.split("/")[Number(depth)]!)

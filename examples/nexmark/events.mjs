@@ -45,7 +45,7 @@ export function* labels(count) {
 }
 
 /**
- * Inserts the events, with 64 requests in flight.
+ * Inserts the events, with 64 requests in flight. The coordinator adds the time at which it received each bid.
  * @param {import("cassandra-driver").Client} client
  * @param {IterableIterator<Event>} stream
  */
@@ -53,7 +53,12 @@ export async function insert(client, stream) {
   const send = async () => {
     for (const { table, row } of stream) {
       const columns = Object.keys(row)
-      const query = `INSERT INTO nexmark.${table} (${columns.join()}) VALUES (${columns.map(() => "?").join()})`
+      const terms = columns.map(() => "?")
+      if (table === "bids") {
+        columns.push("received")
+        terms.push("current_timestamp()")
+      }
+      const query = `INSERT INTO nexmark.${table} (${columns.join()}) VALUES (${terms.join()})`
       await client.execute(query, Object.values(row), { prepare: true, consistency: types.consistencies.quorum })
     }
   }

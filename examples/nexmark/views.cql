@@ -71,6 +71,27 @@ CREATE MATERIALIZED VIEW q10 AS
   FROM bids WHERE at IS NOT NULL
   PRIMARY KEY ((day, minute), id);
 
+-- The number of bids in each session of a bidder. A session ends after 10 seconds without a bid. lag() finds the bids
+-- that start one, and a running maximum gives every bid the latest start.
+CREATE MATERIALIZED VIEW q11 AS
+  WITH pauses AS (
+    SELECT bidder, at, at - lag(at) OVER (PARTITION BY bidder ORDER BY at) AS pause
+    FROM bids WHERE bidder IS NOT NULL AND at IS NOT NULL),
+  sessions AS (
+    SELECT bidder, at,
+      max(at) FILTER (WHERE pause IS NULL OR pause > interval '10 seconds') OVER (PARTITION BY bidder ORDER BY at)
+        AS window_start
+    FROM pauses)
+  SELECT bidder, window_start, max(at) + interval '10 seconds' AS window_end, count(*) AS bids
+  FROM sessions WHERE window_start IS NOT NULL GROUP BY bidder, window_start
+  WITH semantics = 'sql';
+
+-- The number of each bidder's bids in each 10 seconds of processing time.
+CREATE MATERIALIZED VIEW q12 AS
+  SELECT bidder, window_start, window_end, count(*) AS bids
+  FROM tumble(bids, received, 10s) WHERE bidder IS NOT NULL GROUP BY bidder, window_start, window_end
+  WITH semantics = 'sql';
+
 -- Bids with a value from a lookup table.
 CREATE MATERIALIZED VIEW q13 AS
   SELECT b.auction % 10000 AS label_id, b.id, b.auction, b.bidder, b.price, b.at, l.label
@@ -130,19 +151,21 @@ CREATE MATERIALIZED VIEW q17 AS
 
 -- Each bidder's last bid on each auction.
 CREATE MATERIALIZED VIEW q18 AS
-  SELECT DISTINCT ON (bidder, auction) * FROM bids
+  SELECT DISTINCT ON (bidder, auction) id, auction, bidder, price, channel, url, at, extra FROM bids
   WHERE bidder IS NOT NULL AND auction IS NOT NULL AND at IS NOT NULL
   ORDER BY bidder, auction, at DESC;
 
 -- The 10 highest bids on each auction.
 CREATE MATERIALIZED VIEW q19 AS
-  SELECT *, row_number() OVER (PARTITION BY auction ORDER BY price DESC) AS place
+  SELECT id, auction, bidder, price, channel, url, at, extra,
+    row_number() OVER (PARTITION BY auction ORDER BY price DESC) AS place
   FROM bids WHERE auction IS NOT NULL AND price IS NOT NULL
   QUALIFY place <= 10;
 
 -- Bids in category 10, with the details of their auctions.
 CREATE MATERIALIZED VIEW q20 AS
-  SELECT b.*, a.item, a.description, a.initial_bid, a.reserve, a.seller, a.category, a.at AS opened, a.expires,
+  SELECT b.id, b.auction, b.bidder, b.price, b.channel, b.url, b.at, b.extra,
+    a.item, a.description, a.initial_bid, a.reserve, a.seller, a.category, a.at AS opened, a.expires,
     a.extra AS auction_extra
   FROM bids b JOIN auctions a ON a.id = b.auction WHERE b.auction IS NOT NULL AND a.category = 10;
 
