@@ -9,6 +9,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   nexmark: async (args) => (await import("./nexmark.ts")).benchNexmark(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),
+  operators: async (args) => (await import("./operators.ts")).benchOperators(args),
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   reads: async (args) => (await import("./reads.ts")).benchReads(args),

@@ -136,14 +136,14 @@ export class ReadsBench {
   }
 
   /** Measures the mean of sequential calls, after a warm-up. */
-  async repeated(what: string, work: () => Promise<unknown>): Promise<void> {
+  async repeated(what: string, work: () => Promise<unknown>, warmSeconds: number = this.#warmSeconds()): Promise<void> {
     const repeatFor = async (seconds: number): Promise<number> => {
       let count = 0
       for (const endMs = performance.now() + seconds * 1000; count === 0 || performance.now() < endMs; count++)
         await work()
       return count
     }
-    await repeatFor(this.#warmSeconds())
+    await repeatFor(warmSeconds)
     await this.#measure(what, () => repeatFor(this.#options.seconds))
   }
 
