@@ -16,6 +16,7 @@ import { Filter } from "../views/plan/filter.ts"
 import { Join } from "../views/plan/join.ts"
 import { type Operator, type Print, operatorsIn } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
+import { Union } from "../views/plan/union.ts"
 import { Unnest } from "../views/plan/unnest.ts"
 import { Window } from "../views/plan/window.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
@@ -95,9 +96,22 @@ function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
   if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")
-  const lists = operators[0] instanceof Aggregate ? operators[0].expressions.flatMap(nodesIn).filter(collectsRows) : []
-  if (lists.length > 0) parts.push("a read of array_agg or string_agg collects all rows of the group")
-  return parts.join("; ")
+  return [...parts, ...readCosts(descriptor, operators)].join("; ")
+}
+
+/** Describes the work of a read that grows with the group or partition, however few rows it returns. */
+function readCosts({ view }: TableDescriptor, operators: readonly Operator[]): string[] {
+  const [top] = operators
+  if (top instanceof Window) {
+    if (view?.ranking?.calls?.some(({ frame }) => frame?.end === null) === true)
+      return ["a function that needs the end of the partition makes a read scan all of it"]
+    return top.ranking.limit === undefined ? ["a read of later rows also reads the earlier rows of the partition"] : []
+  }
+  if (!(top instanceof Aggregate)) return []
+  if (operators.some((each) => each instanceof Join || each instanceof Union))
+    return ["a read scans all rows of the group"]
+  const hasLists = top.expressions.flatMap(nodesIn).some(collectsRows)
+  return hasLists ? ["a read of array_agg or string_agg collects all rows of the group"] : []
 }
 
 function isProduct(operators: readonly Operator[]): boolean {
