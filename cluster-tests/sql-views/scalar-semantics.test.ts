@@ -107,6 +107,10 @@ test.for([
     "the first of three stages",
     `SELECT max(c) AS r FROM (SELECT total, count(*) AS c FROM (${GROUPS}) WHERE r > 6 GROUP BY total)`,
   ],
+  ["a moving window", "SELECT id, n AS r FROM t WHERE opened < now() + (10 / n) * interval '10 years'"],
+  ["a column over the clock", "SELECT id, (current_date - opened::date) / n AS r FROM t"],
+  ["a group over the clock", "SELECT (current_date - opened::date) / n AS r, count(*) FROM t GROUP BY 1"],
+  ["a stage before the clock", `SELECT g, (current_date - DATE '2000-01-01') / r AS r FROM (${GROUPS})`],
   ["a named view", "SELECT * FROM named WHERE r > 6"],
 ] as const)("a division by zero in %s fails reads until the row is corrected", async ([, query]) => {
   const { run, view } = await start(2)

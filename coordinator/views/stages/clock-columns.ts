@@ -1,9 +1,12 @@
 // The part of a stage that reads the clock (`ViewClock`): it drops and extends the rows of the source as of one time, and
 // finds the time at which each row will next change.
-import { type AsOf, compileOverClock } from "../../../cql/select/clock-expression.ts"
+import { compileOverClock } from "../../../cql/select/clock-expression.ts"
+import { placeholderOf } from "../../../cql/select/failing-expressions.ts"
 import { isTrue } from "../../../cql/select/sql-logic.ts"
+import type { CqlType } from "../../../data/cql-type.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
+import { nativeType } from "../../../data/types/type-name.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 
 export const DAY_MS = 86_400_000
@@ -12,24 +15,58 @@ const DAYS_AHEAD = 2
 
 type Values = readonly (Buffer | null)[]
 
+export interface TimedRow {
+  readonly all: Values
+  /** The error that reading the row raises. Its values then include placeholders. */
+  readonly failure?: Buffer | undefined
+}
+
+interface Outcome {
+  /** A placeholder if the term has failed. */
+  readonly value: Buffer | null
+  readonly failure?: Buffer
+}
+
+type Term = (row: Values) => (ms: number) => Outcome
+
 export class ClockColumns {
   /** The names of the added columns. */
   readonly names: readonly string[]
-  readonly #conditions: readonly ((row: Values) => AsOf)[]
-  readonly #columns: readonly ((row: Values) => AsOf)[]
+  readonly #conditions: readonly Term[]
+  readonly #columns: readonly Term[]
 
-  /** `names` are those of the values in the source's rows. */
-  constructor(source: TableSchema, names: readonly string[]) {
+  /** `names` are those of the values in the source's rows. `failureOf` converts an error for storage, or throws it. */
+  constructor(source: TableSchema, names: readonly string[], failureOf: (error: unknown) => Buffer) {
     const { conditions = [], columns = [] } = source.view?.clock ?? {}
+    const termOf = (text: string, type: CqlType): Term => {
+      const compiled = compileOverClock(text, shownTable(source), names)
+      return (row) => {
+        const valueAt = compiled(row)
+        return (ms) => {
+          try {
+            return { value: valueAt(ms) }
+          } catch (error) {
+            return { value: placeholderOf(type), failure: failureOf(error) }
+          }
+        }
+      }
+    }
     this.names = columns.map(({ name }) => name)
-    this.#conditions = conditions.map((text) => compileOverClock(text, shownTable(source), names))
-    this.#columns = columns.map(({ text }) => compileOverClock(text, shownTable(source), names))
+    this.#conditions = conditions.map((text) => termOf(text, nativeType("boolean")))
+    this.#columns = columns.map(({ text, type }) => termOf(text, type))
   }
 
-  /** Returns the row followed by the added columns, or null if it fails a condition. */
-  apply(row: Values, nowMs: number): Values | null {
-    if (!this.#conditions.every((condition) => isTrue(condition(row)(nowMs)))) return null
-    return this.#columns.length === 0 ? row : [...row, ...this.#columns.map((column) => column(row)(nowMs))]
+  /** Returns the row followed by the added columns, or null if a condition excludes it. */
+  apply(row: TimedRow, nowMs: number): TimedRow | null {
+    if (this.#conditions.length + this.#columns.length === 0) return row
+    const conditions = this.#conditions.map((term) => term(row.all)(nowMs))
+    // The clock must not drop a row by a placeholder.
+    if (row.failure === undefined && !conditions.every(({ value }) => isTrue(value))) return null
+    const columns = this.#columns.map((term) => term(row.all)(nowMs))
+    return {
+      all: [...row.all, ...columns.map(({ value }) => value)],
+      failure: [row, ...conditions, ...columns].find(({ failure }) => failure !== undefined)?.failure,
+    }
   }
 
   /** Returns the first time after `nowMs` at which `apply` may give another result, or Infinity if it is days away. */
@@ -42,10 +79,11 @@ export class ClockColumns {
 }
 
 /** REQUIRES: the value changes at most once within a day in UTC. It may also change at midnight. */
-function firstChangeMs(valueAt: AsOf, nowMs: number): number {
-  const current = valueAt(nowMs)
+function firstChangeMs(outcomeAt: ReturnType<Term>, nowMs: number): number {
+  const { value: current, failure: currentFailure } = outcomeAt(nowMs)
   const differs = (ms: number): boolean => {
-    const value = valueAt(ms)
+    const { value, failure } = outcomeAt(ms)
+    if ((failure === undefined) !== (currentFailure === undefined)) return true
     return value === null || current === null ? value !== current : !value.equals(current)
   }
   for (let day = 0, sameMs = nowMs; day <= DAYS_AHEAD; day++) {

@@ -18,7 +18,7 @@ import { turnEnd } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
-import { ClockColumns } from "./clock-columns.ts"
+import { ClockColumns, type TimedRow } from "./clock-columns.ts"
 import { resultClustering, sourceExtent } from "./result-keys.ts"
 import { type StageDeps, secondsOf } from "./stage-deps.ts"
 import { sourceOf } from "./stage-inputs.ts"
@@ -37,11 +37,7 @@ export interface ResultRow extends GroupPosition {
 }
 
 /** A row with all values that the source's SELECT returns. */
-interface SourceRow extends GroupPosition {
-  readonly all: readonly (Buffer | null)[]
-  /** The error that reading the row raises. Its values then include placeholders. */
-  readonly failure?: Buffer
-}
+type SourceRow = GroupPosition & TimedRow
 
 interface SourcePage extends Pick<RowPage, "end"> {
   readonly rows: readonly SourceRow[]
@@ -92,7 +88,7 @@ export class StageRows {
     this.#deps = deps
     this.#source = sourceOf(schema, result) as TableSchema
     this.#select = new StageSelect(this.#source, schema, deps.functions)
-    this.#clock = new ClockColumns(this.#source, this.#select.names)
+    this.#clock = new ClockColumns(this.#source, this.#select.names, (error) => this.#failureOf(error))
     const names = [...this.#select.names, ...this.#clock.names]
     this.#selectIndexes = regulars.map(({ name }) => names.indexOf(name))
     assert(!this.#selectIndexes.includes(-1), "a view has every column of its result table")
@@ -142,11 +138,7 @@ export class StageRows {
    */
   async #readWithFailures(request: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
     const read = (each: PageRequest): Promise<SourcePage | Buffer> =>
-      this.#read(this.#select, each, tracker).catch((error: unknown) => {
-        const failure = this.#storesFailures ? storedFailure(error) : null
-        if (failure === null) throw error
-        return failure
-      })
+      this.#read(this.#select, each, tracker).catch((error: unknown) => this.#failureOf(error))
     const exact = await read(request)
     if (!Buffer.isBuffer(exact)) return exact
     this.#tolerant ??= new StageSelect(this.#source, tolerantSchema(this.schema), this.#deps.functions)
@@ -163,6 +155,13 @@ export class StageRows {
       else pushAll(rows, alone.rows.slice(0, 1))
     }
     return { ...page, rows }
+  }
+
+  /** Returns the error in the form that a result row stores. Throws it if no row can. */
+  #failureOf(error: unknown): Buffer {
+    const failure = this.#storesFailures ? storedFailure(error) : null
+    if (failure === null) throw error
+    return failure
   }
 
   async #read(source: StageSelect, { extent, nodes, nowMs }: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
@@ -185,12 +184,12 @@ export class StageRows {
   }
 
   #resultOf(row: SourceRow, nowMs: number, tracker: ChangeTracker): ResultRow | null {
-    const { token, key, prefix, side, failure = null } = row
+    const { token, key, prefix, side } = row
     const changeMs = tracker.changes === undefined ? Infinity : this.#clock.nextChangeMs(row.all, nowMs)
     if (changeMs < Infinity) tracker.changes?.(row, changeMs)
-    // The clock must not drop a row by a placeholder.
-    const all = this.#clock.apply(row.all, nowMs) ?? (failure === null ? null : row.all)
-    if (all === null) return null
+    const timed = this.#clock.apply(row, nowMs)
+    if (timed === null) return null
+    const { all, failure = null } = timed
     const values = this.#selectIndexes.map((at) => all[at] ?? null)
     return { token, key, prefix, side, values: this.#storesFailures ? [...values, failure] : values }
   }

@@ -1,10 +1,13 @@
 // The conditions through which a view under the semantics 'sql' reports a failure that happened when a row was stored, or
 // in an earlier stage (docs/internals/view-errors.md).
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
+import { shownTable } from "../../../data/shown-table.ts"
+import { CURRENT_DATE, clockCall } from "../../language/clock-calls.ts"
+import { canFail } from "../../select/fallible-expressions.ts"
 import { CHECK_FAILURE } from "../../functions/failure-functions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"
-import { asOperand, callNode, columnNode } from "../../terms/expression-tree.ts"
+import { asOperand, callNode, columnNode, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 
 /** The name of a result table's hidden column for failures. */
 export const FAILURE_COLUMN = "row$failure"
@@ -12,6 +15,19 @@ export const FAILURE_COLUMN = "row$failure"
 /** Whether this is a result table in which the regular columns of a row may hold placeholders. */
 export function storesFailures({ descriptor }: TableSchema): boolean {
   return descriptor.columns.some(({ hidden }) => hidden === "failure")
+}
+
+/** Whether a term can fail that the stage of this view computes from the clock. */
+export function clockCanFail(source: TableSchema): boolean {
+  const { conditions = [], columns = [] } = source.view?.clock ?? {}
+  // Only the type of the clock's value matters here.
+  const asConstant = (node: Selectable): Selectable | null => {
+    const clock = clockCall(node)
+    return clock === null ? null : parseExpression(`CAST(NULL AS ${clock === CURRENT_DATE ? "date" : "timestamp"})`)
+  }
+  return [...conditions, ...columns.map(({ text }) => text)].some((text) =>
+    canFail(replaceNodes(parseExpression(text), asConstant), shownTable(source)),
+  )
 }
 
 /** Returns the table with its column for failures, if it has one, as a column that expressions can name. */

@@ -28,7 +28,7 @@ import { takeName } from "../plan/selection.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"
 import { MASK_NULL } from "./masks.ts"
 import { withCurrentRules } from "./rules.ts"
-import { FAILURE_COLUMN } from "./failures.ts"
+import { FAILURE_COLUMN, clockCanFail } from "./failures.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 
 /** Returns true if a row of the view can depend on several base rows, so that views on it need its stored result. */
@@ -107,7 +107,8 @@ export function resultColumns(
     ...column,
   }))
   const visible = [...columns, ...clockColumns(source, columns)]
-  if (!storedParts(keyspace, source).some(({ view }) => view?.canFail === true)) return visible
+  const canFail = storedParts(keyspace, source).some(({ view }) => view?.canFail === true) || clockCanFail(stored)
+  if (!canFail) return visible
   const failure = { name: FAILURE_COLUMN, type: nativeType("text"), kind: "regular", hidden: "failure" } as const
   return [...visible, { id: visible.length, ...failure, position: -1, reversed: false }]
 }
