@@ -121,6 +121,7 @@ test.each([
   await session.run(create)
   await cluster.sleep(1000)
   expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toContain("k.s")
+  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.purgeProof)).toBeNull()
   expect(formatOf(cluster.state.schema, false)).toBe(6)
   const { ports, config } = cluster.node(1).parts
   expect(readStateFile(ports.disk, `${config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 6 })

@@ -61,7 +61,7 @@ test("all coordinators use the default of the last node that started with the op
     }
   }
   await expectDefault("sql")
-  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toContain("--view-semantics sql requires")
+  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.purgeProof)).toContain("--view-semantics sql requires")
   expect(directoryFormatOf(cluster.state.schema)).toBe(6)
   options.clear()
   await restart([1, 2, 3])
@@ -76,7 +76,7 @@ test("all coordinators use the default of the last node that started with the op
 test("the default and the option wait until every member is upgraded", async () => {
   const outdated = vi.spyOn(MetadataService.prototype, "outdatedMember")
   outdated.mockImplementation(function (this: MetadataService, level) {
-    return level > FEATURE_LEVEL.sqlViews ? this.state().nodes[0]! : null
+    return level > FEATURE_LEVEL.purgeProof ? this.state().nodes[0]! : null
   })
   const warnings: string[] = []
   const configure = (): object => ({ viewSemantics: "sql" })

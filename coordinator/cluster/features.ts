@@ -16,13 +16,15 @@ export const FEATURE_LEVEL = {
   sqlViews: 4,
   /**
    * Tombstones are purged only after a repair that included every replica, and absence has no limit. Also the views
-   * that use anything outside the lists in level-4-views.ts.
+   * that `isMisreadAtLevel4` finds.
    */
   purgeProof: 5,
+  /** The semantics 'sql', and all other views that use anything outside the lists in level-4-views.ts. */
+  viewSemantics: 6,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.purgeProof
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewSemantics
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {

@@ -38,11 +38,11 @@ test.each([
 
 test.each([
   ["SELECT k, a + 1d AS x FROM t WHERE a < b", FEATURE_LEVEL.sqlViews],
-  ["SELECT k, a - b AS x FROM t", FEATURE_LEVEL.purgeProof],
-  ["SELECT k, CAST(s AS int) AS x FROM t", FEATURE_LEVEL.purgeProof],
-  ["SELECT k FROM t WHERE d > 1h", FEATURE_LEVEL.purgeProof],
-  ["SELECT s, max(a) - min(a) AS x FROM t GROUP BY s", FEATURE_LEVEL.purgeProof],
-  ["SELECT s FROM t GROUP BY s HAVING max(d) > 1h", FEATURE_LEVEL.purgeProof],
+  ["SELECT k, a - b AS x FROM t", FEATURE_LEVEL.viewSemantics],
+  ["SELECT k, CAST(s AS int) AS x FROM t", FEATURE_LEVEL.viewSemantics],
+  ["SELECT k FROM t WHERE d > 1h", FEATURE_LEVEL.viewSemantics],
+  ["SELECT s, max(a) - min(a) AS x FROM t GROUP BY s", FEATURE_LEVEL.viewSemantics],
+  ["SELECT s FROM t GROUP BY s HAVING max(d) > 1h", FEATURE_LEVEL.viewSemantics],
 ])("the operators of %s need level %i", (query, level) => {
   const sandbox = new SchemaSandbox()
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
@@ -82,5 +82,5 @@ test.each<[string, Change]>([
     ...keyspace,
     tables: keyspace.tables.map((table) => ({ ...table, ...change(table) })),
   }))
-  expect(requiredRelease({ ...descriptor, keyspaces })).toEqual({ level: FEATURE_LEVEL.purgeProof, view: "ks.v" })
+  expect(requiredRelease({ ...descriptor, keyspaces })).toEqual({ level: FEATURE_LEVEL.viewSemantics, view: "ks.v" })
 })

@@ -58,7 +58,9 @@ const SKIPPED_IN_CQL: ReadonlySet<string> = new Set([...SKIPPED, "whereClause", 
 export function isLevel4Table(table: TableDescriptor): boolean {
   const { view, stage } = table
   if (view === null) return stage === undefined || isKnown("table", table, SKIPPED)
-  return isKnown("table", table, view.needsSqlViews === true ? SKIPPED : SKIPPED_IN_CQL) && !isMisread(view)
+  // The release would find no row within a missing limit.
+  if (view.ranking !== undefined && view.ranking.limit === undefined) return false
+  return isKnown("table", table, view.needsSqlViews === true ? SKIPPED : SKIPPED_IN_CQL)
 }
 
 function isKnown(field: string, value: unknown, skipped: ReadonlySet<string>): boolean {
@@ -76,10 +78,8 @@ function isKnown(field: string, value: unknown, skipped: ReadonlySet<string>): b
   return VALUES.get(field)?.has(text.split(" ")[0] as string) ?? true
 }
 
-/** Whether the view combines known fields in a way for which the release has a bug. */
-function isMisread({ union, queryText, groups, ranking }: ViewDescriptor): boolean {
-  // It would find no row within a missing limit.
-  if (ranking !== undefined && ranking.limit === undefined) return true
+/** Whether the view combines known fields in a way for which the release has a bug that level 5 fixes. */
+export function isMisreadAtLevel4({ union, queryText, groups }: ViewDescriptor): boolean {
   // It would describe a union that has stages by the names of its hidden views.
   if (union !== undefined && queryText !== undefined) return true
   // It would fail to read a total whose only aggregates are in HAVING.

@@ -4,7 +4,7 @@
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { shownName } from "../../data/stages.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
-import { isLevel4Table } from "./level-4-views.ts"
+import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -26,8 +26,8 @@ export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor):
     }
   }
   // An older coordinator would ignore the default, and remove it with its next schema change.
-  const isForDefault = viewSemantics !== undefined && required.level < FEATURE_LEVEL.purgeProof
-  return isForDefault ? { level: FEATURE_LEVEL.purgeProof, view: "" } : required
+  const isForDefault = viewSemantics !== undefined && required.level < FEATURE_LEVEL.viewSemantics
+  return isForDefault ? { level: FEATURE_LEVEL.viewSemantics, view: "" } : required
 }
 
 /** The reason why a node with this feature level cannot be a member, or null if it can. */
@@ -39,11 +39,12 @@ export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string |
 }
 
 function levelOf(table: TableDescriptor): number {
-  if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? recordedLevel(table) : FEATURE_LEVEL.purgeProof)
+  if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics)
   return levels.get(table) as number
 }
 
-function recordedLevel({ view }: TableDescriptor): number {
+function earlierLevel({ view }: TableDescriptor): number {
+  if (view !== null && isMisreadAtLevel4(view)) return FEATURE_LEVEL.purgeProof
   if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
   return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
 }

@@ -23,7 +23,7 @@ export async function applyViewSemantics(parts: NodeParts): Promise<void> {
   if (isSet()) return
   await Promise.race([setting, ports.clock.sleep(STARTUP_WAIT_MS)])
   if (isSet()) return
-  const [option, outdated] = [`--view-semantics ${wanted}`, metadata.outdatedMember(FEATURE_LEVEL.purgeProof)]
+  const [option, outdated] = [`--view-semantics ${wanted}`, metadata.outdatedMember(FEATURE_LEVEL.viewSemantics)]
   const reason = outdated === null ? `${option} requires a majority of the nodes` : outdatedMessage(outdated, option)
   log.warn(`${reason}. Until then, new views get the earlier default`)
 }
@@ -44,7 +44,7 @@ async function tryToSet({ metadata, log, ports: { clock } }: NodeParts, wanted: 
   const { schemaDescriptor, schemaEpoch } = metadata.current()
   if (defaultSemantics(schemaDescriptor) === wanted) return true
   // An older node would ignore the default when it coordinates CREATE. No such node is a member while it is 'sql'.
-  if (wanted === "sql" && metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null) return false
+  if (wanted === "sql" && metadata.outdatedMember(FEATURE_LEVEL.viewSemantics) !== null) return false
   const schema = withDefaultSemantics(schemaDescriptor, wanted)
   const epoch = await metadata.propose({ kind: "schema", expected: schemaEpoch, schema })
   log.info(`The cluster's default semantics for new views is now '${wanted}'`)
