@@ -3,6 +3,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { ERROR_CODE, FunctionFailureError, RequestError } from "../errors.ts"
 import { type ScalarFunction, native } from "./function.ts"
+import { withoutValues } from "./sql/errors.ts"
 import { type Call, TEXT } from "./view-function-call.ts"
 
 /** Takes a stored failure and raises it. For null it returns true. */
@@ -17,7 +18,7 @@ const TRUE = Buffer.of(1)
 export function storedFailure(error: unknown): Buffer | null {
   if (error instanceof FunctionFailureError) return Buffer.from(`${error.functionName} ${error.message}`)
   const isOfValues = error instanceof RangeError || (error instanceof RequestError && error.code === ERROR_CODE.invalid)
-  return isOfValues ? Buffer.from(`data_exception ${error.message}`) : null
+  return isOfValues ? storedFailure(withoutValues(error)) : null
 }
 
 export function checkFailure({ name }: Call): ScalarFunction {

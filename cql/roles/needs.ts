@@ -52,6 +52,9 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !rootsOf(plan.table, schema).some(hasMasks)) return null
   const tested = new Set([...testedColumns(statement), ...constrainedIncrements(plan)])
+  // A condition on a column that can be null is applied to its wrapped form in the key (select/wrapped-columns.ts).
+  for (const { column, key } of plan.table.view?.wrappedColumns ?? [])
+    if (tested.has(column) && !masked.includes(column)) tested.add(key)
   return masked.filter((name) => tested.has(name))
 }
 

@@ -9,6 +9,7 @@ import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema, ViewS
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
+import { withoutValues } from "../functions/sql/errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
@@ -199,7 +200,8 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
     } catch (error) {
       // An error such as division by zero never fails a write, and under 'cql' it does not fail a read either.
       const isSql = computation.semantics === "sql"
-      if (!isEvaluationFailure(error) || (isSql && !isWritten && table.view?.toleratesFailures !== true)) throw error
+      if (!isEvaluationFailure(error)) throw error
+      if (isSql && !isWritten && table.view?.toleratesFailures !== true) throw withoutValues(error)
       failures++
       return isSql ? placeholderOf(expression.type) : null
     }

@@ -7,6 +7,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { defaultMask } from "../functions/mask-functions.ts"
+import { withoutValues } from "../functions/sql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 
 /**
@@ -25,23 +26,24 @@ export function placeholderOf(type: CqlType): Buffer {
 /** Gives an expression of a view's definition the behaviour on failure that its semantics require. */
 export function ofDefinition(expression: Expression, table: TableSchema, semantics = table.semantics): Expression {
   if (semantics === "cql") return nullOnFailure(expression)
-  return table.view?.toleratesFailures === true ? withoutFailure(expression, "placeholder") : expression
+  return onFailure(expression, table.view?.toleratesFailures === true ? "placeholder" : "error")
 }
 
 /** Wraps an expression so that it yields null instead of failing. */
 export function nullOnFailure(expression: Expression): Expression {
-  return withoutFailure(expression, "null")
+  return onFailure(expression, "null")
 }
 
-function withoutFailure(expression: Expression, result: "null" | "placeholder"): Expression {
+function onFailure(expression: Expression, result: "null" | "placeholder" | "error"): Expression {
   return {
     ...expression,
     evaluate: (scope) => {
       try {
         return expression.evaluate(scope)
       } catch (error) {
-        if (isEvaluationFailure(error)) return result === "null" ? null : placeholderOf(expression.type)
-        throw error
+        if (!isEvaluationFailure(error)) throw error
+        if (result === "error") throw withoutValues(error)
+        return result === "null" ? null : placeholderOf(expression.type)
       }
     },
   }
