@@ -170,3 +170,19 @@ test.for([
   const warnings = (await (await start()).view("v", query)).filter((text) => text.includes("follows CQL"))
   expect(warnings).toEqual(expected === undefined ? [] : [expect.stringContaining(expected)])
 })
+
+const LONG = "n * interval '2000000 hours'"
+
+test.for([
+  ["SELECT opened::date AS d, count(*) AS r FROM t GROUP BY 1", "opened = 1700000000000000000", "opened = 0"],
+  [`SELECT count(s) AS r FROM (SELECT sum(${LONG}) AS s FROM t GROUP BY g)`, "n = 1", "n = 0"],
+  [`SELECT count(s) AS r FROM (SELECT sum(${LONG}) OVER (ORDER BY id) AS s FROM t)`, "n = 1", "n = 0"],
+])("a time out of range fails reads, and stalls no stage, in %s", async ([query, wrong, right]) => {
+  const { run, view } = await start()
+  await run(`UPDATE t SET ${wrong} WHERE id = 2`)
+  await view("v", `${query} ${SQL}`)
+  await expect(run("SELECT r FROM v")).rejects.toMatchObject({ functionName: expect.any(String) as unknown })
+  await run(`UPDATE t SET ${right} WHERE id = 2`)
+  await run("WAIT FOR VIEW v")
+  expect(await run("SELECT r FROM v")).not.toEqual([])
+})

@@ -23,28 +23,37 @@ export function placeholderOf(type: CqlType): Buffer {
   return typeName(type) === "boolean" ? Buffer.of(1) : Buffer.from(defaultMask(type))
 }
 
-/** Gives an expression of a view's definition the behaviour on failure that its semantics require. */
-export function ofDefinition(expression: Expression, table: TableSchema, semantics = table.semantics): Expression {
-  if (semantics === "cql") return nullOnFailure(expression)
-  return onFailure(expression, table.view?.toleratesFailures === true ? "placeholder" : "error")
+/** Returns what an expression of a view's definition yields after `error`, or throws, as its semantics require. */
+export function afterFailure(
+  error: unknown,
+  type: CqlType,
+  { semantics, view }: Pick<TableSchema, "semantics" | "view">,
+): Buffer | null {
+  if (!isEvaluationFailure(error)) throw error
+  if (semantics === "cql") return null
+  if (view?.toleratesFailures === true) return placeholderOf(type)
+  throw withoutValues(error)
 }
 
-/** Wraps an expression so that it yields null instead of failing. */
-export function nullOnFailure(expression: Expression): Expression {
-  return onFailure(expression, "null")
-}
-
-function onFailure(expression: Expression, result: "null" | "placeholder" | "error"): Expression {
+/** Applies `afterFailure` to an expression. */
+export function ofDefinition(
+  expression: Expression,
+  table: Pick<TableSchema, "semantics" | "view">,
+  semantics = table.semantics,
+): Expression {
   return {
     ...expression,
     evaluate: (scope) => {
       try {
         return expression.evaluate(scope)
       } catch (error) {
-        if (!isEvaluationFailure(error)) throw error
-        if (result === "error") throw withoutValues(error)
-        return result === "null" ? null : placeholderOf(expression.type)
+        return afterFailure(error, expression.type, { semantics, view: table.view })
       }
     },
   }
+}
+
+/** Wraps an expression so that it yields null instead of failing. */
+export function nullOnFailure(expression: Expression): Expression {
+  return ofDefinition(expression, { semantics: "cql", view: null })
 }

@@ -1,7 +1,7 @@
 // Decides whether an expression can fail under the semantics 'sql', where a view has to report that failure to readers.
 //
-// A wrong "yes" costs a read condition, so the common expressions are recognized. The limits on the sizes of values, and
-// times more than a million years away, do not count.
+// A wrong "yes" costs a read condition, so the common expressions are recognized. A wrong "no" lets one row stall a
+// stage. The limits on the sizes of values do not count.
 import type { TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { arithmeticType } from "../functions/arithmetic.ts"
@@ -19,7 +19,7 @@ const wordsOf = (text: string): ReadonlySet<string> => new Set(text.trim().split
 const TOTAL = wordsOf(`
   coalesce nullif greatest least floor ceil ceiling sign pi lower upper initcap length char_length character_length
   octet_length left right trim btrim ltrim rtrim replace strpos instr starts_with concat concat_ws reverse md5 translate
-  cardinality array_length array_to_string string_to_array year month day hour minute second day_of_week date age to_date
+  cardinality array_length array_to_string string_to_array year month day hour minute second day_of_week
   token ${DURATION_LENGTH}`)
 /** These fail only for an invalid unit, format or the like, which CREATE rejects if it is a constant. */
 const TOTAL_WITH_CONSTANTS = wordsOf(`
@@ -47,7 +47,7 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
     case "cast":
       return castFails(node, table)
     case "function":
-      return callFails(node)
+      return callFails(node) || sumsDurations(node, table)
     case "sql":
       return node.operator.endsWith("like") && node.operands.slice(1).some(isVariable)
     default:
@@ -58,16 +58,15 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
 function arithmeticFails(node: ArithmeticNode<Selectable>, table: TableSchema): boolean {
   const divisor = withoutParentheses(node.right)
   if (node.operator === "/" || node.operator === "%") return divisor.kind !== "constant" || !(Number(divisor.text) >= 1)
-  if (UNBOUNDED_TYPES.has(typeName(typeIn(node, table)))) return false
-  const isTime = (operand: Selectable): boolean =>
-    isVariable(operand) && /^(time|date)/.test(typeName(typeIn(operand, table)))
-  return !isTime(node.left) || !isTime(node.right)
+  return !UNBOUNDED_TYPES.has(typeName(typeIn(node, table)))
 }
 
 function castFails(node: CastNode<Selectable>, table: TableSchema): boolean {
   if (node.operand.kind === "null") return false
   const [from, to] = [typeIn(node.operand, table), typeIn(node, table)]
   if (typeName(from) === typeName(to) || typeName(to) === "text") return false
+  // A timestamp that was written in nanoseconds is beyond the last date.
+  if (typeName(to) === "date") return true
   const [source, target] = [numericName(from), numericName(to)]
   if (source === null || target === null) return ["text", "ascii"].includes(typeName(from))
   return target !== "double" && !(isInteger(source) && arithmeticType(source, target) === target)
@@ -78,6 +77,10 @@ function callFails({ name, arguments: args }: FunctionNode<Selectable>): boolean
   if (TOTAL.has(name.name)) return name.name === "floor" && args.length > 1
   const data = name.name.startsWith("date_") || name.name === "timezone" ? 1 : 0
   return !TOTAL_WITH_CONSTANTS.has(name.name) || args.some((each, at) => at !== data && isVariable(each))
+}
+
+function sumsDurations(node: FunctionNode<Selectable>, table: TableSchema): boolean {
+  return /^(sum|avg)(\$merge)?$/.test(node.name.name) && typeName(typeIn(node, table)) === "duration"
 }
 
 function isVariable(node: Selectable): boolean {

@@ -8,7 +8,7 @@ import type { Constant, Selectable } from "../language/ast-terms.ts"
 import { isListCall } from "../language/parse-aggregate-calls.ts"
 import { parseExpression } from "../terms/expression-tree.ts"
 import { compileExpression, sourceTable } from "./computation.ts"
-import { ofDefinition } from "./failing-expressions.ts"
+import { afterFailure, ofDefinition } from "./failing-expressions.ts"
 import { type Arguments, type FrameState, ValueAt } from "./frame-states.ts"
 import { type RowsPlan, type WindowRow, comparePeers } from "./partition-rows.ts"
 import type { AggregateCall } from "./select-expression.ts"
@@ -37,11 +37,13 @@ export interface FramePlan {
   /** Whether states can be merged in constant time. */
   readonly merges: boolean
   readonly argumentsOf: (row: WindowRow, scope: FrameScope) => Arguments
+  readonly resultOf: (state: Pick<FrameState, "compute">) => Uint8Array | null
 }
 
 export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewFrame): FramePlan {
   const node = parseExpression(call.text)
-  const { newState, compiled, operands } = compileCall(node, sourceTable(table, call))
+  const source = sourceTable(table, call)
+  const { type, newState, compiled, operands } = compileCall(node, source)
   const { compiler, terms } = compiled
   const fetched = compiler.fetched.map(({ id }) => table.columnById[id] as ColumnSchema)
   const read = readerOf(table, fetched)
@@ -56,6 +58,13 @@ export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewF
     lookBack: start === null ? (countsToEnd && (frame.end as number) < 0 ? end : null) : startsEarlier ? start : null,
     newState,
     merges: newState().merge !== undefined && !(node.kind === "function" && isListCall(node)),
+    resultOf: (state) => {
+      try {
+        return state.compute()
+      } catch (error) {
+        return afterFailure(error, type, source)
+      }
+    },
     argumentsOf: (row, scope) => {
       const values = { row: read(row, scope), terms, aggregates: [], nowSeconds: 0 }
       return operands.map((operand) => copy(operand.evaluate(values)))

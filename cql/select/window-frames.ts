@@ -92,7 +92,7 @@ export class WindowFrames {
 
   /** Returns the result of each function. */
   values(): (Uint8Array | null)[] {
-    return this.#frames.map(({ state }) => state.compute())
+    return this.#frames.map(({ plan, state }) => plan.resultOf(state))
   }
 
   /** Returns null if a state is too large, or has no serialized form. */
