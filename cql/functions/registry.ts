@@ -177,6 +177,7 @@ export function resolveFunction(
         receiver: null,
         view: "definition",
         semantics: site.semantics,
+        differences: site.differences,
       }) as AggregateFunction
     return stateFunction(name.name, args, whole)
   }
