@@ -53,14 +53,17 @@ export class StageSelect {
     this.#isWhole = (view?.groups ?? view?.ranking)?.isWhole === true
   }
 
-  /** Starts reading the extent's first rows. Returns null if the view cannot have any there. */
-  bind(extent: Extent, pageSize: number, nowSeconds: number): Select | null {
+  /**
+   * Starts reading the extent's first rows. Returns null if the view cannot have any there. `resumed` is the paging state
+   * of an earlier page in the extent's partition.
+   */
+  bind(extent: Extent, pageSize: number, nowSeconds: number, resumed: Uint8Array | null = null): Select | null {
     const { slices, after } = extent
     const target = this.#targetOf(extent)
     if (target === null) return null
     const pagingState =
       after === null
-        ? null
+        ? resumed && Buffer.from(resumed)
         : encodePagingState(this.#plan.table.id, {
             limit: NO_LIMIT,
             taken: 0,

@@ -40,8 +40,11 @@ export async function checkStage(stage: Stage, range: TokenRange, params: WalkPa
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
     const first = await pages.compare(extent)
     const suspects = new Set(unmarked(first).map(groupOf))
+    // A copy of the extent has no bookmarks, which may be stale (window-bookmarks.ts).
     const wrong =
-      suspects.size === 0 ? [] : unmarked(await pages.compare(extent)).filter((each) => suspects.has(groupOf(each)))
+      suspects.size === 0
+        ? []
+        : unmarked(await pages.compare({ ...extent })).filter((each) => suspects.has(groupOf(each)))
     counts.checked += first.rows
     counts.unsure += first.differences.filter((each) => marks.keepsDiffering(groupOf(each))).length
     for (const difference of wrong) {

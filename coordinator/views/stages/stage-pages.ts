@@ -88,7 +88,13 @@ export class StagePages {
     const request = { extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }
     this.latestSeconds = Math.max(this.latestSeconds, secondsOf(request.nowMs))
     const stored = await this.rows.stored(request)
-    const computed = await this.rows.computed({ ...request, extent: this.#upTo(extent, stored.end) }, this.#expiries)
+    const { bookmarks } = this.rows
+    // A shortened extent could end before the page is full, which leaves no bookmark.
+    const part =
+      bookmarks !== null && extent.target.kind === "partition"
+        ? { bookmarks }
+        : { extent: this.#upTo(extent, stored.end) }
+    const computed = await this.rows.computed({ ...request, ...part }, this.#expiries)
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
     return { ...comparePages(this.result, stored, computed, abandoned), inputRows: computed.inputRows }
   }
@@ -123,9 +129,9 @@ export class StagePages {
   rest(extent: Extent, end: PageEnd | null): Extent[] {
     if (end === null) return []
     const command = this.rows.commandFor(extent, 0)
-    return [laterPartitions(command, positionOf(end)), restOfPartition(command, positionOf(end))].filter(
-      (each) => each !== null,
-    )
+    const inPartition = restOfPartition(command, positionOf(end))
+    if (inPartition !== null) this.rows.bookmarks?.passOn(extent, end, inPartition)
+    return [laterPartitions(command, positionOf(end)), inPartition].filter((each) => each !== null)
   }
 
   /** `yields` tells whether to give way to an update with a lower timestamp. */

@@ -26,6 +26,7 @@ import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
 import { pushAll } from "../../../data/arrays.ts"
 import { tolerantSchema } from "./tolerant-schema.ts"
+import { WindowBookmarks } from "./window-bookmarks.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -57,6 +58,8 @@ export interface PageRequest {
   readonly extent: Extent
   readonly nodes: readonly number[]
   readonly nowMs: number
+  /** Not set in an update, which must read all its inputs after its claim. */
+  readonly bookmarks?: WindowBookmarks
 }
 
 /** Learns when the rows that are read will change without a write. */
@@ -70,6 +73,8 @@ export class StageRows {
   readonly result: TableSchema
   /** The regular columns of the result table, in the order of their ids. Any column for failures is the last. */
   readonly columns: readonly ColumnSchema[]
+  /** Null unless the source is a window without a limit. */
+  readonly bookmarks: WindowBookmarks | null
   readonly #deps: StageDeps
   readonly #source: TableSchema
   readonly #select: StageSelect
@@ -87,6 +92,8 @@ export class StageRows {
     this.#storesFailures = storesFailures(result)
     this.#deps = deps
     this.#source = sourceOf(schema, result) as TableSchema
+    const ranking = this.#source.view?.ranking
+    this.bookmarks = ranking !== undefined && ranking.limit === undefined ? new WindowBookmarks(result) : null
     this.#select = new StageSelect(this.#source, schema, deps.functions)
     this.#clock = new ClockColumns(this.#source, this.#select.names, (error) => this.#failureOf(error))
     const names = [...this.#select.names, ...this.#clock.names]
@@ -164,10 +171,12 @@ export class StageRows {
     return failure
   }
 
-  async #read(source: StageSelect, { extent, nodes, nowMs }: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
+  async #read(source: StageSelect, request: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
+    const { extent, nodes, nowMs } = request
+    const bookmarks = source === this.#select ? request.bookmarks : undefined
     const { coordinator, clock } = this.#deps
     const nowSeconds = secondsOf(nowMs)
-    const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds)
+    const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds, bookmarks?.before(extent))
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
     const select = new TrackedSelect(bound, tracker, nowSeconds, true)
     for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
@@ -180,6 +189,7 @@ export class StageRows {
     const rows = this.#decode(page)
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
     const end = page.pagingState === null ? null : (rows.at(-1) as SourceRow)
+    if (end !== null) bookmarks?.add(extent, { end, pagingState: Buffer.from(page.pagingState as Uint8Array) })
     return { rows, bytes: page.rows.length, end, inputRows: select.rows }
   }
 
