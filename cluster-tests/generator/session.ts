@@ -195,8 +195,9 @@ export class Session {
       const answer = await this.#send(request, pagingState, settings)
       if (answer.opcode === OPCODE.error) return this.#rejection(answer)
       const text = responseText(answer)
-      // Find values that cannot be decoded as their type.
-      const odd = text.lines.find((line) => /(?:^|[ [({])0x[0-9a-f]* \(/.test(line) && !line.includes("'"))
+      // Find values that cannot be decoded as their type. Lists are exempt, because ttl() and writetime() return lists
+      // that contain nulls.
+      const odd = text.lines.find((line) => /(?:^|[ [({])0x[0-9a-f]* \((?!no list)/.test(line) && !line.includes("'"))
       // As in Cassandra, the timeuuid bound of an out-of-range time overflows into the version bits
       // (cql/far-times.txt).
       const isFarBound = odd !== undefined && /(?:(?:7f){8}|(?:80){8}) \(Invalid version/.test(odd)

@@ -2,7 +2,7 @@
 import type { WireType } from "../../cql/protocol/client-results.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import type { NativeTypeName } from "../../data/cql-type.ts"
-import { unpackCollection, unpackNullable } from "../../data/types/collections.ts"
+import { unpackNullable } from "../../data/types/collections.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
 import { validate } from "../../data/types/type-operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -47,15 +47,15 @@ function valueText(type: WireType, bytes: Buffer): string {
   if (bytes.length === 0) return "empty"
   switch (type.kind) {
     case "list":
-      return `[${unpackNullable(bytes)
+      return `[${elementsOf(bytes)
         .map((element) => wireValueText(type.element, element))
         .join(", ")}]`
     case "set":
-      return `{${unpackCollection(bytes)
+      return `{${elementsOf(bytes)
         .map((element) => wireValueText(type.element, element))
         .join(", ")}}`
     case "map": {
-      const parts = unpackCollection(bytes)
+      const parts = elementsOf(bytes)
       const entries: string[] = []
       for (let at = 0; at < parts.length; at += 2)
         entries.push(
@@ -75,6 +75,13 @@ function valueText(type: WireType, bytes: Buffer): string {
         )
         .join(", ")}}`
   }
+}
+
+/** A collection with a null element is shown in hex, as in the recordings of Cassandra's responses. */
+function elementsOf(bytes: Buffer): Buffer[] {
+  const elements = unpackNullable(bytes)
+  if (elements.every((element) => element !== null)) return elements
+  throw new RangeError("a collection has a null element")
 }
 
 function nativeValueText(name: NativeTypeName, bytes: Buffer): string {
