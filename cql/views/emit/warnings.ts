@@ -15,6 +15,7 @@ import type { Layout } from "../place/layout.ts"
 import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "../place/warning-texts.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
+import { isNullableKey } from "../plan/nullable-keys.ts"
 import { nodesOf } from "../plan/operator.ts"
 import type { JoinDefinition } from "./join-definition.ts"
 
@@ -27,6 +28,7 @@ export function tableWarnings(layout: Layout, table: TableDescriptor, schema: Sc
   const keys = [...(groups?.keys ?? selected.filter(([name]) => view.columnByName.get(name)?.kind !== "regular"))]
   const restricted = new Set(where.flatMap(nonNullColumns))
   const nullable = keys
+    .filter(([, node]) => !isNullableKey(node))
     .flatMap(([name, node]) => (restricted.has(name) && !from.columnByName.has(name) ? [] : columnsIn(node)))
     .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
   const terms = keys.map(([, node]) => node)
